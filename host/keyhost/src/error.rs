@@ -18,7 +18,8 @@ use crate::keys::ephemeral::given::AttributeError;
 use crate::keys::key_provider::metadata::MetadataError;
 use crate::keys::key_provider::team::error::TeamError;
 use crate::keys::key_provider::weakness::{KeyError, Weakness};
-use crate::opentofu::tofu::{RekeyError, TofuError};
+use crate::opentofu::rekey::RekeyError;
+use crate::opentofu::runner::error::TofuError;
 use crate::opentofu::unit::UnitError;
 
 /// A result with the library's [`Error`].

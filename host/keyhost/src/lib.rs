@@ -173,14 +173,6 @@ mod keys;
 mod kms;
 mod opentofu;
 
-pub use keys::{
-    clock, credentials, envelope, ephemeral, external_key_provider, file, log_file, lone_component,
-    readers, recovery, state, storage,
-};
-#[doc(hidden)]
-pub use opentofu::team;
-pub use opentofu::{agent, defaults, inventory, tofu, unit};
-
 pub use envelope::{Contents, Kind};
 pub use error::{Error, Result};
 pub use key_provider::metadata::StoredMetadata;
@@ -202,6 +194,14 @@ pub use keys::key_provider::team::error::TeamError;
 pub use keys::loaded::request;
 #[doc(hidden)]
 pub use keys::method::read_external_answer;
+pub use keys::{
+    clock, credentials, envelope, ephemeral, external_key_provider, file, log_file, lone_component,
+    readers, recovery, state, storage,
+};
 pub use opentofu::compat::run;
+pub use opentofu::public::{agent, tofu, unit};
+#[doc(hidden)]
+pub use opentofu::team;
+pub use opentofu::{defaults, inventory};
 pub use recovery::RecoveryIdentity;
 pub use state::StateEncryption;

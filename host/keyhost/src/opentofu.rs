@@ -1,17 +1,23 @@
-//! Everything that knows about modules and `tofu`: units, the agent, running `tofu` and Terragrunt,
-//! the inventory, and the commands that work on many states.
+//! Everything that knows about modules and `tofu`. The modules are layers, whose order is in
+//! `tests/layout.rs`.
 
-pub mod agent;
 pub mod defaults;
+#[doc(hidden)]
+pub mod fuzzing;
 pub mod inventory;
 #[doc(hidden)]
 pub mod team;
-pub mod tofu;
-pub mod unit;
 
 pub(crate) mod compat;
+pub(crate) mod public;
+pub(crate) mod rekey;
+pub(crate) mod runner;
+pub(crate) mod unit;
 
+mod agent;
+mod encryption;
 mod git;
-mod own_block;
-mod rekey;
+mod paths;
+mod safeguards;
+mod server;
 mod status;

@@ -1,61 +1,113 @@
-//! The library's three trees use each other in one direction only.
+//! Modules are layers: each may use only those before it.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The trees, each of which may use those before it.
-const TREES: [&str; 3] = ["keys", "kms", "opentofu"];
-/// What every tree may use from the crate's root. The root's other names are re-exports, which
-/// would hide the tree that an item comes from.
-const SHARED: [&str; 4] = ["error", "Error", "Result", "built_in"];
-
-/// The source files of a module, apart from its tests.
-fn sources(module: &Path) -> Vec<PathBuf> {
-    let mut files = vec![module.with_extension("rs")];
-    for entry in fs::read_dir(module).into_iter().flatten() {
-        let path = entry.expect("readable").path();
-        if path.is_file() && !path.ends_with("tests.rs") {
-            files.extend(sources(&path.with_extension("")));
-        }
-    }
-    files
-}
-
-/// The lines of a file that reach the crate's root for anything but `allowed`.
-fn violations(text: &str, depth: usize, allowed: &[&str]) -> Vec<String> {
-    let code = text
-        .split("#[cfg(test)]\nmod tests {")
-        .next()
-        .unwrap_or(text);
-    let is_allowed = |path: &str| {
-        let mut names = path.split(|it: char| !it.is_alphanumeric() && it != '_');
-        names.next().is_some_and(|name| allowed.contains(&name))
-    };
-    let lines = code.lines().map(str::trim);
-    lines
-        .filter(|line| !line.starts_with("//"))
-        .filter(|line| {
-            line.contains(&"super::".repeat(depth))
-                || !line.split("crate::").skip(1).all(is_allowed)
-        })
-        .map(str::to_owned)
-        .collect()
+#[test]
+fn each_tree_uses_only_those_before_it() {
+    // The root's other names are re-exports, which would hide the tree that an item comes from.
+    let shared = ["error", "Error", "Result", "built_in"];
+    check_layers("keyhost", "", &["keys", "kms", "opentofu"], &shared);
 }
 
 #[test]
-fn each_tree_uses_only_those_before_it() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
-    let mut found = Vec::new();
-    for (position, tree) in TREES.iter().enumerate() {
-        let allowed = [&TREES[..=position], &SHARED].concat();
-        let files = sources(&root.join(tree));
-        assert!(files.len() > 10, "{tree} has only {files:?}");
-        for file in files {
-            let name = file.strip_prefix(&root).expect("below the root");
-            let text = fs::read_to_string(&file).expect("readable");
-            let lines = violations(&text, name.iter().count(), &allowed);
-            found.extend((lines.iter()).map(|line| format!("{}: {line}", name.display())));
+fn each_module_of_opentofu_uses_only_those_before_it() {
+    let layers = [
+        "paths",
+        "git",
+        "unit",
+        "defaults",
+        "agent",
+        "encryption",
+        "runner",
+        "server",
+        "inventory",
+        "safeguards",
+        "status",
+        "rekey",
+        "team",
+        "compat",
+        "fuzzing",
+        "public",
+    ];
+    assert_eq!(
+        children(&root("keyhost").join("opentofu")),
+        layers.map(String::from).into()
+    );
+    check_layers("keyhost", "opentofu", &layers, &[]);
+}
+
+#[test]
+fn relative_and_grouped_paths_are_resolved() {
+    let text = "use super::{a, b::{C, D},\n e};\n// crate::comment\npub(crate) fn f() { crate::g::h(super::super::I) }";
+    let found = paths(text, Path::new("x/y"));
+    assert_eq!(
+        found,
+        ["x/a", "x/b/C", "x/b/D", "x/e", "g/h", "I"].map(PathBuf::from)
+    );
+}
+
+/// Checks the children of `parent` in the crate `host/NAME`. Every layer may use `shared`.
+fn check_layers(name: &str, parent: &str, layers: &[&str], shared: &[&str]) {
+    let (root, mut found) = (root(name), Vec::new());
+    for (position, layer) in layers.iter().enumerate() {
+        let allowed = [&layers[..=position], shared].concat();
+        let mut modules = vec![Path::new(parent).join(layer)];
+        while let Some(module) = modules.pop() {
+            let directory = root.join(&module);
+            modules.extend(children(&directory).iter().map(|it| module.join(it)));
+            let text = fs::read_to_string(directory.with_extension("rs")).expect("readable");
+            for path in paths(&text, &module) {
+                if let Ok(below) = path.strip_prefix(parent)
+                    && !allowed.iter().any(|it| below.starts_with(it))
+                {
+                    found.push(format!("{} uses {}", module.display(), path.display()));
+                }
+            }
         }
     }
     assert!(found.is_empty(), "{found:#?}");
+}
+
+fn root(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../{name}/src"))
+}
+
+/// The modules in a directory, apart from tests.
+fn children(directory: &Path) -> BTreeSet<String> {
+    let entries = fs::read_dir(directory).into_iter().flatten();
+    let files = entries.flat_map(|it| it.expect("readable").file_name().into_string());
+    let names = files.filter_map(|it| it.strip_suffix(".rs").map(String::from));
+    names.filter(|it| it != "tests" && it != "lib").collect()
+}
+
+/// The paths in a module's code that start with `crate` or `super`, relative to the crate's root.
+fn paths(text: &str, module: &Path) -> Vec<PathBuf> {
+    let lines = text.lines().take_while(|line| *line != "mod tests {");
+    let code = Vec::from_iter(lines.filter(|line| !line.trim_start().starts_with("//"))).join("\n");
+    let is_separator = |it: char| !it.is_alphanumeric() && !"_:*".contains(it);
+    let (mut groups, mut found) = (Vec::<&str>::new(), Vec::new());
+    for piece in code.split_inclusive(is_separator) {
+        let word = piece.trim_end_matches(is_separator);
+        let whole = groups.concat() + word;
+        if piece.ends_with("::{") {
+            groups.push(word);
+        } else if !word.is_empty() && (whole.starts_with("crate::") || whole.starts_with("super::"))
+        {
+            let mut path = module.to_owned();
+            for part in whole.split("::") {
+                match part {
+                    "crate" => path.clear(),
+                    "super" => assert!(path.pop()),
+                    name => path.push(name),
+                }
+            }
+            found.push(path);
+        }
+        if piece.ends_with('}') {
+            groups.pop();
+        }
+    }
+    found
 }

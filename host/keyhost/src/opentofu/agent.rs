@@ -1,43 +1,441 @@
-//! The agent behind `keyhost exec`. It reads each secret once and derives each key once, for a
-//! command and all of its descendants.
-//!
-//! An [`Agent`] holds the configurations and their keys, a [`Server`] serves the agent on a Unix
-//! socket, and a [`Client`] sends requests there. [`crate::tofu`] connects OpenTofu to the agent.
+//! The configurations and keys that all processes of one command share, and the protocol and client
+//! that reach them. [`super::server`] handles the requests.
 
-pub(crate) mod checks;
-pub(crate) mod client;
-pub(crate) mod difference;
-pub(crate) mod dispatch;
-pub(crate) mod expected;
-pub(crate) mod outdated;
-pub(crate) mod protocol;
-pub(crate) mod readers;
-pub(crate) mod refusals;
-pub(crate) mod server;
-pub(crate) mod session;
-pub(crate) mod sessions;
-pub(crate) mod watch;
+pub(super) mod difference;
+pub(super) mod invocation;
+pub(super) mod journal;
+pub(super) mod protocol;
+pub(super) mod readers;
+pub(super) mod relatives;
+pub(super) mod secrets;
 
-mod decrypt;
-mod event;
+mod client;
 mod options;
-mod plaintext;
-mod provide;
-mod relatives;
-mod scope;
-mod secrets;
-mod terminal;
-mod undecryptable;
-mod unlock;
+mod prefetch;
+mod session;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, OnceLock};
+
+use keyhost_config::reference::Address;
+use keyhost_config::target::TargetName;
+use keyhost_secrets::message::message;
+use keyhost_secrets::secret::Secret;
+use keyhost_secrets::shown_text::sanitize;
+use keyhost_secrets::threads::side_by_side;
+
+use super::paths::{canonical, directory_of};
+use super::unit::UnitError;
+use super::unit::caller::Caller;
+use super::unit::command_line::CommandLine;
+use super::unit::enclosing::{INPUTS_VARIABLE, SOCKET_VARIABLE};
+use super::unit::environment::Environment;
+use super::unit::loader::{Loaded, Loader, Variant};
+use super::unit::lookup::Lookup;
+use super::unit::resolver::{Resolver, Unit, local_metadata};
+use super::unit::site::StateVariables;
+use crate::error::Result;
+use crate::keys::key_provider::KeyProviders;
+use crate::keys::key_provider::cache::lock;
+use crate::keys::key_provider::confirm::given_secrets;
+use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::keys::key_provider::output::{DecryptionKey, Output};
+use difference::Comparison;
+use invocation::Invocation;
+use journal::{Event, Journal};
+use secrets::{enclosing, secret_variables};
 
 pub use client::Client;
-pub use event::{Event, EventKind};
 pub use options::Options;
-pub use secrets::remove_secrets;
-pub use server::Server;
 pub use session::Session;
-pub use sessions::Agent;
 
-pub use crate::opentofu::unit::enclosing::SOCKET_VARIABLE;
-#[doc(hidden)]
-pub use crate::opentofu::unit::environment::set_leased;
+/// Holds configurations and their keys. A [`Server`](crate::agent::Server) shares it with other
+/// processes.
+pub struct Agent {
+    pub(crate) options: Options,
+    pub(crate) resolver: Resolver,
+    root: Arc<Session>,
+    sessions: Mutex<BTreeMap<Variant, Arc<Session>>>,
+    /// The path of the socket. It is set when a server starts.
+    pub(crate) socket: OnceLock<PathBuf>,
+    /// The command with which `tofu` calls this agent.
+    pub(crate) callback_program: OnceLock<Vec<String>>,
+    /// The configuration of the module that the user's command names. The variables given to the
+    /// command are meant for this configuration.
+    pub(crate) named: Mutex<Option<PathBuf>>,
+    pub(crate) journal: Journal,
+    pub(super) was_used: AtomicBool,
+    /// The configurations for which the agent has already warned that a file has changed.
+    pub(super) outdated: Mutex<BTreeSet<PathBuf>>,
+    /// The backends for which `tofu` has reported that they have no workspaces.
+    pub(crate) without_workspaces: Mutex<BTreeSet<BackendType>>,
+    warnings: Mutex<BTreeSet<String>>,
+}
+
+impl Agent {
+    /// Loads the configuration. Secrets are read only when a key is needed.
+    ///
+    /// # Errors
+    /// [`Error::Config`](crate::Error::Config) if the configuration is invalid.
+    pub fn new(options: Options) -> Result<Self> {
+        let lookup = Lookup::new(Environment::current(), Some(&options.path), options.lookup);
+        let (inputs, context) = (options.inputs.clone(), options.context.clone());
+        let loader = Loader::new(&lookup, &options.path, inputs, context)?;
+        let resolver = Resolver::new(lookup, loader);
+        let root = Arc::new(new_session(
+            &options,
+            &resolver,
+            &resolver.loader.root,
+            None,
+        ));
+        Ok(Self {
+            sessions: Mutex::new(
+                [(resolver.loader.root.variant.clone(), Arc::clone(&root))].into(),
+            ),
+            options,
+            resolver,
+            root,
+            socket: OnceLock::new(),
+            callback_program: OnceLock::new(),
+            named: Mutex::default(),
+            journal: Journal::default(),
+            was_used: AtomicBool::new(false),
+            outdated: Mutex::default(),
+            without_workspaces: Mutex::default(),
+            warnings: Mutex::default(),
+        })
+    }
+
+    /// The configuration that the agent was created with.
+    pub fn root(&self) -> &Arc<Session> {
+        &self.root
+    }
+
+    /// The configuration that encrypts the module in `directory`, for its current workspace.
+    ///
+    /// # Errors
+    /// [`Error::Config`](crate::Error::Config) if the configuration is invalid or belongs to
+    /// another user, and [`Error::Unit`](crate::Error::Unit) if keyhost cannot determine which
+    /// configuration applies.
+    pub fn module(&self, directory: &Path) -> Result<Arc<Session>> {
+        Ok(self.session(&self.resolve(&self.caller(directory))?.loaded))
+    }
+
+    /// Like [`Agent::module`], for the given workspace.
+    ///
+    /// # Errors
+    /// As for [`Agent::module`].
+    pub fn module_in(&self, directory: &Path, workspace: &str) -> Result<Arc<Session>> {
+        let caller = self.caller(directory).in_workspace(workspace);
+        Ok(self.session(&self.resolve(&caller)?.loaded))
+    }
+
+    pub(crate) fn environment(&self) -> &Environment {
+        &self.resolver.lookup.environment
+    }
+
+    /// Describes a caller that has the agent's environment and runs in `directory`.
+    pub(crate) fn caller(&self, directory: &Path) -> Caller {
+        Caller::new(self.environment(), directory)
+    }
+
+    pub(crate) fn resolve(&self, caller: &Caller) -> Result<Unit> {
+        self.resolver.resolve(&self.resolver.lookup, caller)
+    }
+
+    pub(crate) fn session(&self, loaded: &Arc<Loaded>) -> Arc<Session> {
+        let mut sessions = lock(&self.sessions);
+        let known = sessions.get(&loaded.variant).into_iter();
+        let is_same = |session: &&Arc<Session>| Arc::ptr_eq(session.loaded(), loaded);
+        if let Some(session) = known.chain([&self.root]).find(is_same) {
+            return Arc::clone(session);
+        }
+        let session = new_session(&self.options, &self.resolver, loaded, Some(&self.root));
+        let session = Arc::new(session);
+        sessions.insert(loaded.variant.clone(), Arc::clone(&session));
+        session
+    }
+
+    /// Removes and returns the distinct events so far, oldest first.
+    pub fn take_events(&self) -> Vec<Event> {
+        std::mem::take(&mut lock(&self.journal.events))
+    }
+
+    /// Shows a warning, unless it was shown before.
+    pub fn warn_once(&self, message: &str) {
+        if lock(&self.warnings).insert(message.to_owned()) {
+            self.options.callbacks.warn(message);
+        }
+    }
+
+    /// Whether any process has requested a key or a token.
+    pub fn was_used(&self) -> bool {
+        self.was_used.load(Ordering::Relaxed)
+    }
+
+    /// Prepares the keys that `tofu` will request for the module in `directory`. Call this before
+    /// starting `tofu`, which prints over prompts and kills a key provider after 60 seconds.
+    ///
+    /// # Errors
+    /// If there is no key for new data, or this user could not decrypt that data.
+    pub fn unlock(&self, directory: &Path) -> Result<()> {
+        self.unlock_unit(&self.resolve(&self.caller(directory))?)
+    }
+
+    pub(crate) fn unlock_unit(&self, unit: &Unit) -> Result<()> {
+        let session = self.session(&unit.loaded);
+        *lock(&self.named) = Some(session.identity().to_owned());
+        let providers = session.providers();
+        let new_keys = || {
+            for name in [TargetName::State, TargetName::Plan] {
+                if let Some(address) = providers.decide(&name)?.writer().own_provider() {
+                    self.encryption_key(&session, address)?;
+                }
+            }
+            Ok(())
+        };
+        // A failure to get the state's key is ignored here, and reported when `tofu` reads the
+        // state.
+        let stored_key = || {
+            let stored = local_metadata(unit)?;
+            let decision = providers.decide(&TargetName::State).ok()?;
+            let mut addresses = decision.own_providers();
+            addresses.find_map(|address| {
+                self.stored_key_or_defer(&session, &TargetName::State, address, &stored)
+            })
+        };
+        let (local_key, result) = side_by_side(stored_key, new_keys);
+        if result.is_ok() {
+            unlock_identities(&session, local_key.is_some());
+        }
+        result
+    }
+
+    /// Call this if the unit's key is unavailable. A new checkout starts in the default workspace,
+    /// and the commands that leave it request its key.
+    pub(crate) fn suggest_workspace(&self, unit: &Unit, command: &CommandLine) {
+        let is_on_the_way = match command.words()[..] {
+            ["workspace", _, name] => unit.workspace != name,
+            ["init" | "workspace", ..] => true,
+            _ => false,
+        };
+        if is_on_the_way && unit.loaded.config.depends_on_workspace() {
+            let message = message!(
+                "tofu needs the key of the current workspace, \"{}\"",
+                sanitize(&unit.workspace),
+                help = "to work in another one, set TF_WORKSPACE instead of running `tofu workspace select`"
+            );
+            self.warn_once(&message.to_string());
+        }
+    }
+
+    /// Starts deriving the probable key of the command's state, if it is in a remote backend. Call
+    /// this just before [`Agent::unlock`], so that this key and the new one are derived in
+    /// parallel.
+    pub fn prefetch(&self, invocation: &Invocation) {
+        prefetch::start(self, invocation);
+    }
+
+    /// Caches the public metadata of the command's state, if its backend is remote, for the next
+    /// [`Agent::prefetch`]. Call this after the command has succeeded.
+    pub fn remember_metadata(&self, invocation: &Invocation) {
+        prefetch::remember(self, invocation);
+    }
+
+    /// Returns the provider's session key: one key for everything that this command encrypts
+    /// with that provider.
+    pub(crate) fn encryption_key(&self, session: &Session, address: &Address) -> Result<Output> {
+        self.check_given_secrets(session, address)?;
+        let providers = session.providers();
+        providers.confirmed(address, |address| providers.session_key(address))
+    }
+
+    /// Refuses to encrypt with a supplied secret that may be meant for another configuration. A
+    /// value from the environment or the command line reaches every configuration. If those declare
+    /// different sources for the variable, the value is right for at most one of them.
+    pub(super) fn check_given_secrets(&self, session: &Session, address: &Address) -> Result<()> {
+        let mut results = lock(&session.given_secrets);
+        for secret in given_secrets(session.providers(), address)? {
+            let check = || {
+                let source = |loaded: &Loaded| loaded.config.variable_source(&secret.variable);
+                let (own, all) = (source(session.loaded()), self.resolver.all());
+                let other = all
+                    .iter()
+                    .find(|it| source(it).is_some() && source(it) != own)?;
+                let cause = match session.config().matches_source(&secret) {
+                    Some(true) => return None,
+                    None if self.is_selected_by_user(session) => return None,
+                    None => "its own source cannot be read to confirm the value",
+                    Some(false) => "the value differs from that of its own source",
+                };
+                Some(UnitError::AmbiguousVariable {
+                    variable: secret.variable.clone(),
+                    config: session.path().to_owned(),
+                    other: other.path.clone(),
+                    cause,
+                })
+            };
+            let result = results.entry(secret.variable.clone()).or_insert_with(check);
+            result.clone().map_or(Ok(()), Err)?;
+        }
+        Ok(())
+    }
+
+    /// Whether the user started the command in or below this configuration's directory, or the
+    /// command names a module that uses this configuration.
+    fn is_selected_by_user(&self, session: &Session) -> bool {
+        let is_start = session.identity() == self.root().identity();
+        lock(&self.named).as_deref() == Some(session.identity())
+            || is_start && canonical("".as_ref()).starts_with(directory_of(session.identity()))
+    }
+
+    /// Like [`Self::stored_key`], but saves an error in the session for the last fallback to
+    /// report. A failing key provider would stop `tofu` from trying its fallbacks.
+    pub(super) fn stored_key_or_defer(
+        &self,
+        session: &Session,
+        target: &TargetName,
+        address: &Address,
+        stored: &StoredMetadata,
+    ) -> Option<Secret> {
+        match self.stored_key(session, target, address, stored) {
+            Ok(found) => Some(found.key),
+            Err(error) => {
+                lock(&session.deferred).insert(address.clone(), (stored.clone(), error));
+                None
+            }
+        }
+    }
+
+    pub(super) fn stored_key(
+        &self,
+        session: &Session,
+        target: &TargetName,
+        address: &Address,
+        stored: &StoredMetadata,
+    ) -> Result<DecryptionKey> {
+        let deferred = lock(&session.deferred).remove(address);
+        let providers = session.providers();
+        if *target == TargetName::Plan {
+            providers.check_plan(address, stored)?;
+        }
+        // With a recovery identity, use `shared_decryption_key` even if the agent is not serving,
+        // because `decryption_key` does not fall back from that identity to the key provider.
+        let is_shared = self.socket.get().is_some() || providers.has_recovery_identity();
+        match deferred {
+            Some((metadata, error)) if metadata == *stored => Err(error),
+            _ if is_shared => providers.shared_decryption_key(address, stored),
+            _ => providers.decryption_key(address, stored),
+        }
+    }
+
+    /// See [`Server::configure`].
+    pub(crate) fn configure(&self, command: &mut Command) {
+        command.envs(self.socket.get().map(|path| (SOCKET_VARIABLE, path)));
+        command.env("TG_NO_DEPENDENCY_FETCH_OUTPUT_FROM_STATE", "true");
+        // Serializing fails only for a path that is not UTF-8. The error is ignored, because a
+        // client's JSON request could not contain such a path either.
+        let inputs = serde_json::to_string(&enclosing(self));
+        command.env(INPUTS_VARIABLE, inputs.unwrap_or_default());
+    }
+
+    /// Like [`remove_secrets`](secrets::remove_secrets), for every configuration that the agent has
+    /// loaded. Call it after generating `TF_ENCRYPTION`, because that loads the configurations
+    /// that the command can reach.
+    pub fn remove_secrets(&self, child: &mut Command) {
+        let loaded = self.resolver.loader.loaded();
+        let configs: Vec<_> = loaded.iter().map(|loaded| &loaded.config).collect();
+        let names = self.environment().iter().map(|(name, _)| name);
+        secrets::remove(names, &configs, child);
+    }
+
+    /// The variables whose `TF_VAR_…` value is set, but hidden from the command.
+    pub(crate) fn hidden_variables(&self) -> Vec<String> {
+        match self.options.shares_environment {
+            true => Vec::new(),
+            false => secret_variables(self),
+        }
+    }
+
+    /// Compares this agent with a client that has the environment `theirs`.
+    pub(crate) fn comparison<'a>(
+        &'a self,
+        providers: &'a KeyProviders<'a>,
+        theirs: &'a Environment,
+    ) -> Comparison<'a> {
+        Comparison {
+            providers,
+            own: self.environment(),
+            theirs,
+            hidden: secret_variables(self),
+        }
+    }
+}
+
+fn new_session(
+    options: &Options,
+    resolver: &Resolver,
+    loaded: &Arc<Loaded>,
+    root: Option<&Session>,
+) -> Session {
+    let Variant {
+        identity,
+        workspace,
+        variables,
+    } = &loaded.variant;
+    // The enclosing agent knows only the backend location that a module is initialized with, so it
+    // is not used if the `states` block adds variables for a particular location.
+    let is_shared = options.uses_enclosing_agent && *variables == StateVariables::default();
+    let enclosing = Client::from_environment(identity)
+        .filter(|_| is_shared)
+        .map(|client| {
+            let mut caller = Caller::new(&resolver.lookup.environment, loaded.config.directory());
+            caller.workspace = workspace.clone().or(caller.workspace);
+            client
+                .calling_as(caller.without_module())
+                .comparing_inputs(true)
+        });
+    Session::new(Arc::clone(loaded), |config| {
+        let mut providers = options.key_providers(config);
+        if enclosing.is_some() {
+            providers = providers.with_agent(enclosing);
+        }
+        match root {
+            Some(root) => providers.sharing_with(root.providers()),
+            None => providers,
+        }
+    })
+}
+
+/// Unlocks the age identities and team keys for `terraform_remote_state` data and, unless
+/// `has_state_key`, for the module's own state. That data is not available yet, so this generates a
+/// new key instead, whose round-trip check causes the same prompts.
+fn unlock_identities(session: &Session, has_state_key: bool) {
+    let config = session.config();
+    let names = config.targets().filter(|name| match name {
+        TargetName::State => !has_state_key,
+        other => matches!(other, TargetName::Remote(_)),
+    });
+    for decision in names.filter_map(|name| session.providers().decide(&name).ok()) {
+        for address in decision.own_providers().filter(|address| {
+            address.kind() == "age" || session.providers().blocks.is_team(address)
+        }) {
+            // Ignore a failure, because the method may never be needed. If it is needed, `tofu`
+            // reports the error.
+            let _ = session.providers().session_key(address);
+        }
+    }
+}
+
+/// The properties that determine whether a backend supports workspaces.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct BackendType {
+    pub(crate) program: OsString,
+    pub(crate) kind: String,
+    /// The names of the backend's settings.
+    pub(crate) settings: BTreeSet<String>,
+}

@@ -5,15 +5,12 @@ use std::path::PathBuf;
 use keyhost_config::lookup;
 use keyhost_secrets::env_path;
 
-use crate::opentofu::unit::find_config;
+use super::unit::standalone::find_config;
+
+pub use super::unit::standalone::named_config;
 
 /// The name of the configuration file in the working directory.
 pub const CONFIG: &str = lookup::FILE_NAME;
-
-/// The configuration that `KEYHOST_CONFIG` names.
-pub fn named_config() -> Option<PathBuf> {
-    env_path::get("KEYHOST_CONFIG")
-}
 
 /// [`named_config`], or else the result of the [lookup], or else [`CONFIG`].
 pub fn config() -> PathBuf {

@@ -10,8 +10,7 @@ use keyhost_config::module::is_module_file;
 use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::{env_path, shown_text};
 
-use crate::opentofu::unit::caller::{canonical, directory_of, resolved};
-use crate::opentofu::unit::tree::repository;
+use super::paths::{canonical, directory_of, repository, resolved};
 
 /// Reads one side of a file's conflict from the index: stage 2 is ours, and 3 is theirs. Returns
 /// `None` if the file has no conflict.

@@ -5,31 +5,41 @@
 //!
 //! `keyhost status` and `keyhost rekey` work on the same list.
 
-mod in_order;
+pub(super) mod environments;
+pub(super) mod root_modules;
+pub(super) mod users;
+
+mod backend_files;
+mod discovery;
+mod evidence;
 mod locate;
 mod scan;
-mod shared;
-mod slots;
-pub(crate) mod users;
-mod verdicts;
 mod visit;
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
-use keyhost_config::Context;
 use keyhost_config::inputs::Inputs;
+use keyhost_config::{Context, workspace};
 
+use super::agent::{Agent, Options};
+use super::encryption::Encryption;
+use super::paths::identity;
+use super::runner::module::Module;
+use super::runner::{Launch, Runner};
+use super::server::Server;
+use super::unit::environment::Environment;
+use super::unit::lookup::Lookup;
+use super::unit::resolver::Unit;
+use super::unit::site;
 use crate::error::{Error, Result};
 use crate::keys::key_provider::key_version::CurrentVersions;
-use crate::opentofu::agent::{Agent, Options, Server};
-use crate::opentofu::tofu::runner::{Launch, Runner};
-use crate::opentofu::tofu::{Encryption, Migration, Module};
-use crate::opentofu::unit::caller::identity;
-pub use crate::opentofu::unit::discovery::Skipped;
-pub use crate::opentofu::unit::gap::Gap;
-use crate::opentofu::unit::location;
+use crate::keys::migration::Migration;
+use users::{SelectedFile, Use};
+
+pub use super::unit::gap::Gap;
+pub use discovery::Skipped;
 #[doc(hidden)]
 pub use visit::{Schedule, Visited};
 
@@ -79,7 +89,7 @@ pub enum Verdict {
 
 /// One backend location of a module or Terragrunt unit.
 pub struct Location {
-    inner: location::Location,
+    inner: site::Location,
     launch: Launch,
     /// The index of this location's server in [`Inventory::servers`].
     server: usize,
@@ -90,7 +100,7 @@ impl Location {
     /// The backend's type and the location of the default workspace in it, without credentials.
     pub fn describe(&self) -> String {
         let backend = &self.inner.site.backend;
-        backend.describe(keyhost_config::workspace::DEFAULT, &self.launch.environment)
+        backend.describe(workspace::DEFAULT, &self.launch.environment)
     }
 
     /// Like [`Location::describe`], with the settings that tell it apart from `others`.
@@ -188,5 +198,46 @@ impl<'a> Inventory<'a> {
         let options = options.context(context.optional_values(self.module_variables.clone()));
         self.servers.push(Server::start(Agent::new(options)?)?);
         Ok(self.servers.len() - 1)
+    }
+
+    /// The rules for finding the configurations below `top`.
+    pub(crate) fn lookup(&self, top: &Path) -> Lookup {
+        let environment = Environment::current();
+        match (self.options)(top, self.inputs.clone()) {
+            Ok(options) => Lookup::new(environment, Some(&options.path), options.lookup),
+            // The search continues without a starting configuration, because the modules below
+            // `top` may have their own.
+            Err(_) => Lookup::new(environment, None, true),
+        }
+    }
+
+    pub(super) fn resolve(&self, location: &Location) -> Result<Unit> {
+        let (resolver, site) = (
+            &self.servers[location.server].agent().resolver,
+            &location.inner.site,
+        );
+        resolver.resolve_site(&resolver.lookup, site.clone(), workspace::DEFAULT)
+    }
+
+    /// How any workspace of an entry uses a key file.
+    pub(crate) fn use_of(&mut self, entry: &Entry, file: SelectedFile<'_>) -> Use {
+        let mut find = || -> Result<Use> {
+            let (server, unit) = match &entry.verdict {
+                Verdict::Covered(location) => (location.server, self.resolve(location)?),
+                _ => {
+                    let server = self.server(&entry.directory)?;
+                    let agent = self.servers[server].agent();
+                    (server, agent.resolve(&agent.caller(&entry.directory))?)
+                }
+            };
+            let (agent, config) = (self.servers[server].agent(), &unit.loaded.config);
+            let is_fixed = matches!(entry.verdict, Verdict::Covered(_))
+                // A gap is about another location, which may have any of the module's keys.
+                && entry.gaps.is_empty()
+                && config.depends_on_location()
+                && !config.depends_on_workspace();
+            Ok(file.use_by(agent, &unit, !is_fixed))
+        };
+        find().unwrap_or(Use::Own)
     }
 }

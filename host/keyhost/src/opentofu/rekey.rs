@@ -2,41 +2,63 @@
 //!
 //! `tofu state rm` with an address that matches nothing locks the state, reads it and saves it,
 //! all in one process and without starting a provider. It writes an unchanged state if a fallback
-//! decrypted it, which [`Access::Rewrite`](super::tofu::Access::Rewrite) ensures.
+//! decrypted it, which [`Access::Rewrite`] ensures.
 //!
-//! A rewrite changes only the key, and can be undone. So it starts with a [snapshot](super::tofu::snapshot), which
+//! A rewrite changes only the key, and can be undone. So it starts with a [snapshot], which
 //! refuses the loss of a field, and a complete copy exists until the result has been read back: a
 //! [`LocalCopy`] that then replaces the file, or a [`SpareCopy`] of a remote state.
 //!
 //! `state pull` followed by `state push` is not safe. No lock is held in between, and `push` skips
 //! its serial check if the stored state is empty, so it would undo a concurrent `destroy`.
 
+pub(super) mod snapshot;
+
+mod error;
+mod local_copy;
+mod spare_copy;
+
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use keyhost_config::method::Method;
+use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
+use keyhost_secrets::crypto::random;
+use keyhost_secrets::message::{Message, message};
 
 use super::agent::Session;
-use super::tofu::local_copy::LocalCopy;
-use super::tofu::snapshot::Snapshot;
-use super::tofu::spare_copy::SpareCopy;
-use super::tofu::{Module, OtherMethod, TofuError};
-use crate::error::{Error, Result};
+use super::agent::journal::Watch;
+use super::encryption::{Access, Encryption};
+use super::git;
+use super::paths::shown;
+use super::runner::error::TofuError;
+use super::runner::messages::NO_MATCH;
+use super::runner::module::Module;
+use super::server::checks::check_own_block;
+use crate::error::{Error, Result, failure};
+use crate::keys::decision::{Circumstances, Key, decide};
+use crate::keys::key_provider::KeyProviders;
+use crate::keys::key_provider::output::Output;
 use crate::keys::key_provider::team::Team;
+use crate::keys::key_provider::team::copies::KeptCopy;
+use crate::keys::key_provider::team::file::KeyFile;
+use crate::keys::key_provider::team::recovery::unrecoverable;
 use crate::keys::key_provider::team::versions::MemberVersion;
+use crate::keys::migration::{Migration, OtherMethod};
 use crate::keys::readers::Readers;
 use crate::keys::state::fallbacks;
-
-mod error;
-mod steps;
+use local_copy::LocalCopy;
+use snapshot::{Snapshot, take_snapshot};
+use spare_copy::SpareCopy;
 
 pub use error::RekeyError;
-use steps::{Goal, Write};
 
 /// The maximum number of attempts to rewrite a state. More than one may be needed, because an apply
 /// can replace the state between the write and its verification.
 const ATTEMPTS: usize = 3;
+
+const LIST: [&str; 3] = ["state", "list", "-no-color"];
 
 /// The result of re-encrypting a state.
 #[derive(Clone, Debug)]
@@ -78,7 +100,7 @@ impl Before {
 
 impl Module<'_> {
     /// Re-encrypts the state of a workspace under the current configuration, or with the method of
-    /// a [`Migration::To`](super::tofu::Migration::To). Returns `None` if the workspace has no state.
+    /// a [`Migration::To`]. Returns `None` if the workspace has no state.
     ///
     /// A state that looks current is rewritten too, because its metadata is not authenticated.
     ///
@@ -107,7 +129,7 @@ impl Module<'_> {
             return Ok(None);
         };
         let (goal, module) = (goal?, &copy.module);
-        let Some(snapshot) = module.snapshot(workspace, lock_timeout)? else {
+        let Some(snapshot) = take_snapshot(module, workspace, lock_timeout)? else {
             return Ok(None);
         };
         module.require_encryption(workspace, &goal)?;
@@ -125,7 +147,7 @@ impl Module<'_> {
         goal: Result<Goal>,
         lock_timeout: Duration,
     ) -> Result<Option<Rekeyed>> {
-        let Some(mut snapshot) = self.snapshot(workspace, lock_timeout)? else {
+        let Some(mut snapshot) = take_snapshot(self, workspace, lock_timeout)? else {
             return Ok(None);
         };
         let (goal, before) = (goal?, Before::of(&snapshot));
@@ -151,7 +173,7 @@ impl Module<'_> {
                 Err(error) => (error, false),
             };
             // The copy may go only if the backend has a readable state, old or new.
-            snapshot = match self.snapshot(workspace, lock_timeout) {
+            snapshot = match take_snapshot(self, workspace, lock_timeout) {
                 Ok(Some(current)) if may_retry && attempts < ATTEMPTS => current,
                 Ok(Some(_)) => return Err(error),
                 Err(error @ Error::Rekey(RekeyError::DropsFields { .. })) => return Err(error),
@@ -175,7 +197,7 @@ impl Module<'_> {
     /// If the state cannot be decrypted, `tofu` would drop one of its fields, or the new key cannot
     /// be created.
     pub fn preview_rekey(&self, workspace: &str) -> Result<Option<Rekeyed>> {
-        let Some(snapshot) = self.snapshot(workspace, self.lock_timeout)? else {
+        let Some(snapshot) = take_snapshot(self, workspace, self.lock_timeout)? else {
             return Ok(None);
         };
         (self.result(workspace, &self.goal(workspace)?, Before::of(&snapshot))).map(Some)
@@ -213,4 +235,143 @@ impl Module<'_> {
             was_unencrypted: before.is_unencrypted,
         })
     }
+
+    /// Determines the encryption that the state must get. A new key is created here, before `tofu`
+    /// takes the lock, because creating it may prompt the user.
+    fn goal(&self, workspace: &str) -> Result<Goal> {
+        let (agent, migration, unit) = (
+            self.runner.agent(),
+            &self.runner.migration,
+            self.unit(workspace)?,
+        );
+        let session = agent.session(&unit.loaded);
+        let (providers, alone) = (session.providers(), Circumstances::default());
+        let named = match decide(providers, &TargetName::State, &alone, migration)?.writer() {
+            Key::Own(named) if !matches!(named.method, Method::Unencrypted) => named.clone(),
+            Key::Other(method) => return Ok(Goal::Other(method.clone())),
+            _ => return Ok(Goal::Other(OtherMethod::Unencrypted)),
+        };
+        let address = named.method.key_provider();
+        let address = address.ok_or_else(|| RekeyError::NoKeyProvider(named.address.clone()))?;
+        if migration.keeps_own_block() {
+            check_own_block(&unit, address, None)?;
+        }
+        let key = agent.encryption_key(&session, address)?;
+        providers.require_own_access(address)?;
+        if let Some(warning) = uncommitted_generation(providers, address) {
+            agent.warn_once(&warning.to_string());
+        }
+        Ok(Goal::Key(key))
+    }
+
+    /// Fails if the program has read the state without calling the agent, as Terraform does. It
+    /// would write plaintext.
+    fn require_encryption(&self, workspace: &str, goal: &Goal) -> Result<()> {
+        match goal {
+            Goal::Other(OtherMethod::Unencrypted) => Ok(()),
+            _ => self.require_key_request(workspace),
+        }
+    }
+
+    /// Has `tofu` rewrite the state. `snapshot` was read without the lock, so the agent withholds a
+    /// state that has gained fields since.
+    fn write(
+        &self,
+        workspace: &str,
+        goal: &Goal,
+        snapshot: &Snapshot,
+        lock_timeout: Duration,
+    ) -> Result<Write> {
+        let migration = match goal {
+            Goal::Key(_) => self.runner.migration.clone(),
+            Goal::Other(method) => Migration::To(method.clone()),
+        };
+        let writing = self.encryption(Access::Rewrite, migration);
+        let address = hex::encode(random::bytes(16).map_err(failure)?);
+        let address = format!("keyhost_rekey.none_{address}");
+        let timeout = format!("-lock-timeout={}ms", lock_timeout.as_millis());
+        // `-lock` overrides an option that a wrapper of `tofu` adds.
+        let arguments = ["state", "rm", "-no-color", "-lock=true", &timeout, &address];
+        let (agent, watch) = (self.runner.agent(), Watch::Allow(snapshot.fields.clone()));
+        let (write, _) = agent
+            .journal
+            .watching(&self.directory(), workspace, watch, || {
+                self.observe(workspace, &writing, &arguments, lock_timeout)
+            });
+        match write? {
+            write if write.has_no_state() => Ok(Write::NoState),
+            write if write.refusals.new_fields => Ok(Write::Withheld),
+            write if write.process.succeeded || write.process.failed_first_with(NO_MATCH) => {
+                Ok(Write::Done)
+            }
+            write => Err(write.error("tofu failed to rewrite the state").into()),
+        }
+    }
+
+    /// Fails unless the state can be read, and has the new encryption.
+    fn read_back(&self, workspace: &str, goal: &Goal, lock_timeout: Duration) -> Result<()> {
+        let read = self.observe(workspace, &self.verifying(goal), &LIST, lock_timeout)?;
+        if !read.process.succeeded {
+            return Err(read.read_back_error().into());
+        }
+        let is_new = match goal {
+            Goal::Key(new) => read.stored == new.metadata && matches!(read.method, Some((_, true))),
+            Goal::Other(_) => read.stored.is_empty(),
+        };
+        Ok(is_new.then_some(()).ok_or(RekeyError::NotVerified)?)
+    }
+
+    /// The settings with which a rewritten state is read back.
+    fn verifying(&self, goal: &Goal) -> Encryption {
+        match goal {
+            Goal::Key(_) => self.encryption(Access::ReadOnly, Migration::None),
+            Goal::Other(method) => {
+                self.encryption(Access::ReadWrite, Migration::To(method.clone()))
+            }
+        }
+    }
+}
+
+/// The encryption that the rewritten state must have.
+enum Goal {
+    /// Encryption with this key of keyhost.
+    Key(Output),
+    Other(OtherMethod),
+}
+
+/// The result of a `tofu` command that rewrites a state.
+enum Write {
+    Done,
+    NoState,
+    /// The agent did not let `tofu` read the state, so nothing was written.
+    Withheld,
+}
+
+/// The warning for encrypting with the provider at `address`, if its team key's generation is not
+/// committed, and no public key could recover the data.
+pub(crate) fn uncommitted_generation(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+) -> Option<Message> {
+    let team = unrecoverable(providers, address)?;
+    let (path, current) = (
+        team.block.path.canonicalize().ok()?,
+        team.file.contents.current().reference,
+    );
+    let has_current =
+        |bytes: Vec<u8>| KeyFile::parse(&bytes, "").is_ok_and(|it| it.contents.has(&current));
+    if !git::is_in_repository(&path) || git::committed(&path).is_some_and(has_current) {
+        return None;
+    }
+    let copy = match KeptCopy::with(&current) {
+        Some(copy) => format!("keyhost has a copy in {}", copy.word()),
+        None => "keyhost has no copy of it".to_owned(),
+    };
+    Some(message!(
+        "generation {} of {} is not committed, and no key can recover the states without it",
+        current.number,
+        shown(&path),
+        cause = copy,
+        help = "commit and push the key file now"
+    ))
 }

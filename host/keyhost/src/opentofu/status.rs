@@ -1,5 +1,9 @@
 //! Reports how a state in its backend is encrypted.
 
+pub(super) mod own_block;
+
+mod added_fields;
+
 use std::collections::BTreeMap;
 
 use keyhost_config::target::TargetName;
@@ -7,17 +11,20 @@ use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text::sanitize;
 use serde::Serialize;
 
+use super::agent::Session;
+use super::encryption::Access;
+use super::runner::module::Module;
+use super::runner::process::Observed;
+use super::server::same_key::warn_about_inputs;
 use crate::error::Result;
 use crate::keys::key_provider::key_version::KeyVersion;
 use crate::keys::key_provider::team::Team;
 use crate::keys::key_provider::team::versions::MemberVersion;
+use crate::keys::migration::Migration;
 use crate::keys::readers::{RECOVERY_KEY, Readers};
 use crate::keys::state::drift::Drift;
 use crate::keys::state::fallbacks;
-use crate::opentofu::agent::Session;
-use crate::opentofu::own_block;
-use crate::opentofu::tofu::observed::Observed;
-use crate::opentofu::tofu::{Access, Migration, Module};
+use added_fields::has_added_fields;
 
 /// The encryption of one state.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -92,7 +99,7 @@ impl Module<'_> {
         let session = self.runner.agent().session(&unit.loaded);
         let mut status = self.compare(workspace, &session)?;
         let providers = session.providers();
-        self.warn_about_inputs(providers);
+        warn_about_inputs(self, providers);
         let address = providers.decide(&TargetName::State)?.team;
         // The secret may have been unlocked for another environment, earlier in this command.
         if let (Some(team), Some(_)) = (&address, &status.team)
@@ -146,7 +153,7 @@ impl Module<'_> {
             };
             status.problems.push(problem.to_owned());
         }
-        if status.method.is_some() && self.has_added_fields(workspace)? {
+        if status.method.is_some() && has_added_fields(self, workspace)? {
             let problem = message!(
                 "it has unencrypted fields that OpenTofu does not write\n  Terragrunt may have taken forged outputs from them",
                 help = "review what the units that depend on it applied; `keyhost rekey` removes the fields"

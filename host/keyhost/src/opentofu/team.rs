@@ -8,7 +8,6 @@ mod draft;
 mod edit;
 mod history;
 mod key_files;
-pub(super) mod loss;
 mod merge;
 mod new_member;
 mod remove;
@@ -29,7 +28,7 @@ use keyhost_config::reference::Address;
 use keyhost_config::source::ConfigError;
 use keyhost_config::target::TargetName;
 use keyhost_policy::kind::PluginKind;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Message, message};
 
 use crate::error::Result;
 use crate::keys::key_provider::KeyProviders;
@@ -38,7 +37,10 @@ use crate::keys::key_provider::team::contents::Contents;
 use crate::keys::key_provider::team::file::KeyFile;
 use crate::keys::key_provider::team::keys::PrivateKeys;
 use crate::keys::key_provider::team::metadata::GenerationRef;
+use crate::keys::key_provider::team::recovery::unrecoverable;
 
+pub use crate::keys::key_provider::team::file::MAXIMUM_SIZE;
+pub use crate::keys::key_provider::team::unlock::Unlocked;
 pub use access::{Access, AccessReport, Step, Who};
 pub use changes::Outcome;
 pub use cleanup::Cleanup;
@@ -48,9 +50,6 @@ pub use retire::Retirement;
 pub use selector::{Selector, recovery_advice};
 pub use setup::{Setup, consequences, is_convertible};
 pub use summary::{GenerationSummary, KeySummary, Summary};
-
-pub use crate::keys::key_provider::team::file::MAXIMUM_SIZE;
-pub use crate::keys::key_provider::team::unlock::Unlocked;
 
 /// The key file of a `key_provider "team"` block.
 pub struct TeamKey<'a> {
@@ -122,6 +121,21 @@ impl<'a> TeamKey<'a> {
     /// The path of the key file.
     pub fn path(&self) -> &Path {
         &self.block.path
+    }
+
+    /// Advises a recovery key if no public key could recover the states.
+    #[doc(hidden)]
+    pub fn missing_recovery_key(&self) -> Option<Message> {
+        let target = self.providers.config.target(&TargetName::State).ok()?;
+        let team = unrecoverable(
+            self.providers,
+            target.methods.first()?.method.key_provider()?,
+        )?;
+        Some(message!(
+            "if {} is lost, no key can recover the states",
+            team.block.name(),
+            help = "add an offline age or SSH public key with `keyhost team add --recovery FILE`"
+        ))
     }
 }
 

@@ -22,7 +22,8 @@ use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::{Purpose, StoredMetadata};
 use crate::keys::key_provider::output::{DecryptionKey, Output};
 use crate::keys::key_provider::remote::RemoteKeys;
-use crate::opentofu::unit::caller::{Caller, identity};
+use crate::opentofu::paths::identity;
+use crate::opentofu::unit::caller::Caller;
 use crate::opentofu::unit::enclosing::SOCKET_VARIABLE;
 use crate::opentofu::unit::environment::Environment;
 
@@ -87,7 +88,7 @@ impl Client {
         self
     }
 
-    pub(super) fn calling_as(self, caller: Caller) -> Self {
+    pub(crate) fn calling_as(self, caller: Caller) -> Self {
         Self { caller, ..self }
     }
 

@@ -20,10 +20,10 @@ pub struct Options {
     pub(crate) inputs: Inputs,
     pub(crate) lookup: bool,
     pub(crate) callbacks: Arc<dyn Callbacks>,
-    pub(super) shares_environment: bool,
+    pub(crate) shares_environment: bool,
     pub(super) context: Context,
     pub(super) uses_enclosing_agent: bool,
-    pub(super) releases_terminal: bool,
+    pub(crate) releases_terminal: bool,
     factory: Arc<Factory>,
 }
 
@@ -103,7 +103,7 @@ impl Options {
         self
     }
 
-    pub(super) fn key_providers<'a>(&self, config: &'a Config) -> KeyProviders<'a> {
+    pub(crate) fn key_providers<'a>(&self, config: &'a Config) -> KeyProviders<'a> {
         (self.factory)(config).with_callbacks(Arc::clone(&self.callbacks))
     }
 }

@@ -5,76 +5,73 @@ use keyhost_config::target::TargetName;
 use keyhost_secrets::file;
 use keyhost_secrets::message::message;
 
-use super::checks::check_saved_plan;
-use super::dispatch::Resolved;
-use super::provide::module_suffix;
-use super::sessions::Agent;
+use super::Agent;
+use super::protocol::Call;
 use crate::error::Result;
 use crate::keys::envelope::Contents;
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::keys::key_provider::team::Team;
 use crate::keys::key_provider::team::error::TeamError;
 use crate::keys::readers::Readers;
 use crate::opentofu::unit::UnitError;
+use crate::opentofu::unit::backend::MAXIMUM_STATE_SIZE;
 use crate::opentofu::unit::caller::Caller;
 use crate::opentofu::unit::command_line::CommandLine;
 use crate::opentofu::unit::environment::Environment;
-use crate::opentofu::unit::local_state::MAXIMUM_SIZE;
-use crate::opentofu::unit::resolver::Unit;
+use crate::opentofu::unit::resolver::{Unit, module_suffix};
 
 const SETTING: &str = "refuse_reader_changes";
 
-impl Agent {
-    /// Warns if the next write changes the state's readers. This is not an error: either the state
-    /// or the checkout is out of date, and only the user knows which.
-    pub(super) fn warn_about_readers(
-        &self,
-        unit: &Unit,
-        stored: &StoredMetadata,
-        new: &StoredMetadata,
-    ) {
-        let (mut stored, mut new) = (Readers::of(stored), Readers::of(new));
-        // A team key needs no warning, because it already refuses a state that is newer than the
-        // checkout's key file.
-        if stored.generation.and(new.generation).is_some() {
-            (stored, new) = (stored.split_team().1, new.split_team().1);
-        }
-        let changes = stored.changes(&new);
-        if changes.is_empty() {
-            return;
-        }
-        let suffix = module_suffix(unit);
-        self.warn_once(
-            &message!(
-                "the next write changes who can read the state{suffix}",
-                causes = changes,
-                help = "run `keyhost rekey` to apply this now; if it is unexpected, update your checkout first"
-            )
-            .to_string(),
-        );
+/// Warns if the next write changes the state's readers. This is not an error: either the state
+/// or the checkout is out of date, and only the user knows which.
+pub(crate) fn warn_about_readers(
+    agent: &Agent,
+    unit: &Unit,
+    stored: &StoredMetadata,
+    new: &StoredMetadata,
+) {
+    let (mut stored, mut new) = (Readers::of(stored), Readers::of(new));
+    // A team key needs no warning, because it already refuses a state that is newer than the
+    // checkout's key file.
+    if stored.generation.and(new.generation).is_some() {
+        (stored, new) = (stored.split_team().1, new.split_team().1);
     }
+    let changes = stored.changes(&new);
+    if changes.is_empty() {
+        return;
+    }
+    let suffix = module_suffix(unit);
+    agent.warn_once(
+        &message!(
+            "the next write changes who can read the state{suffix}",
+            causes = changes,
+            help = "run `keyhost rekey` to apply this now; if it is unexpected, update your checkout first"
+        )
+        .to_string(),
+    );
+}
 
-    /// Refuses a change of readers that `refuse_reader_changes` or a team key forbids. `stored` is
-    /// the state's metadata, which `tofu` may have read from any metadata key.
-    pub(super) fn check_readers(
-        &self,
-        resolved: &Resolved<'_>,
-        stored: &StoredMetadata,
-    ) -> Result<()> {
-        let (call, session) = (resolved.call, self.session(&resolved.unit.loaded));
-        let decision = session.providers().decide(&TargetName::State).ok();
-        let address = decision.and_then(|it| it.writer().own_provider().cloned());
-        let Some(address) = address.filter(|_| call.target == TargetName::State) else {
-            return Ok(());
-        };
-        let new = || Ok(self.encryption_key(&session, &address)?.metadata);
-        match call.is_rekey {
-            true if session.has_team() => check_rekey(stored, &new()?),
-            true => Ok(()),
-            false => {
-                refuse_reader_changes(session.providers(), &address, resolved.caller, stored, new)
-            }
-        }
+/// Refuses a change of readers that `refuse_reader_changes` or a team key forbids. `stored` is
+/// the state's metadata, which `tofu` may have read from any metadata key.
+pub(crate) fn check_readers(
+    agent: &Agent,
+    unit: &Unit,
+    caller: &Caller,
+    call: &Call,
+    stored: &StoredMetadata,
+) -> Result<()> {
+    let session = agent.session(&unit.loaded);
+    let decision = session.providers().decide(&TargetName::State).ok();
+    let address = decision.and_then(|it| it.writer().own_provider().cloned());
+    let Some(address) = address.filter(|_| call.target == TargetName::State) else {
+        return Ok(());
+    };
+    let new = || Ok(agent.encryption_key(&session, &address)?.metadata);
+    match call.is_rekey {
+        true if session.has_team() => check_rekey(stored, &new()?),
+        true => Ok(()),
+        false => refuse_reader_changes(session.providers(), &address, caller, stored, new),
     }
 }
 
@@ -121,7 +118,7 @@ impl KeyProviders<'_> {
         // The block of an earlier release does not say whether a request is for the plan. So the
         // plan's stricter rule applies, unless the plan itself has the current generation.
         let plan = (command().words().last())
-            .and_then(|path| file::read(path.as_ref(), MAXIMUM_SIZE).ok());
+            .and_then(|path| file::read(path.as_ref(), MAXIMUM_STATE_SIZE).ok());
         let target = match plan.map(Contents::of) {
             Some(Ok(Contents::Encrypted(plan)))
                 if Readers::of_envelope(&plan).generation == Readers::of(new).generation =>
@@ -168,4 +165,36 @@ fn blocks_with_setting(providers: &KeyProviders<'_>, address: &Address) -> Vec<A
     blocks
         .filter(|it| providers.config.has_attribute(it, SETTING))
         .collect()
+}
+
+/// Refuses a saved plan if the `stored` metadata, which comes from the plan or its state, lists
+/// different readers from the `new` key. A configuration without a `plan` block is refused too,
+/// because the plan then has no key to compare.
+pub(crate) fn check_saved_plan(
+    providers: &KeyProviders<'_>,
+    target: &TargetName,
+    stored: Option<&StoredMetadata>,
+    new: &StoredMetadata,
+) -> Result<()> {
+    if !providers.config.has_target(&TargetName::Plan) {
+        let cause = "the configuration has no `plan` block, so the plan has no key to compare";
+        return Err(UnitError::SavedPlan(cause.to_owned()).into());
+    }
+    let (mut stored, new) = (stored.map(Readers::of), Readers::of(new));
+    // The plan's generation identifies the key file, so its state may still have an earlier one.
+    if *target == TargetName::State
+        && let Some(generation) = stored.as_mut().and_then(|it| it.generation.as_mut())
+        && let Some(team) = providers.blocks.team_of(&TargetName::Plan)
+        && let contents = &Team::load(providers, &team)?.file.contents
+        && contents.has(generation)
+        && new.generation == Some(contents.current().reference)
+    {
+        *generation = contents.current().reference;
+    }
+    match stored.is_some_and(|stored| stored.differs_from(&new)) {
+        true => {
+            Err(UnitError::SavedPlan("the plan or its state has other readers".to_owned()).into())
+        }
+        false => Ok(()),
+    }
 }

@@ -4,12 +4,10 @@ use std::sync::Arc;
 
 use keyhost_config::target::{NamedMethod, TargetName};
 
-use super::dispatch::Resolved;
-use super::protocol::Keys;
+use super::Agent;
 use super::session::Session;
-use super::sessions::Agent;
 use crate::keys::decision::{Circumstances, Key, Relative, decide};
-use crate::keys::migration::{Migration, OtherMethod};
+use crate::keys::migration::Migration;
 use crate::opentofu::unit::loader::Loaded;
 use crate::opentofu::unit::lookup::Origin;
 use crate::opentofu::unit::resolver::Unit;
@@ -20,72 +18,54 @@ pub(crate) struct Relatives {
     /// Each configuration with those of its methods that may read the data.
     pub(crate) admitted: Vec<(Arc<Session>, Vec<NamedMethod>)>,
     /// Whether `--migrate-from parent` would admit the keys of another file or workspace.
-    pub(super) excludes_parent: bool,
+    pub(crate) excludes_parent: bool,
 }
 
-impl Agent {
-    pub(super) fn relatives(&self, resolved: &Resolved<'_>) -> Relatives {
-        let Resolved {
-            call,
-            caller,
-            lookup,
-            unit,
-        } = resolved;
-        let migration = match call.keys {
-            Keys::WithParents => Migration::From(OtherMethod::Parent),
-            Keys::Usual | Keys::Recovery => Migration::None,
-        };
-        let others = self.resolver.predecessors(lookup, unit);
-        let may_be_elsewhere = unit.may_use_other_location(caller);
-        self.relatives_among(&others, unit, &call.target, &migration, may_be_elsewhere)
-    }
-
-    /// Decides which of the configurations `others` may read a target of `unit`. None may if the
-    /// unit's own target is invalid.
-    pub(crate) fn relatives_among(
-        &self,
-        others: &[Arc<Loaded>],
-        unit: &Unit,
-        target: &TargetName,
-        migration: &Migration,
-        may_be_elsewhere: bool,
-    ) -> Relatives {
-        let (session, own) = (self.session(&unit.loaded), &unit.loaded.variant);
-        let others = Vec::from_iter(others.iter().map(|other| self.session(other)));
-        let relatives = Vec::from_iter(others.iter().map(|other| Relative {
-            providers: other.providers(),
-            is_own: other.identity() == own.identity
-                && other.loaded().variant.variables == own.variables,
-        }));
-        let circumstances = Circumstances {
-            relatives: &relatives,
-            is_dependency: unit.site.origin == Origin::Dependency,
-            may_be_elsewhere,
-            needs_key: session.config().has_target(&TargetName::State),
-        };
-        let Ok(decision) = decide(session.providers(), target, &circumstances, migration) else {
-            return Relatives::default();
-        };
-        let methods_of = |position: usize| {
-            Vec::from_iter(decision.readers.iter().filter_map(|key| match key {
-                Key::Relative(other, named) if *other == position => Some(named.clone()),
-                _ => None,
-            }))
-        };
-        let all = others.iter().enumerate();
-        let admitted = all.map(|(position, other)| (Arc::clone(other), methods_of(position)));
-        let mut excluded = decision.excluded.iter().map(|position| &others[*position]);
-        let is_other_workspace = |other: &Session| {
-            other.config().depends_on_workspace()
-                && self.environment().workspace(other.config().directory()) != unit.workspace
-        };
-        Relatives {
-            admitted: admitted
-                .filter(|(_, methods)| !methods.is_empty())
-                .collect(),
-            excludes_parent: excluded.any(|it| {
-                it.has_targets() && (it.identity() != own.identity || is_other_workspace(it))
-            }),
-        }
+/// Decides which of the configurations `others` may read a target of `unit`. None may if the
+/// unit's own target is invalid.
+pub(crate) fn relatives_among(
+    agent: &Agent,
+    others: &[Arc<Loaded>],
+    unit: &Unit,
+    target: &TargetName,
+    migration: &Migration,
+    may_be_elsewhere: bool,
+) -> Relatives {
+    let (session, own) = (agent.session(&unit.loaded), &unit.loaded.variant);
+    let others = Vec::from_iter(others.iter().map(|other| agent.session(other)));
+    let relatives = Vec::from_iter(others.iter().map(|other| Relative {
+        providers: other.providers(),
+        is_own: other.identity() == own.identity
+            && other.loaded().variant.variables == own.variables,
+    }));
+    let circumstances = Circumstances {
+        relatives: &relatives,
+        is_dependency: unit.site.origin == Origin::Dependency,
+        may_be_elsewhere,
+        needs_key: session.config().has_target(&TargetName::State),
+    };
+    let Ok(decision) = decide(session.providers(), target, &circumstances, migration) else {
+        return Relatives::default();
+    };
+    let methods_of = |position: usize| {
+        Vec::from_iter(decision.readers.iter().filter_map(|key| match key {
+            Key::Relative(other, named) if *other == position => Some(named.clone()),
+            _ => None,
+        }))
+    };
+    let all = others.iter().enumerate();
+    let admitted = all.map(|(position, other)| (Arc::clone(other), methods_of(position)));
+    let mut excluded = decision.excluded.iter().map(|position| &others[*position]);
+    let is_other_workspace = |other: &Session| {
+        other.config().depends_on_workspace()
+            && agent.environment().workspace(other.config().directory()) != unit.workspace
+    };
+    Relatives {
+        admitted: admitted
+            .filter(|(_, methods)| !methods.is_empty())
+            .collect(),
+        excludes_parent: excluded.any(|it| {
+            it.has_targets() && (it.identity() != own.identity || is_other_workspace(it))
+        }),
     }
 }

@@ -8,7 +8,7 @@ use std::{env, path};
 use keyhost_config::Config;
 use keyhost_config::inputs::{Inputs, OWN_PREFIX, Rank, TF_ENCRYPTION};
 
-use super::sessions::Agent;
+use super::Agent;
 use crate::opentofu::unit::enclosing::Enclosing;
 
 /// Removes the variables that hold keyhost's secrets from a command's environment.
@@ -16,7 +16,11 @@ pub fn remove_secrets(config: &Config, child: &mut Command) {
     remove(env::vars_os().map(|(name, _)| name), &[config], child);
 }
 
-fn remove(names: impl Iterator<Item = OsString>, configs: &[&Config], child: &mut Command) {
+pub(super) fn remove(
+    names: impl Iterator<Item = OsString>,
+    configs: &[&Config],
+    child: &mut Command,
+) {
     for name in names {
         let text = name.to_string_lossy();
         if sensitive_variable(configs, &text).is_some()
@@ -41,71 +45,51 @@ fn is_sensitive(configs: &[&Config], variable: &str) -> bool {
     names.any(|name| name == variable)
 }
 
-impl Agent {
-    /// Like [`remove_secrets`], for every configuration that the agent has loaded. Call it after
-    /// generating `TF_ENCRYPTION`, because that loads the configurations that the command can
-    /// reach.
-    pub fn remove_secrets(&self, child: &mut Command) {
-        let loaded = self.resolver.loader.loaded();
-        let configs: Vec<_> = loaded.iter().map(|loaded| &loaded.config).collect();
-        let names = self.environment().iter().map(|(name, _)| name);
-        remove(names, &configs, child);
-    }
+/// The variables whose `TF_VAR_…` value [`Agent::remove_secrets`] removes.
+pub(super) fn secret_variables(agent: &Agent) -> Vec<String> {
+    let loaded = agent.resolver.loader.loaded();
+    let configs: Vec<_> = loaded.iter().map(|loaded| &loaded.config).collect();
+    (agent.environment().iter())
+        .filter_map(|(name, _)| Some(sensitive_variable(&configs, name.to_str()?)?.to_owned()))
+        .collect()
+}
 
-    /// The variables whose `TF_VAR_…` value is set, but hidden from the command.
-    pub(crate) fn hidden_variables(&self) -> Vec<String> {
-        match self.options.shares_environment {
-            true => Vec::new(),
-            false => self.secret_variables(),
+/// Describes the inputs that this agent has and its clients lack.
+pub(crate) fn enclosing(agent: &Agent) -> Enclosing {
+    let (resolver, root) = (&agent.resolver, agent.root());
+    let (inputs, outer) = (
+        &resolver.loader.inputs,
+        resolver.loader.enclosing.clone().unwrap_or_default(),
+    );
+    let loaded = resolver.loader.loaded();
+    let configs: Vec<_> = loaded.iter().map(|loaded| &loaded.config).collect();
+    let is_inherited = |name: &str, rank: Rank| match rank {
+        Rank::ModuleEnvironment => {
+            agent.options.shares_environment || !is_sensitive(&configs, name)
         }
-    }
-
-    /// The variables whose `TF_VAR_…` value [`Agent::remove_secrets`] removes.
-    pub(super) fn secret_variables(&self) -> Vec<String> {
-        let loaded = self.resolver.loader.loaded();
-        let configs: Vec<_> = loaded.iter().map(|loaded| &loaded.config).collect();
-        (self.environment().iter())
-            .filter_map(|(name, _)| Some(sensitive_variable(&configs, name.to_str()?)?.to_owned()))
-            .collect()
-    }
-
-    /// Describes the inputs that this agent has and its clients lack.
-    pub(super) fn enclosing(&self) -> Enclosing {
-        let (resolver, root) = (&self.resolver, self.root());
-        let (inputs, outer) = (
-            &resolver.loader.inputs,
-            resolver.loader.enclosing.clone().unwrap_or_default(),
-        );
-        let loaded = resolver.loader.loaded();
-        let configs: Vec<_> = loaded.iter().map(|loaded| &loaded.config).collect();
-        let is_inherited = |name: &str, rank: Rank| match rank {
-            Rank::ModuleEnvironment => {
-                self.options.shares_environment || !is_sensitive(&configs, name)
-            }
-            _ => rank == Rank::Environment && self.options.shares_environment,
+        _ => rank == Rank::Environment && agent.options.shares_environment,
+    };
+    let (mut variables, mut outranked) = (outer.variables, outer.outranked);
+    for (name, mut sources) in given_values(inputs, root.config()) {
+        let winner = sources.pop();
+        let Some((rank, value)) = winner.filter(|(rank, _)| !is_inherited(&name, *rank)) else {
+            continue;
         };
-        let (mut variables, mut outranked) = (outer.variables, outer.outranked);
-        for (name, mut sources) in given_values(inputs, root.config()) {
-            let winner = sources.pop();
-            let Some((rank, value)) = winner.filter(|(rank, _)| !is_inherited(&name, *rank)) else {
-                continue;
-            };
-            // Only the processes that `tofu` starts get the variables files.
-            let loser = sources.into_iter().rfind(|(other, _)| {
-                *other < rank && (*other == Rank::File || is_inherited(&name, *other))
-            });
-            if let Some((loser, _)) = loser.filter(|(_, it)| it.is_none() || *it != value) {
-                outranked.insert(name.clone(), loser);
-            }
-            variables.insert(name);
+        // Only the processes that `tofu` starts get the variables files.
+        let loser = sources.into_iter().rfind(|(other, _)| {
+            *other < rank && (*other == Rank::File || is_inherited(&name, *other))
+        });
+        if let Some((loser, _)) = loser.filter(|(_, it)| it.is_none() || *it != value) {
+            outranked.insert(name.clone(), loser);
         }
-        Enclosing {
-            config: root.identity().to_owned(),
-            variables,
-            outranked,
-            var_files: inputs.files.iter().flat_map(path::absolute).collect(),
-            is_overridden: root.config().is_overridden() || outer.is_overridden,
-        }
+        variables.insert(name);
+    }
+    Enclosing {
+        config: root.identity().to_owned(),
+        variables,
+        outranked,
+        var_files: inputs.files.iter().flat_map(path::absolute).collect(),
+        is_overridden: root.config().is_overridden() || outer.is_overridden,
     }
 }
 

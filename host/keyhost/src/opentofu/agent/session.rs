@@ -29,7 +29,7 @@ pub struct Session {
     cell: Cell,
     /// Errors held back so that `tofu` goes on to its fallbacks. The last fallback reports them
     /// without a second prompt or KMS request.
-    pub(super) deferred: Mutex<BTreeMap<Address, (StoredMetadata, Error)>>,
+    pub(crate) deferred: Mutex<BTreeMap<Address, (StoredMetadata, Error)>>,
     /// The cached results of `check_given_secrets`, by variable name: the error that forbids
     /// encrypting with the supplied value, or `None` if the value may be used.
     pub(super) given_secrets: Mutex<BTreeMap<String, Option<UnitError>>>,
@@ -84,7 +84,7 @@ impl Session {
     }
 
     /// This configuration's own keys for a target that `tofu` requests a key for.
-    pub(super) fn keys_for(&self, name: &TargetName) -> Result<Decision> {
+    pub(crate) fn keys_for(&self, name: &TargetName) -> Result<Decision> {
         let unit = Circumstances {
             needs_key: true,
             ..Circumstances::default()

@@ -8,14 +8,15 @@ use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
 use crate::error::{Blame, Result};
-pub use crate::keys::credentials::action::CredentialsAction;
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::{Purpose, StoredMetadata};
 use crate::keys::key_provider::output::Output;
-pub use crate::opentofu::agent::SOCKET_VARIABLE as VARIABLE;
-use crate::opentofu::agent::client::Client;
+use crate::opentofu::agent::Client;
 use crate::opentofu::agent::protocol::unexpected_response;
-pub use crate::opentofu::tofu::names::{is_method_key as is_for_runs, metadata_key, provider_name};
+
+pub use super::names::{is_method_key as is_for_runs, metadata_key, provider_name};
+pub use crate::keys::credentials::action::CredentialsAction;
+pub use crate::opentofu::unit::enclosing::SOCKET_VARIABLE as VARIABLE;
 
 /// A request to the agent, sent as one JSON value.
 #[derive(Serialize, Deserialize)]

@@ -4,20 +4,21 @@ use std::path::Path;
 
 use keyhost_config::inputs::Inputs;
 
+use super::discovery::Candidate;
+use super::evidence::Evidence;
 use crate::error::Result;
 use crate::keys::key_provider::key_version::CurrentVersions;
-use crate::opentofu::agent::Server;
-use crate::opentofu::tofu::dependency::Outputs;
-use crate::opentofu::tofu::runner::{Launch, Runner};
-use crate::opentofu::tofu::terragrunt::{Rendered, Terragrunt};
-use crate::opentofu::tofu::{Encryption, Migration, Module};
+use crate::keys::migration::Migration;
+use crate::opentofu::encryption::Encryption;
+use crate::opentofu::paths::canonical;
+use crate::opentofu::runner::module::Module;
+use crate::opentofu::runner::terragrunt::{Outputs, Rendered};
+use crate::opentofu::runner::{Launch, Runner};
+use crate::opentofu::server::Server;
 use crate::opentofu::unit::UnitError;
-use crate::opentofu::unit::caller::canonical;
 use crate::opentofu::unit::command_line::CommandLine;
-use crate::opentofu::unit::discovery::Candidate;
 use crate::opentofu::unit::gap::Gap;
-use crate::opentofu::unit::location::{Evidence, Location};
-use crate::opentofu::unit::site;
+use crate::opentofu::unit::site::{self, Location};
 use crate::opentofu::unit::tree::Listing;
 
 pub(super) struct Located {
@@ -61,7 +62,7 @@ pub(super) fn unit(
     rendered: &Rendered,
     outputs: &mut Outputs,
 ) -> Result<Located> {
-    let (working, launch) = Terragrunt::new(runner, candidate).prepare(rendered, outputs)?;
+    let (working, launch) = candidate.terragrunt(runner).prepare(rendered, outputs)?;
     let evidence = Evidence {
         module: site::Module {
             source: &candidate.source,
@@ -117,7 +118,7 @@ impl<'a> Module<'a> {
         };
         let located = if candidate.listing.is_unit() {
             let outputs = &mut Outputs::default();
-            let rendered = Terragrunt::new(&runner, &candidate).render(outputs)?;
+            let rendered = candidate.terragrunt(&runner).render(outputs)?;
             unit(
                 &runner,
                 &candidate,

@@ -1,4 +1,4 @@
-//! Searches directories, and generates the Terragrunt stacks in them.
+//! Searches directories, generates the Terragrunt stacks in them, and gives each a verdict.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
@@ -6,17 +6,22 @@ use std::path::{Path, PathBuf};
 
 use keyhost_config::module_values::encryption_variables;
 
-use super::verdicts::Progress;
-use super::{Entry, Inventory, Skipped};
+use super::discovery::{Candidate, Found, search};
+use super::locate::{self, Located};
+use super::users::{SelectedFile, Use};
+use super::{Entry, Gap, Inventory, Location, Skipped, Verdict};
+use crate::error::Result;
 use crate::keys::key_provider::cache::lock;
-use crate::opentofu::tofu::terragrunt::Terragrunt;
-use crate::opentofu::unit::caller::{canonical, identity};
-use crate::opentofu::unit::discovery::{Found, search};
-use crate::opentofu::unit::environment::Environment;
+use crate::opentofu::paths::{canonical, identity};
+use crate::opentofu::runner::terragrunt::Outputs;
+use crate::opentofu::unit::UnitError;
+use crate::opentofu::unit::gap::{Sign, Suggestion};
 use crate::opentofu::unit::lookup::Lookup;
+use crate::opentofu::unit::resolver::Unit;
+use crate::opentofu::unit::tree::STACK_DIRECTORY;
 
 /// The result of searching one directory.
-pub(super) struct Searched<'a> {
+struct Searched<'a> {
     pub(super) top: &'a Path,
     pub(super) lookup: Lookup,
     pub(super) found: BTreeMap<PathBuf, Found>,
@@ -60,17 +65,6 @@ impl Inventory<'_> {
         Searched { top, lookup, found }
     }
 
-    /// The rules for finding the configurations below `top`.
-    pub(crate) fn lookup(&self, top: &Path) -> Lookup {
-        let environment = Environment::current();
-        match (self.options)(top, self.inputs.clone()) {
-            Ok(options) => Lookup::new(environment, Some(&options.path), options.lookup),
-            // The search continues without a starting configuration, because the modules below
-            // `top` may have their own.
-            Err(_) => Lookup::new(environment, None, true),
-        }
-    }
-
     /// Lets `--var` name a variable that only a module declares, for its backend or for the method
     /// of a migration.
     fn allow_module_values(&mut self, searches: &[Searched<'_>]) {
@@ -97,8 +91,7 @@ impl Inventory<'_> {
                 continue;
             };
             let server = self.server(path);
-            match server.and_then(|server| Terragrunt::new(&self.runner(server), stack).generate())
-            {
+            match server.and_then(|server| stack.terragrunt(&self.runner(server)).generate()) {
                 Ok(true) => generated.push(path),
                 Ok(false) => others.push((path.clone(), Found::Skipped(Skipped::Template))),
                 Err(error) => others.push((path.clone(), Found::Failed(error))),
@@ -115,6 +108,186 @@ impl Inventory<'_> {
         }
         searched.found.extend(others);
     }
+
+    fn verdicts(
+        &mut self,
+        searched: Searched<'_>,
+        progress: &mut Progress,
+    ) -> BTreeMap<PathBuf, Judged> {
+        let Searched { top, lookup, found } = searched;
+        let is_unit = |found: &Found| found.candidate().is_some_and(|it| it.listing.is_unit());
+        let (units, others): (Vec<_>, Vec<_>) = found.into_iter().partition(|(_, it)| is_unit(it));
+        // An excluded or unreadable directory may hold units too.
+        let hidden = others.iter().filter(|(_, it)| it.candidate().is_none());
+        let generated = hidden.filter(|(path, _)| path.iter().any(|it| it == STACK_DIRECTORY));
+        let parents =
+            (units.iter().chain(generated)).flat_map(|(path, _)| path.ancestors().skip(1));
+        let parents: BTreeSet<_> = parents.map(Path::to_owned).collect();
+        let (mut verdicts, mut has_root) = (BTreeMap::new(), false);
+        let skipped = |reason| Ok(Judged::from(Verdict::Skipped(reason)));
+        // Terragrunt units come first, because a module that only serves as a unit's source is
+        // skipped.
+        for (path, found) in units.into_iter().chain(others) {
+            let identify = |it: &Candidate| match it.listing.is_unit() {
+                true => it.logical_path(&lookup.environment),
+                false => it.source.clone(),
+            };
+            let source = found.candidate().map(identify);
+            let result = match found {
+                Found::Skipped(reason) => skipped(reason),
+                Found::Failed(error) => Err(error),
+                Found::Directory(it) if progress.listed.contains(&identify(&it)) => {
+                    Ok(Judged::default())
+                }
+                Found::Directory(it) if it.listing.is_unit() => {
+                    self.unit(&path, &it, parents.contains(&path), progress)
+                }
+                Found::Directory(it) if !it.listing.is_module() => {
+                    if parents.contains(&path) || !it.declared.locations.is_empty() {
+                        continue;
+                    }
+                    skipped(Skipped::EmptyStack)
+                        .map(|judged| judged.with_gap(&it, Sign::EmptyStack))
+                }
+                Found::Directory(it)
+                    if progress.sources.contains(&it.source)
+                        && !it.is_in_use(&lookup.environment) =>
+                {
+                    skipped(Skipped::Source)
+                }
+                Found::Directory(it) if !it.is_root_module(&lookup.environment) => {
+                    let judged = match path == top {
+                        true => self.module(&path, &it),
+                        false => skipped(Skipped::NoState),
+                    };
+                    judged.map(|judged| match it.encrypts_state() {
+                        true => judged.with_gap(&it, Sign::NoBackend),
+                        false => judged,
+                    })
+                }
+                Found::Directory(it) => self.module(&path, &it),
+            };
+            let judged = result.unwrap_or_else(|error| Verdict::Unknown(error).into());
+            match judged.verdicts[..] {
+                [Verdict::Skipped(_)] if !judged.gaps.is_empty() => has_root = true,
+                [Verdict::Skipped(Skipped::NoState | Skipped::Link | Skipped::Repository)] => {}
+                [Verdict::Skipped(_)] => has_root = true,
+                _ => {
+                    has_root = true;
+                    progress.listed.extend(source);
+                }
+            }
+            verdicts.insert(path, judged);
+        }
+        if !has_root {
+            let verdict = Verdict::Unknown(UnitError::NoModule.into());
+            verdicts.insert(top.to_owned(), verdict.into());
+        }
+        verdicts
+    }
+
+    fn module(&mut self, path: &Path, candidate: &Candidate) -> Result<Judged> {
+        let server = self.server(path)?;
+        let located = locate::module(&self.runner(server), candidate, &self.inputs)?;
+        Ok(self.covered(server, located))
+    }
+
+    fn unit(
+        &mut self,
+        path: &Path,
+        candidate: &Candidate,
+        has_units_below: bool,
+        progress: &mut Progress,
+    ) -> Result<Judged> {
+        let server = self.server(path)?;
+        let runner = self.runner(server);
+        let terragrunt = candidate.terragrunt(&runner);
+        let is_own_unit = candidate.listing.is_module() || !candidate.declared.locations.is_empty();
+        if has_units_below && !is_own_unit && terragrunt.is_included()? {
+            return Ok(Verdict::Skipped(Skipped::Included).into());
+        }
+        let Some(rendered) = terragrunt.render(&mut progress.outputs)? else {
+            return Ok(Verdict::Skipped(Skipped::Template).into());
+        };
+        progress.sources.extend(rendered.source.clone());
+        let located = locate::unit(&runner, candidate, &rendered, &mut progress.outputs)?;
+        Ok(self.covered(server, located))
+    }
+
+    /// Returns a verdict for each location. A location is covered only if its configuration can be
+    /// resolved.
+    fn covered(&self, server: usize, located: Located) -> Judged {
+        let Located {
+            locations,
+            gaps,
+            launch,
+        } = located;
+        let mut warning = gaps.first().map(Gap::to_string);
+        let verdict = |inner| {
+            let location = Location {
+                inner,
+                launch: launch.clone(),
+                server,
+                warning: warning.take(),
+            };
+            match self.resolve(&location) {
+                Ok(unit) => {
+                    for warning in unit.loaded.config.warnings() {
+                        self.servers[server].agent().warn_once(warning);
+                    }
+                    Verdict::Covered(Box::new(location))
+                }
+                Err(error) => Verdict::Unknown(error),
+            }
+        };
+        let verdicts = locations.into_iter().map(verdict).collect();
+        Judged { verdicts, gaps }
+    }
+
+    /// Entries that share a location but not a configuration become unknown, because rekeying the
+    /// state for one would lock out the other. With one configuration, the later entry gets a gap,
+    /// because its real location may be another.
+    fn check_shared_locations(&self, entries: &mut [Entry]) {
+        let mut users: BTreeMap<String, Vec<User>> = BTreeMap::new();
+        for (position, entry) in entries.iter().enumerate() {
+            if let Verdict::Covered(location) = &entry.verdict
+                && let Ok(unit) = self.resolve(location)
+            {
+                users.entry(location.describe()).or_default().push(User {
+                    position,
+                    unit,
+                    is_declared: location.inner.is_declared,
+                });
+            }
+        }
+        for (location, users) in users {
+            for user in &users {
+                let entry = &mut entries[user.position];
+                let mut others = users.iter().filter(|other| user.shares_location(other));
+                let variant = &user.unit.loaded.variant;
+                if let Some(other) = others.clone().find(|it| it.unit.loaded.variant != *variant) {
+                    let (other, location) = (other.unit.site.source().to_owned(), location.clone());
+                    let error = UnitError::SharedState { other, location };
+                    entry.verdict = Verdict::Unknown(error.into());
+                } else if let Some(first) = others.find(|it| it.position < user.position) {
+                    entry.gaps.extend(user.gap(first, &location));
+                }
+            }
+        }
+    }
+
+    fn skip_other_keys(&mut self, entries: &mut [Entry]) {
+        let Some(path) = self.key_file.clone() else {
+            return;
+        };
+        for entry in entries {
+            let is_skipped = matches!(entry.verdict, Verdict::Skipped(_)) && entry.gaps.is_empty();
+            if !is_skipped && self.use_of(entry, SelectedFile::at(&path)) != Use::Own {
+                entry.verdict = Verdict::Skipped(Skipped::OtherKey);
+                entry.gaps.clear();
+            }
+        }
+    }
 }
 
 /// The configuration of the searched directories, if they all have the same one. The
@@ -126,4 +299,70 @@ fn named_configuration(searches: &[Searched<'_>]) -> Option<PathBuf> {
     };
     let mut configs: BTreeSet<_> = searches.iter().map(nearest).collect();
     configs.pop_first().flatten().filter(|_| configs.is_empty())
+}
+
+/// The intermediate results of one scan.
+#[derive(Default)]
+struct Progress {
+    outputs: Outputs,
+    /// The local sources of Terragrunt units.
+    sources: BTreeSet<PathBuf>,
+    /// The absolute paths of the directories that were already examined and not skipped, so
+    /// that none is listed twice.
+    listed: BTreeSet<PathBuf>,
+}
+
+/// The verdicts and gaps of one directory.
+#[derive(Default)]
+struct Judged {
+    verdicts: Vec<Verdict>,
+    pub(super) gaps: Vec<Gap>,
+}
+
+impl From<Verdict> for Judged {
+    fn from(verdict: Verdict) -> Self {
+        Self {
+            verdicts: vec![verdict],
+            gaps: Vec::new(),
+        }
+    }
+}
+
+impl Judged {
+    fn with_gap(mut self, candidate: &Candidate, sign: fn(Suggestion) -> Sign) -> Self {
+        let suggestion = Suggestion::new(&candidate.declared, &candidate.source);
+        self.gaps
+            .push(Gap::new(&candidate.source, sign(suggestion)));
+        self
+    }
+}
+
+/// A covered entry.
+struct User {
+    position: usize,
+    unit: Unit,
+    is_declared: bool,
+}
+
+impl User {
+    /// Both have the same description already.
+    fn shares_location(&self, other: &Self) -> bool {
+        let (first, second) = (&self.unit.site.backend, &other.unit.site.backend);
+        // Local backends with the same `path` share the default workspace's state. `covers` would
+        // miss that if they differ in `workspace_dir`.
+        first.is_local() || first.covers(second) && second.covers(first)
+    }
+
+    /// Declarations settle a shared location, unless it comes from the environment, which may be
+    /// another one for each module.
+    fn gap(&self, other: &Self, location: &str) -> Option<Gap> {
+        let variable = self.unit.site.backend.location_variable();
+        let sign = Sign::SharedLocation {
+            other: other.unit.site.source().to_owned(),
+            location: location.to_owned(),
+            variable,
+        };
+        let is_settled = self.is_declared && other.is_declared && variable.is_none();
+        (!is_settled).then(|| Gap::new(self.unit.site.source(), sign))
+    }
 }

@@ -4,12 +4,11 @@ use std::path::Path;
 
 use keyhost_config::target::{NamedMethod, TargetName};
 
-use super::{Entry, Inventory, Skipped, Verdict};
-use crate::error::Result;
 use crate::keys::key_provider::team::TeamBlock;
 use crate::keys::migration::{Migration, OtherMethod};
+use crate::opentofu::agent::relatives::relatives_among;
 use crate::opentofu::agent::{Agent, Session};
-use crate::opentofu::unit::caller::{canonical, directory_of};
+use crate::opentofu::paths::{canonical, directory_of};
 use crate::opentofu::unit::resolver::Unit;
 
 /// How a module's configurations relate to a key file.
@@ -28,53 +27,16 @@ pub(crate) enum Use {
     None,
 }
 
-impl Inventory<'_> {
-    /// How any workspace of an entry uses a key file.
-    pub(crate) fn use_of(&mut self, entry: &Entry, file: KeyFile<'_>) -> Use {
-        let mut find = || -> Result<Use> {
-            let (server, unit) = match &entry.verdict {
-                Verdict::Covered(location) => (location.server, self.resolve(location)?),
-                _ => {
-                    let server = self.server(&entry.directory)?;
-                    let agent = self.servers[server].agent();
-                    (server, agent.resolve(&agent.caller(&entry.directory))?)
-                }
-            };
-            let (agent, config) = (self.servers[server].agent(), &unit.loaded.config);
-            let is_fixed = matches!(entry.verdict, Verdict::Covered(_))
-                // A gap is about another location, which may have any of the module's keys.
-                && entry.gaps.is_empty()
-                && config.depends_on_location()
-                && !config.depends_on_workspace();
-            Ok(file.use_by(agent, &unit, !is_fixed))
-        };
-        find().unwrap_or(Use::Own)
-    }
-
-    pub(super) fn skip_other_keys(&mut self, entries: &mut [Entry]) {
-        let Some(path) = self.key_file.clone() else {
-            return;
-        };
-        for entry in entries {
-            let is_skipped = matches!(entry.verdict, Verdict::Skipped(_)) && entry.gaps.is_empty();
-            if !is_skipped && self.use_of(entry, KeyFile::at(&path)) != Use::Own {
-                entry.verdict = Verdict::Skipped(Skipped::OtherKey);
-                entry.gaps.clear();
-            }
-        }
-    }
-}
-
 /// The team key file that a command works on.
 #[derive(Clone, Copy)]
-pub(crate) struct KeyFile<'a> {
+pub(crate) struct SelectedFile<'a> {
     pub(crate) path: &'a Path,
     /// The identity of a configuration that the command edits too. The edit affects all users of
     /// that configuration, so they count whichever key file it selects for them.
     pub(crate) edited: Option<&'a Path>,
 }
 
-impl<'a> KeyFile<'a> {
+impl<'a> SelectedFile<'a> {
     pub(super) fn at(path: &'a Path) -> Self {
         Self { path, edited: None }
     }
@@ -105,7 +67,7 @@ impl<'a> KeyFile<'a> {
         });
         let is_used_with = |migration: Migration| {
             let found =
-                agent.relatives_among(&parents, unit, &TargetName::State, &migration, false);
+                relatives_among(agent, &parents, unit, &TargetName::State, &migration, false);
             (found.admitted.iter()).any(|(session, methods)| is_used(session, methods))
         };
         if is_used_with(Migration::None) {

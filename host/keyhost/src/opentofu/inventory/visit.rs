@@ -1,24 +1,23 @@
 //! Works on many states in parallel, and reports them in the order of the inventory.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use std::num::NonZeroUsize;
 use std::ops::ControlFlow;
 use std::path::PathBuf;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Condvar, Mutex, PoisonError};
 use std::time::Duration;
 
 use keyhost_secrets::threads;
 
-use super::in_order::{InOrder, Position};
-use super::slots::{Purpose, Slots};
-use super::users::{KeyFile, Use};
+use super::users::{SelectedFile, Use};
 use super::{Entry, Gap, Inventory, Location, Verdict};
 use crate::error::{Error, Result};
 use crate::keys::key_provider::cache::lock;
-use crate::opentofu::tofu::runner::Runner;
-use crate::opentofu::tofu::{Module, TofuError};
+use crate::opentofu::runner::Runner;
+use crate::opentofu::runner::error::TofuError;
+use crate::opentofu::runner::module::Module;
 
 /// The settings of [`Inventory::visit`].
 pub struct Schedule<'a> {
@@ -67,7 +66,7 @@ impl Inventory<'_> {
             slots: Slots::new(jobs),
             runners,
             jobs,
-            key_file: self.key_file.as_deref().map(KeyFile::at),
+            key_file: self.key_file.as_deref().map(SelectedFile::at),
             is_cancelled: AtomicBool::new(false),
             output: Mutex::new((InOrder::new(), &mut report)),
             work: &work,
@@ -113,7 +112,7 @@ struct Visit<'a, T> {
     schedule: &'a Schedule<'a>,
     jobs: usize,
     slots: Slots,
-    key_file: Option<KeyFile<'a>>,
+    key_file: Option<SelectedFile<'a>>,
     is_cancelled: AtomicBool,
     work: &'a Work<'a, T>,
     output: Mutex<Output<'a, T>>,
@@ -228,4 +227,114 @@ fn concerns_backend(error: &Error) -> bool {
         error,
         Error::Rekey(_) | Error::Tofu(TofuError::Failed { .. } | TofuError::Locked { .. })
     )
+}
+
+/// The position of a result: number `part` of the `parts` results of entry `entry`.
+#[derive(Clone, Copy)]
+struct Position {
+    pub(super) entry: usize,
+    pub(super) part: usize,
+    parts: usize,
+}
+
+/// Puts results that finish in any order back in order: by inventory entry, then by workspace.
+struct InOrder<T> {
+    next: (usize, usize),
+    /// The values that `add` has not returned yet, keyed by `(entry, part)`. Each is stored with
+    /// the `parts` of its `Position`.
+    waiting: BTreeMap<(usize, usize), (T, usize)>,
+}
+
+impl<T> InOrder<T> {
+    pub(super) fn new() -> Self {
+        Self {
+            next: (0, 0),
+            waiting: BTreeMap::new(),
+        }
+    }
+
+    /// Adds a value. Returns, in order, the values whose predecessors have now all arrived.
+    fn add(&mut self, position: Position, value: T) -> Vec<T> {
+        let Position { entry, part, parts } = position;
+        self.waiting.insert((entry, part), (value, parts));
+        let mut ready = Vec::new();
+        while let Some((value, parts)) = self.waiting.remove(&self.next) {
+            ready.push(value);
+            self.next = match self.next {
+                (entry, part) if part + 1 < parts => (entry, part + 1),
+                (entry, _) => (entry + 1, 0),
+            };
+        }
+        ready
+    }
+}
+
+/// The job that holds a slot. Two jobs with equal purposes never run at the same time.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Purpose {
+    /// Configuring the backend of the inventory entry with this index.
+    Entry(usize),
+    /// Working on the state in this location.
+    State(String),
+}
+
+/// Limits how many `tofu` processes run at once, and allows only one per state.
+struct Slots {
+    usage: Mutex<Usage>,
+    changed: Condvar,
+}
+
+struct Usage {
+    limit: usize,
+    taken: BTreeSet<Purpose>,
+}
+
+/// Frees its slot when dropped.
+struct Slot<'a>(&'a Slots, Purpose);
+
+impl Slots {
+    pub(super) fn new(limit: usize) -> Self {
+        let taken = BTreeSet::new();
+        Self {
+            usage: Mutex::new(Usage { limit, taken }),
+            changed: Condvar::new(),
+        }
+    }
+
+    fn set_limit(&self, limit: usize) {
+        lock(&self.usage).limit = limit;
+        self.changed.notify_all();
+    }
+
+    /// Waits until a slot is free and no other job has the same purpose.
+    pub(super) fn take(&self, purpose: Purpose) -> Slot<'_> {
+        let usage = self.changed.wait_while(lock(&self.usage), |usage| {
+            usage.taken.len() >= usage.limit || usage.taken.contains(&purpose)
+        });
+        let mut usage = usage.unwrap_or_else(PoisonError::into_inner);
+        usage.taken.insert(purpose.clone());
+        Slot(self, purpose)
+    }
+}
+
+impl Drop for Slot<'_> {
+    fn drop(&mut self) {
+        lock(&self.0.usage).taken.remove(&self.1);
+        self.0.changed.notify_all();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{InOrder, Position};
+
+    #[test]
+    fn a_value_is_released_as_soon_as_all_earlier_ones_are() {
+        let mut order = InOrder::new();
+        let mut add = |entry, part, parts, name| order.add(Position { entry, part, parts }, name);
+        assert!(add(1, 1, 2, "b2").is_empty());
+        assert_eq!(add(0, 0, 1, "a"), ["a"]);
+        assert!(add(2, 0, 1, "c").is_empty());
+        assert_eq!(add(1, 0, 2, "b1"), ["b1", "b2", "c"]);
+    }
 }

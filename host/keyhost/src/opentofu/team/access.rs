@@ -17,24 +17,23 @@ use keyhost_config::workspace;
 use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::message::{Explain, Message, message};
 
-use super::key_files;
 use super::retire::incomplete_checkout;
 use super::setup::recipients;
-use super::{Selector, TeamKey};
+use super::{Selector, TeamKey, key_files};
 use crate::error::Result;
 use crate::keys::migration::Migration;
 use crate::keys::readers::Recipient;
 use crate::keys::recovery;
 use crate::keys::state::fallbacks;
+use crate::opentofu::agent::relatives::relatives_among;
 use crate::opentofu::agent::{Agent, Session};
+use crate::opentofu::inventory::root_modules::find_unused_modules;
 use crate::opentofu::inventory::{Gap, Inventory};
-use crate::opentofu::tofu::{Module, Status};
-use crate::opentofu::unit::caller::{canonical, directory_of, identity, resolved};
-use crate::opentofu::unit::error::shown;
+use crate::opentofu::paths::{canonical, directory_of, identity, repository, resolved, shown};
+use crate::opentofu::runner::module::Module;
+use crate::opentofu::status::Status;
 use crate::opentofu::unit::gap::Sign;
-use crate::opentofu::unit::root_modules::find_unused_modules;
 use crate::opentofu::unit::site::StateVariables;
-use crate::opentofu::unit::tree::repository;
 
 pub use person::Who;
 pub use report::{AccessReport, Step};
@@ -112,7 +111,7 @@ impl Module<'_> {
             TargetName::Remote(String::new()),
         ] {
             let relatives =
-                agent.relatives_among(&parents, &unit, &target, &Migration::None, false);
+                relatives_among(agent, &parents, &unit, &target, &Migration::None, false);
             for (parent, _) in relatives.admitted {
                 access.add_config(agent, &parent, false);
             }

@@ -19,7 +19,7 @@ use crate::keys::key_provider::team::member::describe_services;
 use crate::keys::key_provider::team::metadata::GenerationRef;
 use crate::keys::key_provider::team::secrets::{self, Secrets};
 use crate::keys::key_provider::team::unlock::Effort;
-use crate::opentofu::unit::caller::canonical;
+use crate::opentofu::paths::canonical;
 
 /// Keeps other `keyhost team` commands from writing the file.
 pub(super) struct Lock {

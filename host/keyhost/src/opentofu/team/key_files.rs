@@ -10,17 +10,13 @@ use keyhost_config::lookup::FILE_NAME;
 use keyhost_secrets::message::{Explain, Message};
 use memchr::memmem;
 
-use super::TeamKey;
 use crate::error::Error;
-use crate::keys::key_provider::team::contents::Contents;
 use crate::keys::key_provider::team::copies;
-use crate::keys::key_provider::team::file::{HEADER, KeyFile};
+use crate::keys::key_provider::team::file::HEADER;
+use crate::opentofu::paths::{canonical, resolved};
 use crate::opentofu::unit::UnitError;
-use crate::opentofu::unit::caller::{canonical, resolved};
-use crate::opentofu::unit::environment::Environment;
-use crate::opentofu::unit::error::shown;
 use crate::opentofu::unit::lookup::Lookup;
-use crate::opentofu::unit::tree::{Listing, repository};
+use crate::opentofu::unit::tree::Listing;
 
 /// Leaves room for a byte order mark or a conflict marker before the header.
 const HEAD_LENGTH: u64 = 64;
@@ -80,36 +76,4 @@ fn has_header(path: &Path) -> io::Result<bool> {
         File::open(path)?.take(HEAD_LENGTH).read_to_end(&mut head)?;
     }
     Ok(memmem::find(&head, HEADER.as_bytes()).is_some())
-}
-
-impl TeamKey<'_> {
-    /// The unauthenticated contents of the repository's other key files.
-    pub(super) fn other_files(&self) -> impl Iterator<Item = (PathBuf, Contents)> {
-        let (own, directory) = (
-            resolved(self.path()),
-            canonical(self.providers.config.directory()),
-        );
-        let lookup = Lookup::new(Environment::current(), None, true);
-        let all = search(&lookup, repository(&directory).unwrap_or(&directory)).key_files;
-        let others = all.into_iter().filter(move |path| *path != own);
-        others.filter_map(|path| KeyFile::read(&path).ok().map(|file| (path, file.contents)))
-    }
-
-    /// One line for each key in another key file that has the fingerprint or the name of a holder
-    /// whom the current generation removed.
-    pub fn removed_but_listed_elsewhere(&self) -> Vec<String> {
-        let own = KeyFile::read(self.path());
-        let removed = own
-            .as_ref()
-            .map_or(&[][..], |it| &it.contents.current().removed);
-        let mut lines = Vec::new();
-        for (path, contents) in self.other_files() {
-            for holder in contents.holders() {
-                if (removed.iter()).any(|it| it.id == holder.id() || it.name == holder.name()) {
-                    lines.push(format!("{} still lists {holder}", shown(&path)));
-                }
-            }
-        }
-        lines
-    }
 }

@@ -2,9 +2,7 @@
 //! with the user's credentials, or refuses.
 
 mod generations;
-mod holders;
 pub(super) mod plan;
-mod report;
 
 use keyhost_secrets::message::{Message, message};
 
@@ -13,7 +11,7 @@ use super::changes::{self, Outcome};
 use super::draft::Draft;
 use super::remove::{Confirm, confirm_revoked};
 use crate::error::{Error, Result};
-use crate::keys::key_provider::team::contents::{Contents, Member};
+use crate::keys::key_provider::team::contents::{Contents, Generation, Member};
 use crate::keys::key_provider::team::error::{TeamError, refused};
 use crate::keys::key_provider::team::file::KeyFile;
 use crate::opentofu::git;
@@ -47,7 +45,7 @@ impl TeamKey<'_> {
         }
         let plan = Plan::new(&ours.contents, &theirs.contents);
         let draft = self.carry_out(&plan, [&ours, &theirs], confirm)?;
-        let mut outcome = report::outcome(&ours, &theirs, &plan, &draft.contents);
+        let mut outcome = outcome(&ours, &theirs, &plan, &draft.contents);
         let is_ours = changes::describe(&ours.contents, &draft.contents).is_empty()
             && ours.contents.generations == draft.contents.generations;
         if other.is_none() || !is_ours {
@@ -223,4 +221,42 @@ fn undecided(entry: &Member, side: &str, cause: Message) -> Error {
         cause = cause.without_help(),
         help = "merge with access to the current passphrase or key; if you have it, run `keyhost team add {address}` on that version's branch, and merge again"
     ))
+}
+
+/// `result` is the plan's result, with its new generation.
+fn outcome(ours: &KeyFile, theirs: &KeyFile, plan: &Plan, result: &Contents) -> Outcome {
+    let sides = [&ours.contents, &theirs.contents];
+    let mut lines = changes::describe(&ours.contents, result);
+    let other = changes::of_access(&theirs.contents, result).into_iter();
+    let other: Vec<_> = other.chain(retirements(&theirs.contents, result)).collect();
+    if !other.is_empty() {
+        lines.push(format!("compared with {}:", theirs.name));
+        lines.extend(other.iter().map(|line| format!("  {line}")));
+    }
+    for id in &plan.superseded {
+        lines.push(format!("kept the newer entry of member {id}; if the older one has another key, that loses access"));
+    }
+    for exposure in &plan.exposures {
+        let (number, names) = (exposure.generation.number, &exposure.names);
+        let line = format!("generation {number} is retired, because {names} may know it");
+        if !lines.contains(&line) {
+            lines.push(line);
+        }
+    }
+    let has_moved = |side: &&Contents| side.current().reference != result.current().reference;
+    Outcome {
+        changes: lines,
+        needs_rekey: sides.iter().any(has_moved) && result.accepted().next().is_some(),
+        retires_states: (sides.iter()).any(|side| retirements(side, result).next().is_some()),
+        warnings: Vec::new(),
+    }
+}
+
+fn retirements<'a>(side: &'a Contents, result: &'a Contents) -> impl Iterator<Item = String> + 'a {
+    let is_retired = |own: &&Generation| {
+        let merged = result.position(&own.reference);
+        !own.is_retired && merged.is_some_and(|it| result.generations[it].is_retired)
+    };
+    let retired = side.generations.iter().filter(is_retired);
+    retired.map(|it| format!("retired generation {}", it.reference.number))
 }

@@ -9,8 +9,8 @@ use keyhost_secrets::message::shell_word;
 
 use super::TeamKey;
 use crate::opentofu::agent::{Agent, Session};
-use crate::opentofu::tofu::Module;
-use crate::opentofu::unit::error::shown;
+use crate::opentofu::paths::shown;
+use crate::opentofu::runner::module::Module;
 
 /// The inputs that select a key file.
 #[derive(Clone, PartialEq)]

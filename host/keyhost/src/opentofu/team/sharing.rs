@@ -1,6 +1,7 @@
 //! The other configurations that a change of the key file affects.
 
 use std::collections::BTreeSet;
+use std::io::Read;
 use std::iter;
 use std::path::{Path, PathBuf};
 
@@ -10,14 +11,15 @@ use keyhost_config::{Config, Context};
 use keyhost_native::Settings;
 use keyhost_secrets::message::message;
 
+use super::key_files::search;
 use super::{NewMember, TeamKey};
 use crate::error::Result;
 use crate::keys::key_provider::team::contents::{Contents, Holder, Member};
 use crate::keys::key_provider::team::error::refused;
+use crate::keys::key_provider::team::file::KeyFile;
 use crate::keys::key_provider::team::{FILE_NAME, recovery};
-use crate::opentofu::unit::caller::identity;
+use crate::opentofu::paths::{canonical, identity, repository, resolved, shown};
 use crate::opentofu::unit::environment::Environment;
-use crate::opentofu::unit::error::shown;
 use crate::opentofu::unit::lookup::Lookup;
 
 impl TeamKey<'_> {
@@ -118,5 +120,35 @@ impl TeamKey<'_> {
                 }
             }
         }
+    }
+
+    /// The unauthenticated contents of the repository's other key files.
+    pub(super) fn other_files(&self) -> impl Iterator<Item = (PathBuf, Contents)> {
+        let (own, directory) = (
+            resolved(self.path()),
+            canonical(self.providers.config.directory()),
+        );
+        let lookup = Lookup::new(Environment::current(), None, true);
+        let all = search(&lookup, repository(&directory).unwrap_or(&directory)).key_files;
+        let others = all.into_iter().filter(move |path| *path != own);
+        others.filter_map(|path| KeyFile::read(&path).ok().map(|file| (path, file.contents)))
+    }
+
+    /// One line for each key in another key file that has the fingerprint or the name of a holder
+    /// whom the current generation removed.
+    pub fn removed_but_listed_elsewhere(&self) -> Vec<String> {
+        let own = KeyFile::read(self.path());
+        let removed = own
+            .as_ref()
+            .map_or(&[][..], |it| &it.contents.current().removed);
+        let mut lines = Vec::new();
+        for (path, contents) in self.other_files() {
+            for holder in contents.holders() {
+                if (removed.iter()).any(|it| it.id == holder.id() || it.name == holder.name()) {
+                    lines.push(format!("{} still lists {holder}", shown(&path)));
+                }
+            }
+        }
+        lines
     }
 }

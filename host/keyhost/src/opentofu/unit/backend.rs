@@ -1,20 +1,102 @@
 //! A module's backend: its settings, and what keyhost knows about each type.
 
-mod describe;
-pub(super) mod identity;
-
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::iter;
 use std::path::{Path, PathBuf};
 
 use keyhost_config::backend::Settings;
-use keyhost_config::workspace;
+use keyhost_config::{lookup, workspace};
 use keyhost_secrets::file;
+use keyhost_secrets::shown_text::sanitize;
 use serde_json::Value;
+use url::Url;
 
-use super::caller::canonical;
 use super::environment::Environment;
+use crate::error::{Result, failure};
+use crate::keys::envelope::{Contents, is_encrypted};
+use crate::keys::file::{Access, replace};
+use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::opentofu::paths::{canonical, shown};
 
 pub(crate) const STATE_FILE: &str = "terraform.tfstate";
 const WORKSPACE_DIRECTORY: &str = "terraform.tfstate.d";
+
+/// The maximum size of a local state that keyhost examines, in bytes.
+pub(crate) const MAXIMUM_STATE_SIZE: usize = 64 << 20;
+
+/// The settings that are not part of a description, but are known not to be secret.
+const SHOWN_SETTINGS: [&str; 12] = [
+    "address",
+    "config_context",
+    "config_path",
+    "datacenter",
+    "endpoint",
+    "endpoints",
+    "environment",
+    "host",
+    "storage_custom_endpoint",
+    "table_name",
+    "workspace_dir",
+    "workspace_key_prefix",
+];
+
+/// For each backend type: the settings that its location requires, and its credentials and options.
+/// A block that lacks a required setting is partial. A final `*` matches any ending.
+const BACKENDS: [(&str, &str, &str); 10] = [
+    (
+        "azurerm",
+        "storage_account_name container_name key",
+        "access_key client_* msi_endpoint oidc_* resource_group_name sas_token snapshot \
+         subscription_id tenant_id timeout_seconds use_*",
+    ),
+    (
+        "consul",
+        "path",
+        "access_token ca_file cert_file gzip http_auth key_file lock scheme",
+    ),
+    (
+        "cos",
+        "bucket prefix",
+        "accelerate acl assume_role encrypt region secret_id secret_key security_token",
+    ),
+    (
+        "gcs",
+        "bucket prefix",
+        "access_token credentials encryption_key impersonate_* kms_encryption_key",
+    ),
+    (
+        "http",
+        "address",
+        "client_* headers lock_* password retry_* skip_* unlock_* update_method username",
+    ),
+    (
+        "kubernetes",
+        "secret_suffix",
+        "client_* cluster_ca_certificate config_context_auth_info exec insecure labels password \
+         token username",
+    ),
+    ("local", "path", ""),
+    (
+        "oss",
+        "bucket prefix",
+        "access_key acl assume_role* ecs_role_name encrypt profile region secret_key \
+         security_token shared_credentials_file sts_endpoint tablestore_*",
+    ),
+    ("pg", "conn_str", "index_name skip_*"),
+    (
+        "s3",
+        "bucket key",
+        "access_key acl allowed_account_ids assume_role* custom_ca_bundle dynamodb_* ec2_* encrypt \
+         external_id forbidden_account_ids force_path_style http_proxy https_proxy iam_endpoint \
+         insecure kms_key_id lock_tags max_retries no_proxy profile region retry_mode role_arn \
+         secret_key session_name shared_* skip_* sse_customer_key state_tags sts_* token use_*",
+    ),
+];
+
+/// The required settings that a backend also reads from the environment.
+const VARIABLES: [(&str, &str); 2] = [("address", "TF_HTTP_ADDRESS"), ("conn_str", "PG_CONN_STR")];
 
 /// A backend with evaluated settings. Paths in them are absolute.
 #[derive(Clone)]
@@ -30,7 +112,7 @@ impl Backend {
     /// `module` is the absolute directory in which `tofu` runs.
     pub(crate) fn new(kind: &str, mut settings: Settings, module: &Path) -> Self {
         remove_nulls(&mut settings);
-        let missing = identity::required(kind).find(|name| !settings.contains_key(*name));
+        let missing = required(kind).find(|name| !settings.contains_key(*name));
         if kind == "local" {
             for (name, default) in [("path", STATE_FILE), ("workspace_dir", WORKSPACE_DIRECTORY)] {
                 let path = settings.get(name).and_then(Value::as_str);
@@ -136,6 +218,212 @@ impl Backend {
             _ => None,
         }
     }
+
+    /// The metadata of a workspace's state as `tofu` stored it, if it is local and encrypted.
+    pub(crate) fn local_metadata(&self, workspace: &str) -> Option<StoredMetadata> {
+        let bytes = file::read(&self.state_path(workspace)?, MAXIMUM_STATE_SIZE).ok()?;
+        match Contents::of(bytes).ok()? {
+            Contents::Encrypted(envelope) => Some(envelope.metadata),
+            Contents::Plain(..) => None,
+        }
+    }
+
+    /// Copies a workspace's local state to its backup file. `tofu` does that only if the contents
+    /// change, and truncates the state before it encrypts.
+    pub(crate) fn back_up_local_state(&self, workspace: &str) -> Result<()> {
+        let Some(state) = self
+            .state_path(workspace)
+            .filter(|_| self.has_local_state(workspace))
+        else {
+            return Ok(());
+        };
+        let backup = state.with_added_extension("backup");
+        let content = |writer: &mut dyn Write| io::copy(&mut File::open(&state)?, writer).map(drop);
+        match replace(&backup, &content, Access::OwnerOnly) {
+            Ok(_) => Ok(()),
+            Err(error) => Err(failure(format!(
+                "failed to back up the state to {}\n  {error}",
+                shown(&backup)
+            ))),
+        }
+    }
+
+    /// The default workspace and those that have a local directory.
+    pub(crate) fn local_workspaces(&self) -> Vec<String> {
+        let others = self.workspace_directory().map(file_names);
+        let default = iter::once(workspace::DEFAULT.to_owned());
+        default.chain(others.into_iter().flatten()).collect()
+    }
+
+    /// Whether a workspace has a local state. An empty file does not count, because `tofu` leaves
+    /// one when it moves a state to another backend.
+    pub(crate) fn has_local_state(&self, workspace: &str) -> bool {
+        let metadata = self.state_path(workspace).map(fs::metadata);
+        metadata.is_some_and(|metadata| metadata.is_ok_and(|file| file.len() > 0))
+    }
+
+    /// The unencrypted backups of all workspaces, including those from before the module had this
+    /// backend.
+    pub(crate) fn unencrypted_backups(&self, module: &Path) -> Vec<PathBuf> {
+        let mut backups = Vec::new();
+        for backend in [&Self::implicit(&canonical(module)), self] {
+            let workspaces = backend.local_workspaces().into_iter();
+            for state in workspaces.filter_map(|name| backend.state_path(&name)) {
+                let prefix = format!("{}.", state.file_name().unwrap_or_default().display());
+                let names = file_names(state.parent().unwrap_or(module)).into_iter();
+                let names =
+                    names.filter(|name| name.starts_with(&prefix) && name.ends_with(".backup"));
+                backups.extend(names.map(|name| lookup::relative(&state.with_file_name(name))));
+            }
+        }
+        backups.sort();
+        backups.dedup();
+        backups.retain(|path| is_file_encrypted(path) == Some(false));
+        backups
+    }
+
+    /// The backend's type and the location of a workspace's state in it.
+    pub(crate) fn describe(&self, workspace: &str, environment: &Environment) -> String {
+        let get = |name: &str| self.text(name).unwrap_or_default();
+        let or_variable = |name: &str, variable: &str, default: &'static str| {
+            let value = self.text(name).or_else(|| environment.text(variable));
+            value.unwrap_or(default).to_owned()
+        };
+        let suffix = |separator: &str| match workspace {
+            workspace::DEFAULT => String::new(),
+            name => format!("{separator}{name}"),
+        };
+        let join = |parts: &[&str]| {
+            let parts = parts.iter().map(|part| part.trim_matches('/'));
+            Vec::from_iter(parts.filter(|part| !part.is_empty())).join("/")
+        };
+        let location = match self.kind.as_str() {
+            "local" => shown(&self.state_path(workspace).unwrap_or_default()),
+            "s3" if workspace == workspace::DEFAULT => join(&[get("bucket"), get("key")]),
+            "s3" => {
+                let prefix = self.settings.get("workspace_key_prefix");
+                let prefix = prefix.and_then(|prefix| prefix.as_str()).unwrap_or("env:");
+                join(&[get("bucket"), prefix, workspace, get("key")])
+            }
+            "gcs" => join(&[get("bucket"), get("prefix"), workspace]) + ".tfstate",
+            "azurerm" => {
+                let container = join(&[get("storage_account_name"), get("container_name")]);
+                format!("{container}/{}{}", get("key"), suffix("env:"))
+            }
+            "cos" | "oss" => join(&[get("bucket"), get("prefix"), &suffix(""), get("key")]),
+            "consul" => format!("{}{}", get("path"), suffix("-env:")),
+            "http" => without_credentials(&or_variable("address", "TF_HTTP_ADDRESS", "")),
+            "kubernetes" => format!(
+                "{}/tfstate-{workspace}-{}",
+                or_variable("namespace", "KUBE_NAMESPACE", "default"),
+                get("secret_suffix")
+            ),
+            "pg" => format!(
+                "{} schema {}",
+                without_credentials(&or_variable("conn_str", "PG_CONN_STR", "")),
+                or_variable("schema_name", "PG_SCHEMA_NAME", "terraform_remote_state")
+            ),
+            _ => String::new(),
+        };
+        sanitize(format!("{} {}", self.kind, location.trim_start()).trim_end())
+    }
+
+    /// Describes the default workspace, with the settings that tell it apart from those of `others`
+    /// that have the same description.
+    pub(crate) fn describe_among(&self, others: &[&Self], environment: &Environment) -> String {
+        let describe = |it: &Self| it.describe(workspace::DEFAULT, environment);
+        let own = describe(self);
+        let alike = others.iter().filter(|other| describe(other) == own);
+        let names = BTreeSet::from_iter(alike.flat_map(|other| self.differences(other)));
+        let setting = |name: &String| match self.settings.get(name) {
+            None => format!("no {name}"),
+            Some(value) if SHOWN_SETTINGS.contains(&name.as_str()) => {
+                let text = value.as_str().or(value["s3"].as_str()).unwrap_or_default();
+                match text.contains(['@', '?']) {
+                    true => format!("{name} {}", without_credentials(text)),
+                    false => format!("{name} {text}"),
+                }
+            }
+            Some(_) => format!("its own {name}"),
+        };
+        match Vec::from_iter(names.into_iter().map(setting)).join(", ") {
+            settings if settings.is_empty() => own,
+            settings => format!("{own} with {}", sanitize(&settings)),
+        }
+    }
+
+    /// Whether `other` has the same states. `self` may omit the connection string, which contains a
+    /// password and often comes from the environment.
+    ///
+    /// Every setting counts, apart from the known credentials and options. So a setting of a newer
+    /// `tofu`, or a backend that keyhost does not know, never makes two locations look like one.
+    pub(crate) fn covers(&self, other: &Self) -> bool {
+        self.compare(other, |name| {
+            name == "conn_str" && !self.settings.contains_key(name)
+        })
+    }
+
+    /// Whether `other` could be this backend. If this one lacks a required setting, the settings
+    /// that it omits are not compared, because `-backend-config` could have supplied them.
+    pub(crate) fn agrees_with(&self, other: &Self) -> bool {
+        match self.missing {
+            None => self.covers(other),
+            Some(missing) => self.compare(other, |name| {
+                name == missing || !self.settings.contains_key(name)
+            }),
+        }
+    }
+
+    /// Whether `other` has every setting of this backend that affects the location.
+    pub(crate) fn is_part_of(&self, other: &Self) -> bool {
+        self.compare(other, |name| !self.settings.contains_key(name))
+    }
+
+    fn compare(&self, other: &Self, is_ignored: impl Fn(&str) -> bool) -> bool {
+        self.kind == other.kind && self.differences(other).all(|name| is_ignored(name))
+    }
+
+    /// The settings that differ, apart from credentials and options.
+    fn differences<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a String> {
+        let names = self.settings.keys().chain(other.settings.keys());
+        names.filter(|name| {
+            !is_option(&self.kind, name)
+                && comparable(self.settings.get(*name)) != comparable(other.settings.get(*name))
+        })
+    }
+
+    /// Like [`Backend::covers`], but an omitted connection string is the one in `environment`.
+    pub(crate) fn is_at(&self, other: &Self, environment: &Environment) -> bool {
+        let describe = |it: &Self| it.describe(workspace::DEFAULT, environment);
+        self.covers(other) && describe(self) == describe(other)
+    }
+
+    /// This backend with the settings of `saved` that it lacks, if there are any.
+    pub(crate) fn with_saved(&self, saved: &Self) -> Option<Self> {
+        let mut merged = self.clone();
+        for (name, value) in saved
+            .settings
+            .iter()
+            .filter(|it| comparable(Some(it.1)).is_some())
+        {
+            merged.settings.entry(name).or_insert_with(|| value.clone());
+        }
+        merged.missing = merged
+            .missing
+            .filter(|it| !merged.settings.contains_key(*it));
+        (merged.settings.len() > self.settings.len()).then_some(merged)
+    }
+
+    /// The environment variable that supplies the missing setting, if the backend has one.
+    pub(crate) fn location_variable(&self) -> Option<&'static str> {
+        let mut variables = VARIABLES.iter();
+        Some(variables.find(|it| Some(it.0) == self.missing)?.1)
+    }
+
+    /// Whether the environment supplies the missing setting.
+    pub(crate) fn is_completed_by(&self, environment: &Environment) -> bool {
+        (self.location_variable()).is_some_and(|name| environment.get(name).is_some())
+    }
 }
 
 fn remove_nulls(settings: &mut Settings) {
@@ -145,7 +433,7 @@ fn remove_nulls(settings: &mut Settings) {
 }
 
 /// Resolves `path` so that two spellings of one file compare equal, even before the file exists.
-pub(super) fn absolute(module: &Path, path: impl AsRef<Path>) -> PathBuf {
+pub(crate) fn absolute(module: &Path, path: impl AsRef<Path>) -> PathBuf {
     let path = module.join(path);
     let resolved = path.ancestors().skip(1).find_map(|parent| {
         let rest = path.strip_prefix(parent).ok()?;
@@ -165,5 +453,178 @@ fn make_files_absolute(value: &mut Value, module: &Path) {
             *path = module.join(&*path).to_string_lossy().into_owned();
         }
         _ => {}
+    }
+}
+
+/// Whether a file is encrypted, or `None` if it is not a readable state or plan.
+pub(crate) fn is_file_encrypted(path: &Path) -> Option<bool> {
+    is_encrypted(file::read(path, MAXIMUM_STATE_SIZE).ok()?).ok()
+}
+
+fn file_names(directory: &Path) -> Vec<String> {
+    let entries = fs::read_dir(directory).into_iter().flatten().flatten();
+    let mut names: Vec<_> = entries
+        .filter_map(|entry| entry.file_name().into_string().ok())
+        .collect();
+    names.sort();
+    names
+}
+
+/// The host and path of a URL, or the host and database of a PostgreSQL connection string.
+fn without_credentials(address: &str) -> String {
+    match Url::parse(address) {
+        // An `@` after the host suggests a password with an unescaped slash. Part of that password
+        // would appear in the path, so such a URL is not shown.
+        Ok(url) if url.has_host() && !url[url::Position::BeforePath..].contains('@') => {
+            url[url::Position::BeforeHost..url::Position::AfterPath].to_owned()
+        }
+        _ if address.contains("://") => String::new(),
+        _ => {
+            let words = shell_words::split(address).unwrap_or_default();
+            let value = |prefix| words.iter().find_map(|word| word.strip_prefix(prefix));
+            Vec::from_iter(["host=", "dbname="].into_iter().filter_map(value)).join("/")
+        }
+    }
+}
+
+fn required(kind: &str) -> impl Iterator<Item = &'static str> {
+    let rows = BACKENDS.iter().filter(move |row| row.0 == kind);
+    rows.flat_map(|row| row.1.split_whitespace())
+}
+
+/// Whether a setting is a credential or option of some backend.
+pub(crate) fn is_any_option(name: &str) -> bool {
+    BACKENDS.iter().any(|row| is_option(row.0, name))
+}
+
+pub(crate) fn is_ever_required(name: &str) -> bool {
+    BACKENDS
+        .iter()
+        .any(|row| required(row.0).any(|it| it == name))
+}
+
+fn is_option(kind: &str, name: &str) -> bool {
+    let rows = BACKENDS.iter().filter(|row| row.0 == kind);
+    let mut options = rows.flat_map(|row| row.2.split_whitespace());
+    options.any(|it| {
+        it.strip_suffix('*')
+            .map_or(it == name, |it| name.starts_with(it))
+    })
+}
+
+/// `-backend-config` passes Booleans and numbers as strings, and `tofu` saves an absent block as an
+/// empty list.
+fn comparable(value: Option<&Value>) -> Option<Value> {
+    match value? {
+        Value::Array(list) if list.is_empty() => None,
+        value @ (Value::Bool(_) | Value::Number(_)) => Some(value.to_string().into()),
+        value => Some(value.clone()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+    use std::path::Path;
+
+    use super::{Backend, without_credentials};
+
+    #[test]
+    fn locations_that_look_alike_are_described_with_their_differences() {
+        let backend = |mut settings: Value| {
+            settings["path"] = "app".into();
+            let settings = settings.as_object().expect("object").clone();
+            Backend::new("consul", settings, "/".as_ref())
+        };
+        let environment = std::iter::empty().collect();
+        for (own, other, expected) in [
+            (json!({"access_token": "a"}), json!({}), "consul app"),
+            (
+                json!({"address": "a:1"}),
+                json!({}),
+                "consul app with address a:1",
+            ),
+            (
+                json!({}),
+                json!({"address": "a:1"}),
+                "consul app with no address",
+            ),
+            (
+                json!({"address": "https://u:hunter2@a/"}),
+                json!({}),
+                "consul app with address a/",
+            ),
+            (
+                json!({"new": "hunter2"}),
+                json!({}),
+                "consul app with its own new",
+            ),
+        ] {
+            let (own, other) = (backend(own), backend(other));
+            assert_eq!(own.describe_among(&[&own, &other], &environment), expected);
+        }
+    }
+
+    #[test]
+    fn an_address_is_shown_without_credentials() {
+        for (address, expected) in [
+            ("https://u:hunter2@a.example/s?token=hunter2", "a.example/s"),
+            (
+                "postgres://u:hunter2@db:5432/tofu?sslmode=disable",
+                "db:5432/tofu",
+            ),
+            ("postgres://u:1/hunter2@db/tofu", ""),
+            ("postgres://u:hun/ter2@db/tofu", ""),
+            ("host=db password='a host=hunter2' dbname=tofu", "db/tofu"),
+        ] {
+            assert_eq!(without_credentials(address), expected);
+        }
+    }
+
+    #[test]
+    fn only_known_credentials_and_options_leave_the_location_unchanged() {
+        let backend = |kind, settings: &Value| {
+            let settings = settings.as_object().expect("object").clone();
+            Backend::new(kind, settings, Path::new("/"))
+        };
+        for (kind, one, two, is_same) in [
+            (
+                "s3",
+                json!({"region": "a"}),
+                json!({"use_lockfile": true}),
+                true,
+            ),
+            ("s3", json!({"key": "a"}), json!({"key": "b"}), false),
+            ("s3", json!({}), json!({"new_setting": "a"}), false),
+            (
+                "kubernetes",
+                json!({"config_path": "a"}),
+                json!({"config_path": "b"}),
+                false,
+            ),
+            (
+                "kubernetes",
+                json!({"in_cluster_config": true}),
+                json!({"in_cluster_config": "true"}),
+                true,
+            ),
+            ("azurerm", json!({"environment": "china"}), json!({}), false),
+            (
+                "new_backend",
+                json!({"name": "a"}),
+                json!({"name": "b"}),
+                false,
+            ),
+            (
+                "new_backend",
+                json!({"block": []}),
+                json!({"name": null}),
+                true,
+            ),
+        ] {
+            let (first, second) = (backend(kind, &one), backend(kind, &two));
+            assert_eq!(first.covers(&second), is_same, "{kind}: {one} and {two}");
+            assert_eq!(second.covers(&first), is_same, "{kind}: {two} and {one}");
+        }
     }
 }

@@ -13,7 +13,8 @@ use zeroize::Zeroizing;
 use super::command_line::CommandLine;
 use super::download::is_in_shared_download;
 use super::environment::Environment;
-use crate::opentofu::tofu::program;
+use super::program;
+use crate::opentofu::paths::canonical;
 
 /// A process that needs a key. The default value represents a process that works on no module.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -124,35 +125,5 @@ impl Caller {
 
     pub(crate) fn workspace(&self) -> &str {
         self.workspace.as_deref().unwrap_or(workspace::DEFAULT)
-    }
-}
-
-/// The absolute path of a directory, without links. An empty path is the working directory.
-pub(crate) fn canonical(directory: &Path) -> PathBuf {
-    fs::canonicalize(directory.join(".")).unwrap_or_else(|_| directory.to_owned())
-}
-
-/// The one path of a file that links may share.
-pub(crate) fn resolved(file: &Path) -> PathBuf {
-    fs::canonicalize(file).unwrap_or_else(|_| file.to_owned())
-}
-
-/// The path that identifies a configuration across processes. A symbolic link to a file counts as a
-/// separate configuration, because relative paths start in the link's directory.
-pub(crate) fn identity(config: &Path) -> PathBuf {
-    let resolved = match (config.is_dir(), config.parent(), config.file_name()) {
-        (false, Some(parent), Some(name)) => {
-            fs::canonicalize(parent.join(".")).map(|parent| parent.join(name))
-        }
-        _ => fs::canonicalize(config),
-    };
-    resolved.unwrap_or_else(|_| config.to_owned())
-}
-
-/// The absolute directory against which a configuration's relative paths are resolved.
-pub(crate) fn directory_of(config: &Path) -> PathBuf {
-    match config.is_dir() {
-        true => canonical(config),
-        false => canonical(config.parent().unwrap_or(Path::new(""))),
     }
 }

@@ -4,7 +4,6 @@
 //! command line. The parser accepts what is known to have one meaning in every supported version of
 //! `tofu`, and reports anything else as a [doubt](CommandLine::doubt).
 
-mod split;
 mod vocabulary;
 
 use std::path::Path;
@@ -13,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::ancestors::ancestors;
 use super::environment::Environment;
-use crate::opentofu::tofu::program::is_tofu;
+use super::program::is_tofu;
 
 /// The most programs that may stand between `tofu` and keyhost, such as a shell or `op run`.
 const MAXIMUM_WRAPPERS: usize = 4;
@@ -54,7 +53,7 @@ impl CommandLine {
         };
         for name in [&format!("TF_CLI_ARGS_{suffix}"), "TF_CLI_ARGS"] {
             let text = environment.get(name).unwrap_or_default().to_string_lossy();
-            let (words, is_certain) = split::words(&text);
+            let (words, is_certain) = words(&text);
             line.inherited.extend(words);
             if !is_certain {
                 line.doubt = Some(format!("{name} has shell syntax or an empty word"));
@@ -257,6 +256,37 @@ fn quoted(prefix: &str, name: &str) -> String {
         true => format!(" `{prefix}{name}`"),
         false => String::new(),
     }
+}
+
+/// Splits `text` as `tofu` does, which differs from a shell: `#` starts no comment, and a backslash
+/// escapes every character inside double quotes too.
+///
+/// Also returns whether the result is certain. It is not if `text` has an empty word, an unclosed
+/// quote, or shell syntax outside quotes, where `tofu` may drop the rest of the text.
+fn words(text: &str) -> (Vec<String>, bool) {
+    let (mut words, mut word) = (Vec::new(), None::<String>);
+    let (mut characters, mut quote, mut is_certain) = (text.chars(), None, true);
+    while let Some(character) = characters.next() {
+        match (character, quote) {
+            (_, Some(open)) if character == open => quote = None,
+            ('\\', None | Some('"')) => match characters.next() {
+                Some(escaped) => word.get_or_insert_default().push(escaped),
+                None => is_certain = false,
+            },
+            ('"' | '\'', None) => {
+                quote = Some(character);
+                word.get_or_insert_default();
+            }
+            (' ' | '\t' | '\r' | '\n', None) => words.extend(word.take()),
+            _ => {
+                is_certain &= quote.is_some() || !";&|<>`()".contains(character);
+                word.get_or_insert_default().push(character);
+            }
+        }
+    }
+    words.extend(word);
+    is_certain &= quote.is_none() && words.iter().all(|word| !word.is_empty());
+    (words, is_certain)
 }
 
 #[cfg(test)]

@@ -14,9 +14,10 @@ use keyhost_config::module::is_module_file;
 use sha1::{Digest, Sha1};
 
 use super::ancestors::ancestors;
-use super::caller::{Caller, canonical};
+use super::caller::Caller;
 use super::environment::Environment;
 use super::tree::{Listing, UNIT_FILES};
+use crate::opentofu::paths::canonical;
 
 /// The file that Terragrunt writes into the top directory of its copy of a unit.
 pub(crate) const MARKER: &str = ".terragrunt-source-version";

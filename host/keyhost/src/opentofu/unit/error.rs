@@ -1,14 +1,12 @@
 //! Errors in locating a state or choosing its key.
 
-mod explain;
-
 use std::path::{Path, PathBuf};
 
-use keyhost_config::lookup::relative;
-use keyhost_secrets::message::{Explain, Message};
-use keyhost_secrets::shown_text;
+use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::shown_text::sanitize;
 
 use crate::error::Blame;
+use crate::opentofu::paths::{module_name, shown};
 
 /// keyhost cannot tell where a state is, or which key it must have.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -234,20 +232,190 @@ impl UnitError {
     }
 }
 
-/// A path for a message, relative to the working directory unless their only common ancestor is
-/// `/`.
-pub(crate) fn shown(path: &Path) -> String {
-    match relative(path) {
-        here if here.as_os_str().is_empty() => ".".to_owned(),
-        there => shown_text::path(&there),
-    }
-}
-
-/// Like [`shown`], but returns "the working directory" instead of `.`, so that it can be the
-/// subject of a sentence.
-pub(crate) fn module_name(directory: &Path) -> String {
-    match shown(directory) {
-        here if here == "." => "the working directory".to_owned(),
-        there => there,
+impl Explain for UnitError {
+    fn explain(&self) -> Message {
+        match self {
+            Self::Unreadable { directory, cause } => message!(
+                "cannot read {}\n  {cause}",
+                shown(directory),
+                help = "pass the directory of a root module, or a parent of it"
+            ),
+            Self::NoModule => message!(
+                "found no OpenTofu root module or Terragrunt unit",
+                help = "pass the directory of a root module"
+            ),
+            Self::UnknownLocation { cause, advice, .. } => advice.iter().fold(
+                message!("cannot tell where the module's states are", cause = cause),
+                Message::help,
+            ),
+            Self::StaleBackend { location } => message!(
+                "the module is initialized with another backend than it has now\n  {location}",
+                help = "run `keyhost exec -- tofu init -reconfigure`, or `keyhost exec -- tofu init -migrate-state` to move the states; if both locations are in use, declare them in the `states` block"
+            ),
+            Self::MissingModule { place } => message!(
+                "{place}: the declared directory is not a module or Terragrunt unit",
+                help = "correct the label, or remove the block"
+            ),
+            Self::SharedState { other, location } => message!(
+                "{} has the same state, but another key\n  {location}",
+                shown(other),
+                help = "give each its own location, or exclude one of them in the `states` block"
+            ),
+            Self::SeveralLocations => message!(
+                "the module has states in several locations",
+                help = "use `keyhost::inventory::Inventory`"
+            ),
+            Self::UnknownConfiguration(directory) => message!(
+                "cannot tell which keyhost.hcl applies to {}\n  no parent directory has one, and the repository has several",
+                shown(directory),
+                help = "run tofu inside the repository, or name the configuration with --config"
+            ),
+            Self::UnsearchedConfiguration { directory, config } => message!(
+                "cannot tell which keyhost.hcl applies to {}\n  {} is above it, but parents are searched only inside a Git repository",
+                shown(directory),
+                shown(config),
+                help = "start keyhost in that file's directory, or run `git init` there"
+            ),
+            Self::NeighbouringConfiguration { directory, other } => message!(
+                "cannot tell which keyhost.hcl applies to {}\n  no parent directory has one, and {} could apply as well",
+                shown(directory),
+                shown(other),
+                help = "name the configuration with --config"
+            ),
+            Self::OtherRepository {
+                directory,
+                repository,
+            } => message!(
+                "no keyhost.hcl applies to {}\n  {} is another repository, which `status`, `rekey` and `team retire` do not search",
+                shown(directory),
+                shown(repository),
+                help =
+                    "add a keyhost.hcl to that repository, or name the configuration with --config"
+            ),
+            Self::LinkedUnit { unit, config } => message!(
+                "cannot tell which keyhost.hcl applies to {}\n  it is below {}, but a symbolic link leads out of that directory",
+                shown(unit),
+                shown(config),
+                help = "replace the link with a unit whose terragrunt.hcl includes the shared one"
+            ),
+            Self::OmittedConfiguration(config) => message!(
+                "the sparse checkout lacks {}, which chooses the key",
+                shown(config),
+                help = "add that file, and those that it uses, with `git sparse-checkout add`"
+            ),
+            Self::UnlistedCheckout(checkout) => message!(
+                "cannot tell whether the sparse checkout lacks a keyhost.hcl\n  Git cannot list the files of {}",
+                shown(checkout),
+                help = "check that `git ls-files` works there, or name the configuration with --config"
+            ),
+            Self::ExportedElsewhere { exported, config } => message!(
+                "TF_ENCRYPTION was generated from {}, but this module uses {}",
+                shown(exported),
+                shown(config),
+                help = "export the output of `keyhost init --print env` in this module, or use `keyhost exec`"
+            ),
+            Self::AmbiguousProvider {
+                address,
+                nearest,
+                config,
+            } => message!(
+                "cannot tell which {address} the `encryption` block means\n  {} is nearer, but `keyhost exec` uses {}, which encrypts states or plans",
+                shown(nearest),
+                shown(config),
+                help = "add a `state` block to the nearer file, or rename its key provider"
+            ),
+            Self::UnprintableValue(variable) => message!(
+                "the printed settings cannot contain --var {variable}, and would use another value",
+                help = "use --var-file instead, or set KEYHOST_VAR_{variable} wherever tofu runs"
+            ),
+            Self::UnclearCommand { subject, cause } => message!(
+                "the key depends on the {subject}, and keyhost cannot tell which one this command uses\n  {cause}",
+                help = "correct or remove that part of the command line or of TF_CLI_ARGS; a newer tofu may need a newer keyhost"
+            ),
+            Self::OtherStateFile { subject, option } => message!(
+                "the key depends on the {subject}, but -{option} names a file that belongs to another one",
+                help = "remove -{option}, and switch to the {subject} instead"
+            ),
+            Self::PlaintextStateFile { option } => message!(
+                "`tofu state` would not encrypt the file that -{option} names",
+                help = "remove -{option}; to split a state, pipe `tofu state pull` into the new module's `tofu state push -`, then run `tofu state rm` on each side"
+            ),
+            Self::UnknownUnit(copy) => message!(
+                "cannot tell which Terragrunt unit was copied to {}",
+                shown(copy),
+                help = "run Terragrunt inside the repository, with a path that has no symbolic link, or name the configuration with --config"
+            ),
+            Self::JsonConfiguration(config) => message!(
+                "the nearest configuration is {config}, which is never looked up",
+                help = "pass --config {config}"
+            ),
+            Self::CopiedConfiguration(config) => message!(
+                "{} came with the source of a stack's unit, so it may not choose the key",
+                shown(config),
+                help = "remove it from the source, and put the configuration beside terragrunt.stack.hcl; or name one with --config"
+            ),
+            Self::SavedPlan(cause) => message!(
+                "cannot confirm that the plan belongs to the location that the module is initialized with\n  {cause}",
+                help = "run `tofu init` with the plan's backend configuration; if it is the same, run `keyhost rekey` and plan again"
+            ),
+            Self::WorkspaceMigration => message!(
+                "the key depends on the workspace, but `tofu init` copies all workspaces with one key",
+                help = "save each workspace with `tofu state pull`, initialize the new backend without migrating, and restore each with `tofu state push`"
+            ),
+            Self::AmbiguousVariable {
+                variable,
+                config,
+                other,
+                cause,
+            } => message!(
+                "refusing to encrypt with the value given for the variable {variable} of {}\n  {} has a variable of that name with another `command` or `file`\n  {cause}",
+                shown(config),
+                shown(other),
+                help = "give the variables different names, and set KEYHOST_VAR_NAME for each"
+            ),
+            Self::OwnBlock {
+                module,
+                method,
+                cause,
+            } => message!(
+                "the `encryption` block in {} could not decrypt the state after this command\n  {cause}",
+                module_name(module),
+                help = "delete that block or regenerate it with `keyhost init --print hcl`, or pass `--migrate-from {}` to stop using it",
+                sanitize(method)
+            ),
+            Self::Unencrypted {
+                config,
+                rule,
+                start,
+            } => message!(
+                "{} {rule}, but this command allows an unencrypted one",
+                shown(config),
+                help = "start `keyhost exec` in that directory, or use the same settings in {}",
+                shown(start)
+            ),
+            Self::PlaintextBackend { kind } => message!(
+                "the `{kind}` backend is not protected\n  tofu also uploads {} to it in plain text",
+                if kind == "cloud" {
+                    "the whole state"
+                } else {
+                    "all outputs, including sensitive ones,"
+                },
+                help = "move the state to another backend"
+            ),
+            Self::DifferentInputs(message) => message.clone(),
+            Self::LostEncryption => message!(
+                "the key came from the TF_ENCRYPTION that `keyhost exec` inherited, which is no longer available",
+                help = "run `keyhost exec` again"
+            ),
+            Self::UnknownDependency => message!(
+                "cannot tell whether a dependency has a team key\n  with TG_DOWNLOAD_DIR, Terragrunt does not name a dependency that is not initialized",
+                help = "initialize the dependency first, or unset TG_DOWNLOAD_DIR"
+            ),
+            Self::ReaderChange(changes) => message!(
+                "refusing to change who can read the state",
+                causes = changes,
+                help = "update your checkout; if it is current, run `keyhost rekey` first"
+            ),
+        }
     }
 }

@@ -14,12 +14,12 @@ use keyhost_config::{Config, Context};
 use keyhost_secrets::shown_text;
 use serde::{Deserialize, Serialize};
 
-use super::caller::identity;
 use super::enclosing::Enclosing;
 use super::lookup::Lookup;
 use super::site::StateVariables;
 use crate::error::Result;
 use crate::keys::key_provider::cache::lock;
+use crate::opentofu::paths::identity;
 
 /// A configuration, evaluated with one set of variables.
 pub(crate) struct Loaded {
@@ -192,7 +192,7 @@ impl Loader {
 
 /// Prepares the context for loading `path`. If keyhost found the file by searching (`is_found`),
 /// the loaded configuration must not depend on the directory in which the search started.
-pub(super) fn prepare(
+pub(crate) fn prepare(
     context: Context,
     path: &Path,
     is_found: bool,

@@ -1,18 +1,28 @@
 //! Maps a working directory to its source directory, and finds the configurations above that.
 
+use std::mem;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
+use keyhost_config::Context;
+use keyhost_config::backend::BackendBlock;
+use keyhost_config::inputs::Inputs;
 use keyhost_config::lookup::{self, FILE_NAME};
+use keyhost_config::source::ConfigError;
+use keyhost_config::states::{Declaration, States};
+use keyhost_secrets::message::message;
 
-use super::caller::{Caller, canonical, directory_of, identity};
+use super::caller::Caller;
+use super::command_line::CommandLine;
 use super::download::{Download, is_unnamed_dependency, to_logical_path};
 use super::environment::Environment;
-use super::error::{UnitError, shown};
-use super::sparse::Omitted;
-use super::tree::{STACK_DIRECTORY, Tree, repository};
-use crate::error::Result;
+use super::error::UnitError;
+use super::site::Module;
+use super::sparse::{self, Omitted};
+use super::tree::{STACK_DIRECTORY, Tree};
+use crate::error::{Error, Result};
 use crate::keys::key_provider::cache::lock;
+use crate::opentofu::paths::{canonical, directory_of, identity, module_name, repository, shown};
 
 /// The source of a working directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -125,7 +135,7 @@ impl Lookup {
     /// Refuses a Terragrunt unit whose absolute `path` leads through a link, below a configuration
     /// that is not above the link's target. Terragrunt chooses the state by the path, so that
     /// configuration may be meant for it, whereas the lookup resolves links.
-    pub(super) fn check_link(&self, path: &Path) -> Result<()> {
+    pub(crate) fn check_link(&self, path: &Path) -> Result<()> {
         let (source, top) = (canonical(path), self.top());
         let parents = path.ancestors().map(canonical);
         let mut passed = parents.filter(|it| it.starts_with(&top) && !source.starts_with(it));
@@ -219,6 +229,88 @@ impl Lookup {
         }
         found
     }
+
+    /// Collects the declarations for a source directory from the `states` blocks in and above it.
+    pub(crate) fn declared(&self, source: &Path) -> Result<Declared> {
+        let mut declared = Declared::default();
+        let candidates = self.candidates(source);
+        if self.is_enabled {
+            self.check_unseen_declarations(source, &candidates)?;
+        }
+        let mut passed_over = None;
+        for config in candidates.into_iter().flatten() {
+            let top = directory_of(&config);
+            let Ok(path) = source.strip_prefix(&top) else {
+                continue;
+            };
+            let mut states = States::read(&config)?;
+            declared.is_excluded |= states.excludes(path);
+            declared.locations.extend(states.locations(path, source)?);
+            let mut modules = mem::take(&mut states.modules).into_iter();
+            let sets_variables = modules.find(|it| it.applies_to(path) && !it.var_files.is_empty());
+            passed_over = passed_over.or(sets_variables);
+            declared.nearest.get_or_insert((config, path.to_owned()));
+            declared.blocks.push((top, states));
+        }
+        // A pattern also matches child modules, to which backend settings cannot apply.
+        declared.locations.retain(|it| {
+            let needs_block =
+                it.is_pattern() && it.backend.is_none() && !it.backend_config.is_empty();
+            !needs_block || !matches!(BackendBlock::read(source), Ok(None))
+        });
+        // The variables' defaults would choose the key of all its locations.
+        if let Some(block) = passed_over
+            && declared.locations.is_empty()
+            && !declared.is_excluded
+            && has_several_locations(source)
+        {
+            return Err(Error::Config(ConfigError::from(message!(
+                "{}: the block matches {}, but none of its files",
+                block.place,
+                module_name(source),
+                help = "declare that module's locations in a block of its own, or exclude it"
+            ))));
+        }
+        Ok(declared)
+    }
+
+    /// Refuses a module whose key may depend on the `var_files` in a parent's configuration that is
+    /// not among the `candidates`, or is not checked out.
+    fn check_unseen_declarations(
+        &self,
+        source: &Path,
+        candidates: &[Result<PathBuf>],
+    ) -> Result<()> {
+        for error in candidates.iter().filter_map(|it| it.as_ref().err()) {
+            if let Error::Unit(error @ UnitError::OmittedConfiguration(path)) = error
+                && sparse::may_declare_variables(path)
+            {
+                return Err(error.clone().into());
+            }
+        }
+        let seen = Vec::from_iter(candidates.iter().flatten().map(|path| identity(path)));
+        let declares = |config: &PathBuf| {
+            let modules = States::read(config).unwrap_or_default().modules;
+            let path = source.strip_prefix(config.with_file_name(""));
+            path.is_ok_and(|path| {
+                (modules.iter()).any(|it| !it.var_files.is_empty() && it.applies_to(path))
+            })
+        };
+        let parents = source
+            .ancestors()
+            .take_while(|_| repository(source).is_none());
+        let mut unseen = parents
+            .map(|it| it.join(FILE_NAME))
+            .filter(|it| it.is_file() && !seen.contains(it));
+        match unseen.find(declares) {
+            None => Ok(()),
+            Some(config) => Err(UnitError::UnsearchedConfiguration {
+                directory: source.to_owned(),
+                config,
+            }
+            .into()),
+        }
+    }
 }
 
 /// Refuses a configuration that a Terragrunt stack copied from a unit's source, which may be
@@ -230,4 +322,36 @@ pub(super) fn refuse_copy(config: PathBuf) -> Result<PathBuf> {
         true => Err(UnitError::CopiedConfiguration(absolute).into()),
         false => Ok(config),
     }
+}
+
+/// The result of [`Lookup::declared`].
+#[derive(Default)]
+pub(crate) struct Declared {
+    pub(crate) is_excluded: bool,
+    pub(crate) locations: Vec<Declaration>,
+    /// The nearest configuration, and the source directory relative to it.
+    pub(crate) nearest: Option<(PathBuf, PathBuf)>,
+    /// The `states` blocks in and above the directory, with their absolute directories.
+    blocks: Vec<(PathBuf, States)>,
+}
+
+impl Declared {
+    /// Whether one of the module's `states` blocks excludes the file at an absolute path.
+    pub(crate) fn excludes(&self, file: &Path) -> bool {
+        let mut blocks = self.blocks.iter();
+        blocks.any(|(top, states)| file.strip_prefix(top).is_ok_and(|it| states.excludes(it)))
+    }
+}
+
+/// Whether a module's backend is partial, or depends on a variable.
+fn has_several_locations(source: &Path) -> bool {
+    let module = Module {
+        source,
+        working: source,
+        context: &Context::default(),
+        inputs: &Inputs::default(),
+        init: &CommandLine::default(),
+    };
+    let backend = module.backend(&Declaration::default()).ok();
+    backend.is_none_or(|(backend, variables)| backend.missing.is_some() || !variables.is_empty())
 }

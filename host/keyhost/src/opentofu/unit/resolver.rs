@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 
 use keyhost_config::lookup::relative;
 use keyhost_config::workspace;
+use keyhost_secrets::file;
 
 use super::caller::Caller;
 use super::command_check::check_command;
@@ -13,10 +14,15 @@ use super::fallback;
 use super::loader::{Loaded, Loader};
 use super::lookup::{Lookup, Origin};
 use super::site::{Site, StateVariables};
+use super::sparse::data_directory;
 use super::tree::Tree;
-use super::worktree;
 use crate::error::Result;
+use crate::keys::external_key_provider::metadata::unwrap;
 use crate::keys::key_provider::cache::lock;
+use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::opentofu::paths::{canonical, directory_of, identity, repository, shown};
+
+const MAXIMUM_CONFIG_SIZE: usize = 16 << 20;
 
 /// A state: where it is, and which configuration encrypts it.
 pub(crate) struct Unit {
@@ -78,7 +84,7 @@ impl Resolver {
         let start = lookup.start().unwrap_or(&self.loader.root.path);
         let nearest = lookup.choose(self.candidates(lookup, &site), |path| {
             let loaded = load(path).or_else(|error| {
-                let original = worktree::original(path, &lookup.top()).ok_or(error)?;
+                let original = original_in_worktree(path, &lookup.top()).ok_or(error)?;
                 load(&relative(&original))
             })?;
             let encrypts = loaded.has_targets();
@@ -178,5 +184,38 @@ impl Resolver {
         loaded
             .filter(|it| it.variant.identity != self.loader.root.variant.identity)
             .collect()
+    }
+}
+
+/// The file in the checkout at `top` that `config` is an identical copy of. Terragrunt's Git filters
+/// run units in a temporary worktree, which lacks the untracked files, such as a passphrase.
+fn original_in_worktree(config: &Path, top: &Path) -> Option<PathBuf> {
+    let directory = directory_of(config);
+    let worktree = repository(&directory).filter(|it| *it != top)?;
+    let original = top.join(identity(config).strip_prefix(worktree).ok()?);
+    let contents = |path| file::read(path, MAXIMUM_CONFIG_SIZE).ok();
+    let is_copy =
+        shared_data(worktree) == shared_data(top) && contents(config)? == contents(&original)?;
+    is_copy.then_some(original)
+}
+
+/// The directory that all worktrees of a repository share.
+fn shared_data(worktree: &Path) -> PathBuf {
+    let own = data_directory(worktree);
+    let named = file::read(&own.join("commondir"), MAXIMUM_CONFIG_SIZE).unwrap_or_default();
+    canonical(&own.join(String::from_utf8_lossy(&named).trim_end()))
+}
+
+/// The key providers' metadata in a unit's state, if it is local and encrypted.
+pub(crate) fn local_metadata(unit: &Unit) -> Option<StoredMetadata> {
+    Some(unwrap(unit.site.backend.local_metadata(&unit.workspace)?).0)
+}
+
+/// The suffix that names a unit in messages: ` of DIRECTORY`, or an empty string for the working
+/// directory.
+pub(crate) fn module_suffix(unit: &Unit) -> String {
+    match shown(unit.site.source()).as_str() {
+        "." => String::new(),
+        directory => format!(" of {directory}"),
     }
 }

@@ -10,9 +10,9 @@ use keyhost_config::lookup::FILE_NAME;
 use keyhost_secrets::file;
 
 use super::error::UnitError;
-use super::tree::repository;
 use crate::keys::key_provider::cache::lock;
 use crate::opentofu::git;
+use crate::opentofu::paths::repository;
 
 const MAXIMUM_FILE_SIZE: usize = 1 << 20;
 

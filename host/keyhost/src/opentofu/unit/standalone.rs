@@ -6,8 +6,9 @@ use keyhost_config::inputs::Inputs;
 use keyhost_config::module::own_file;
 use keyhost_config::reference::Address;
 use keyhost_config::{Config, Context, lookup};
+use keyhost_secrets::env_path;
 
-use super::caller::{Caller, canonical, directory_of, identity};
+use super::caller::Caller;
 use super::command_check::check_command;
 use super::enclosing::Enclosing;
 use super::environment::Environment;
@@ -17,9 +18,9 @@ use super::loader::{Loader, prepare};
 use super::lookup::{Lookup, Origin, refuse_copy};
 use super::resolver::Resolver;
 use super::site::Site;
-use super::tree::{Tree, repository};
+use super::tree::Tree;
 use crate::error::Result;
-use crate::opentofu::defaults;
+use crate::opentofu::paths::{canonical, directory_of, identity, repository};
 
 /// Finds the nearest configuration for the module or Terragrunt unit in `directory`. If
 /// `directory` is Terragrunt's copy of a unit, the search starts at the original.
@@ -97,7 +98,7 @@ pub fn find_config_for_tofu(
     address: &Address,
     inputs: &Inputs,
 ) -> Result<Option<PathBuf>> {
-    if let Some((exported, config)) = exported.zip(defaults::named_config()) {
+    if let Some((exported, config)) = exported.zip(named_config()) {
         let file = |path: &Path| identity(&own_file(path).unwrap_or_else(|_| path.to_owned()));
         let exported = exported.to_owned();
         return match file(&exported) == file(&config) {
@@ -242,4 +243,9 @@ fn load(lookup: Lookup, path: &Path, inputs: &Inputs, caller: &Caller) -> Result
     let config = Config::load_in(&site.variables.add_to(context), path, inputs)?;
     check_command(&lookup, &config, &site, caller)?;
     Ok(config)
+}
+
+/// The configuration that `KEYHOST_CONFIG` names.
+pub fn named_config() -> Option<PathBuf> {
+    env_path::get("KEYHOST_CONFIG")
 }

@@ -10,14 +10,14 @@ use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text::sanitize;
 
 use super::backend::{Backend, absolute};
-use super::caller::{Caller, canonical, directory_of};
+use super::caller::Caller;
 use super::command_line::CommandLine;
 use super::environment::Environment;
-use super::error::{module_name, shown};
 use super::lookup::Lookup;
 use super::site::{Module, Site, StateVariables};
 use super::tree::Listing;
 use crate::error::{Result, failure};
+use crate::opentofu::paths::{canonical, directory_of, module_name, shown};
 
 /// The local backends of a repository's modules.
 pub struct StatePaths {

@@ -9,8 +9,8 @@ use keyhost_config::lookup;
 use keyhost_config::module::{GUARD_FILE, is_module_file};
 use keyhost_secrets::file;
 
-use super::caller::canonical;
 use super::download::MARKER;
+use crate::opentofu::paths::canonical;
 
 pub(crate) const UNIT_FILES: [&str; 2] = ["terragrunt.hcl", "terragrunt.hcl.json"];
 pub(crate) const STACK_FILE: &str = "terragrunt.stack.hcl";
@@ -162,10 +162,4 @@ impl Tree {
         }
         tree
     }
-}
-
-/// The root of the Git repository that contains an absolute path.
-pub(crate) fn repository(directory: &Path) -> Option<&Path> {
-    let mut parents = directory.ancestors();
-    parents.find(|parent| parent.join(".git").exists())
 }

@@ -15,9 +15,8 @@ use crate::keys::key_provider::team::error::TeamError;
 use crate::keys::key_provider::team::file::KeyFile;
 use crate::keys::key_provider::team::metadata::Id;
 use crate::opentofu::git;
+use crate::opentofu::paths::{repository, shown};
 use crate::opentofu::team::Selector;
-use crate::opentofu::unit::error::shown;
-use crate::opentofu::unit::tree::repository;
 
 /// What a person can still do. It proves something only if every state also matches its
 /// configuration, and the search for states had no gap.

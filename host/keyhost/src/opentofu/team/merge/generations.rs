@@ -6,7 +6,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::holders::covers;
+use super::plan::covers;
 use crate::keys::key_provider::team::contents::{Contents, Generation, Removal};
 use crate::keys::key_provider::team::metadata::{GenerationRef, Id};
 use crate::keys::key_provider::team::notes::Notes;

@@ -1,6 +1,6 @@
 use keyhost_secrets::crypto::random::Random;
 
-use super::{CommandLine, split};
+use super::CommandLine;
 
 fn line(arguments: &str, environment: &[(&str, &str)]) -> CommandLine {
     let environment = environment
@@ -148,7 +148,7 @@ fn quoted_words_are_split_into_themselves() {
             "'{}' \"{double}\"\t{escaped}",
             words[0].replace('\'', "'\\''")
         );
-        assert_eq!(split::words(&text), (words.to_vec(), true), "{text}");
+        assert_eq!(super::words(&text), (words.to_vec(), true), "{text}");
         // Unquoted, it may mean anything, but has to be parsed.
         let _ = line(&words[0], &[("TF_CLI_ARGS", &words.concat())]).doubt();
     }

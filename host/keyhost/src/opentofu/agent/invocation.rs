@@ -1,0 +1,195 @@
+//! Classifies a command line by how it uses states and plans.
+
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use keyhost_config::target::TargetName;
+
+use super::{Agent, Session};
+use crate::error::Result;
+use crate::opentofu::unit::command_line::CommandLine;
+use crate::opentofu::unit::environment::Environment;
+use crate::opentofu::unit::program;
+use crate::opentofu::unit::resolver::Unit;
+
+/// How a command uses states.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Mode {
+    /// `tofu` with a subcommand that may write a state or plan.
+    ReadWrite,
+    /// `tofu` with a subcommand that only reads, such as `output`.
+    ReadOnly,
+    /// A subcommand that needs no key, such as `validate`.
+    Stateless,
+    /// `terraform`, which has no state encryption.
+    Terraform,
+    /// Any other program. It may start `tofu` in any directory.
+    Wrapper,
+}
+
+/// The parts of a command line that concern encryption.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Invocation {
+    /// How the command uses states.
+    pub mode: Mode,
+    /// The value of `-chdir`, or an empty path for the working directory.
+    pub directory: PathBuf,
+    /// Whether the command has the option `-out`, directly or through `TF_CLI_ARGS`.
+    pub saves_plan: bool,
+    /// Whether the subcommand usually writes the state.
+    pub(super) changes_state: bool,
+    is_plan: bool,
+    command: CommandLine,
+}
+
+impl Invocation {
+    /// Classifies a program and its arguments.
+    pub fn new(command: &[OsString]) -> Self {
+        let arguments = command.iter().skip(1).filter_map(|word| word.to_str());
+        let environment = Environment::current();
+        let line = CommandLine::new(arguments.map(str::to_owned).collect(), &environment);
+        let is_tofu = command
+            .first()
+            .is_some_and(|first| program::is_tofu(first, &environment));
+        let program = command
+            .first()
+            .and_then(|program| Path::new(program).file_name()?.to_str());
+        let first = line.arguments().first().map(String::as_str);
+        let mode = match (program, first) {
+            (Some("terraform"), _) => Mode::Terraform,
+            _ if is_tofu => tofu_mode(&line),
+            (Some("terragrunt"), Some("hcl" | "hclfmt" | "fmt" | "--version" | "--help")) => {
+                Mode::Stateless
+            }
+            _ => Mode::Wrapper,
+        };
+        let mut arguments = line.arguments().iter();
+        let directory = match is_tofu {
+            true => line.values("chdir").pop(),
+            false => arguments.find_map(|word| Some(word.strip_prefix("-chdir=")?.to_owned())),
+        };
+        // A wrapper may create the directory, or start `tofu` somewhere else.
+        let directory = directory.filter(|it| mode != Mode::Wrapper || Path::new(it).is_dir());
+        Self {
+            mode,
+            directory: directory.unwrap_or_default().into(),
+            saves_plan: line.has("out"),
+            is_plan: line.words().first() == Some(&"plan"),
+            changes_state: matches!(
+                line.words()[..],
+                ["apply" | "destroy" | "import" | "taint" | "untaint", ..]
+                    | ["state", "mv" | "push" | "replace-provider" | "rm", ..]
+            ),
+            command: line,
+        }
+    }
+
+    /// Whether the command is `terraform` with a subcommand that may write a state or plan.
+    pub(crate) fn writes_with_terraform(&self) -> bool {
+        self.mode == Mode::Terraform && tofu_mode(&self.command) == Mode::ReadWrite
+    }
+
+    /// Whether the command is known to put data into a state or plan, unlike `init` or `test`.
+    pub(crate) fn stores_data(&self) -> bool {
+        match self.command.words()[..] {
+            ["test" | "force-unlock", ..] => false,
+            ["workspace", "new", ..] => self.command.has("state"),
+            _ => self.saves_plan || !self.command.only_reads_state(),
+        }
+    }
+
+    /// Whether the command is `tofu`, needs all the module's variables, and has no option that sets
+    /// any.
+    pub(crate) fn needs_variables_from_module(&self) -> bool {
+        let evaluates = matches!(
+            self.command.words()[..],
+            ["plan" | "apply" | "destroy" | "refresh"] | ["import", ..]
+        );
+        self.is_tofu() && evaluates && !self.command.has("var") && !self.command.has("var-file")
+    }
+
+    /// The unit that the command works on. The arguments count only if the command is `tofu`
+    /// itself.
+    pub(crate) fn unit(&self, agent: &Agent) -> Result<Unit> {
+        let caller = agent.caller(&self.directory);
+        agent.resolve(&match self.is_tofu() {
+            true => caller.running(self.command.clone()),
+            false => caller,
+        })
+    }
+
+    /// Like [`Agent::module`], for the workspace and the backend that the command names.
+    ///
+    /// # Errors
+    /// As for [`Agent::module`], and if the command writes states that need different keys.
+    #[doc(hidden)]
+    pub fn session(&self, agent: &Agent) -> Result<Arc<Session>> {
+        Ok(agent.session(&self.unit(agent)?.loaded))
+    }
+
+    /// Like [`Agent::unlock`], for [`Invocation::session`].
+    ///
+    /// # Errors
+    /// As for [`Agent::unlock`] and [`Invocation::session`].
+    #[doc(hidden)]
+    pub fn unlock(&self, agent: &Agent) -> Result<()> {
+        let unit = self.unit(agent)?;
+        agent.unlock_unit(&unit).inspect_err(|_| {
+            if self.is_tofu() && !self.only_manages_workspaces(agent) {
+                agent.suggest_workspace(&unit, &self.command);
+            }
+        })
+    }
+
+    /// Whether the command is a `tofu workspace` that accesses no state. `tofu` still requests the
+    /// current workspace's key for it.
+    #[doc(hidden)]
+    pub fn only_manages_workspaces(&self, agent: &Agent) -> bool {
+        match self.command.words()[..] {
+            _ if !self.is_tofu() => false,
+            ["workspace", "list"] => true,
+            ["workspace", _, name] => self.unit(agent).is_ok_and(|unit| unit.workspace != name),
+            _ => false,
+        }
+    }
+
+    /// Whether the command is `tofu` itself, working on the state of [`Invocation::directory`].
+    pub fn is_tofu(&self) -> bool {
+        matches!(self.mode, Mode::ReadWrite | Mode::ReadOnly)
+    }
+
+    /// Whether the command is expected to write this target. Some backends create an empty state
+    /// even for a read, so this must never decide whether data is encrypted.
+    pub(crate) fn may_write(&self, target: &TargetName) -> bool {
+        match (self.mode, target) {
+            (Mode::ReadOnly, _) => false,
+            (Mode::ReadWrite, TargetName::Plan) => self.saves_plan,
+            (Mode::ReadWrite, _) => !self.is_plan,
+            _ => true,
+        }
+    }
+}
+
+fn tofu_mode(line: &CommandLine) -> Mode {
+    if ["h", "help", "v", "version"]
+        .iter()
+        .any(|name| line.has(name))
+    {
+        return Mode::Stateless;
+    }
+    match line.words()[..] {
+        ["init", ..] if line.flag("backend") == Some(false) => Mode::Stateless,
+        []
+        | [
+            "fmt" | "get" | "login" | "logout" | "metadata" | "validate" | "version",
+            ..,
+        ]
+        | ["providers", "lock" | "mirror", ..]
+        | ["workspace", "show", ..] => Mode::Stateless,
+        _ if line.only_prints_state() => Mode::ReadOnly,
+        _ => Mode::ReadWrite,
+    }
+}

@@ -1,0 +1,217 @@
+//! A record of `tofu`'s requests to the agent.
+
+use std::collections::BTreeMap;
+use std::mem;
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+
+use keyhost_config::target::TargetName;
+use keyhost_secrets::message::Message;
+use keyhost_secrets::secret::Secret;
+
+use crate::error::{Result, failure};
+use crate::keys::key_provider::cache::lock;
+use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::keys::state::fields::Fields;
+use crate::opentofu::unit::caller::Caller;
+
+/// The maximum number of events kept. Beyond it, the oldest event is dropped.
+const MAXIMUM_EVENTS: usize = 4096;
+
+/// The error for a state that [`Watch::Allow`] does not allow.
+const NEW_FIELDS: &str = "the state has gained fields since keyhost checked it";
+
+/// What `tofu` has requested, by directory and workspace.
+#[derive(Default)]
+pub(crate) struct Journal {
+    pub(crate) activity: Mutex<BTreeMap<(PathBuf, String), Activity>>,
+    pub(super) events: Mutex<Vec<Event>>,
+    watches: Mutex<BTreeMap<(PathBuf, String), Watch>>,
+}
+
+impl Journal {
+    pub(crate) fn record<T>(&self, caller: &Caller, update: impl FnOnce(&mut Activity) -> T) -> T {
+        let key = (caller.directory().to_owned(), caller.workspace().to_owned());
+        update(lock(&self.activity).entry(key).or_default())
+    }
+
+    pub(crate) fn emit(&self, caller: &Caller, target: &TargetName, kind: EventKind) {
+        let (directory, workspace) = (caller.directory().to_owned(), caller.workspace().to_owned());
+        let event = Event {
+            directory,
+            workspace,
+            target: target.clone(),
+            kind,
+        };
+        let mut events = lock(&self.events);
+        events.retain(|other| *other != event);
+        if events.len() == MAXIMUM_EVENTS {
+            events.remove(0);
+        }
+        events.push(event);
+    }
+
+    /// Removes and returns the events of the callers in one directory and workspace.
+    pub(crate) fn take_events_of(&self, directory: &Path, workspace: &str) -> Vec<Event> {
+        let is_own =
+            |event: &mut Event| event.directory == directory && event.workspace == workspace;
+        lock(&self.events).extract_if(.., is_own).collect()
+    }
+
+    /// Discards the events and activity of a directory that is being deleted.
+    pub(crate) fn forget(&self, directory: &Path) {
+        lock(&self.events).retain(|event| event.directory != directory);
+        lock(&self.activity).retain(|(other, _), _| other != directory);
+    }
+
+    /// Returns and forgets the refusals for one directory and workspace.
+    pub(crate) fn take_refusals(&self, directory: &Path, workspace: &str) -> Refusals {
+        let (mut all, key) = (
+            lock(&self.activity),
+            (directory.to_owned(), workspace.to_owned()),
+        );
+        let activity = all.get_mut(&key);
+        activity
+            .map(|it| mem::take(&mut it.refusals))
+            .unwrap_or_default()
+    }
+
+    /// Applies `watch` to the state of one directory and workspace while `run` runs. Also returns
+    /// the fields that were recorded.
+    pub(crate) fn watching<T>(
+        &self,
+        directory: &Path,
+        workspace: &str,
+        watch: Watch,
+        run: impl FnOnce() -> T,
+    ) -> (T, Option<Fields>) {
+        let key = (directory.to_owned(), workspace.to_owned());
+        lock(&self.watches).insert(key.clone(), watch);
+        let result = run();
+        match lock(&self.watches).remove(&key) {
+            Some(Watch::Record(fields)) => (result, fields),
+            _ => (result, None),
+        }
+    }
+
+    pub(crate) fn apply_watch(&self, caller: &Caller, state: &Secret) -> Result<()> {
+        let key = (caller.directory().to_owned(), caller.workspace().to_owned());
+        if !lock(&self.watches).contains_key(&key) {
+            return Ok(());
+        }
+        // `tofu` reports a state that is not JSON.
+        let Some(fields) = Fields::of(state.expose()) else {
+            return Ok(());
+        };
+        let is_withheld = match lock(&self.watches).get_mut(&key) {
+            Some(Watch::Record(recorded)) => {
+                *recorded = Some(fields);
+                false
+            }
+            Some(Watch::Allow(kept)) => !fields.are_among(kept),
+            None => false,
+        };
+        if is_withheld {
+            self.record(caller, |activity| activity.refusals.new_fields = true);
+            return Err(failure(NEW_FIELDS));
+        }
+        Ok(())
+    }
+}
+
+/// A record of `tofu`'s requests in one directory and workspace.
+#[derive(Clone, Default)]
+pub(crate) struct Activity {
+    /// The stored metadata that `tofu` sent, newest first.
+    pub(crate) stored: Vec<(TargetName, StoredMetadata)>,
+    /// Why decryption last failed.
+    pub(crate) failure: Option<Message>,
+    /// Whether the agent refused `tofu` a key, with an error that says how to fix the problem.
+    pub(crate) was_refused: bool,
+    /// Whether `tofu` was given other variables than those in the agent's environment.
+    pub(crate) has_own_variables: bool,
+    pub(crate) refusals: Refusals,
+}
+
+impl Activity {
+    /// The metadata that may belong to the data of a target, most likely first.
+    pub(crate) fn candidates(&self, target: &TargetName) -> Vec<StoredMetadata> {
+        // A data source that only another configuration names sends its metadata through the key
+        // providers of the default.
+        let default = TargetName::Remote(String::new());
+        let is_named = matches!(target, TargetName::Remote(_)) && *target != default;
+        let of = |name: &TargetName| {
+            let entries = self.stored.iter().filter(|(other, _)| other == name);
+            Vec::from_iter(entries.map(|(_, metadata)| metadata.clone()))
+        };
+        match of(target) {
+            own if own.is_empty() && is_named => of(&default),
+            own => own,
+        }
+    }
+}
+
+/// What the agent refused a `tofu` that keyhost runs. `tofu` quotes these errors, but it also quotes
+/// the state, so its output is no evidence.
+#[derive(Clone, Default)]
+pub(crate) struct Refusals {
+    /// `tofu` tried to write with read-only access.
+    pub(crate) write: bool,
+    /// The state had other fields than [`Watch::Allow`] allows.
+    pub(crate) new_fields: bool,
+    /// The first error that `tofu` got while it rewrote the state.
+    pub(crate) rekey: Option<Message>,
+    pub(crate) overridden: Option<Overridden>,
+}
+
+/// A setting that did not reach `tofu`.
+#[derive(Clone)]
+pub(crate) struct Overridden {
+    pub(crate) setting: &'static str,
+    /// The data directory that `tofu` used.
+    pub(crate) data_directory: PathBuf,
+}
+
+/// What the agent does with a state that it has decrypted for `rekey`, before `tofu` decodes it.
+pub(crate) enum Watch {
+    /// It records the fields here.
+    Record(Option<Fields>),
+    /// It withholds a state with other fields than these.
+    Allow(Fields),
+}
+
+/// A request from `tofu`. An unencrypted or missing state causes no decryption event.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Event {
+    /// The absolute path of the directory in which `tofu` ran.
+    pub directory: PathBuf,
+    /// The workspace that `tofu` used.
+    pub workspace: String,
+    /// The target that the request was for, such as the state or the plan.
+    pub target: TargetName,
+    /// The type of event, with its details.
+    pub kind: EventKind,
+}
+
+/// The type of an [`Event`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum EventKind {
+    /// `tofu` received a key for encrypting new data. Holds the key's metadata.
+    NewKey(StoredMetadata),
+    /// Existing data has this metadata, which is not authenticated.
+    Stored(StoredMetadata),
+    /// The agent itself decrypted the data.
+    #[non_exhaustive]
+    Decrypted {
+        /// The method that succeeded, as `method.TYPE.NAME`.
+        method: String,
+        /// The configuration that declares `method`.
+        config: PathBuf,
+        /// Whether `method` is the primary method of the module's own configuration.
+        is_current: bool,
+    },
+    /// No method decrypts the data. The string is the error message.
+    Failed(String),
+}

@@ -1,0 +1,210 @@
+//! Builds the HCL of an `encryption` block.
+
+use hcl::expr::{Traversal, Variable};
+use hcl::{Block, Body, Expression, Identifier};
+use keyhost_config::Config;
+use keyhost_config::decode::KeySource;
+use keyhost_config::reference::Address;
+use keyhost_config::target::TargetName;
+use keyhost_policy::descriptor::METADATA_ALIAS_ATTRIBUTE;
+use keyhost_secrets::message::message;
+use serde_json::{Map, Value};
+
+use crate::error::{Error, Result, failure, plain_failure};
+
+/// The built-in key providers of OpenTofu 1.11. Version 1.10 lacks `azure_vault`.
+pub(super) const BUILT_IN: [&str; 6] = [
+    "aws_kms",
+    "azure_vault",
+    "external",
+    "gcp_kms",
+    "openbao",
+    "pbkdf2",
+];
+
+/// Attributes of the KMS components that only tune keyhost's HTTP client.
+const TRANSPORT: [&str; 7] = [
+    "headers",
+    "max_retries",
+    "secret_headers",
+    "timeout_seconds",
+    "tls_ca_file",
+    "tls_certificate_file",
+    "tls_key_file",
+];
+
+/// The contents of an `encryption` block. The functions that declare a key provider or a method
+/// return an HCL reference to it.
+#[derive(Default)]
+pub(super) struct Blocks {
+    declarations: Vec<Block>,
+    targets: Vec<Block>,
+    remote_targets: Vec<Block>,
+}
+
+impl Blocks {
+    /// A name that no earlier declaration uses. Its prefix keeps it apart from the module's names.
+    pub(super) fn unique_name(&self) -> String {
+        format!("keyhost-{}", self.declarations.len())
+    }
+
+    pub(super) fn declare(
+        &mut self,
+        address: [&str; 3],
+        attributes: Vec<(&str, Expression)>,
+    ) -> Result<Expression> {
+        let [block, kind, name] = address;
+        let block = Block::builder(block)
+            .add_labels([kind, name])
+            .add_attributes(attributes)
+            .build();
+        if !self.declarations.contains(&block) {
+            self.declarations.push(block);
+        }
+        reference(&address.join("."))
+    }
+
+    pub(super) fn aes_gcm(
+        &mut self,
+        name: &str,
+        keys: Expression,
+        aad: &[u8],
+    ) -> Result<Expression> {
+        let mut attributes = vec![("keys", keys)];
+        if !aad.is_empty() {
+            attributes.push(("aad", aad.to_vec().into()));
+        }
+        self.declare(["method", "aes_gcm", name], attributes)
+    }
+
+    pub(super) fn unencrypted(&mut self) -> Result<Expression> {
+        self.declare(["method", "unencrypted", "keyhost"], Vec::new())
+    }
+
+    /// Declares the key provider `last`, and the providers that it depends on, as blocks for
+    /// OpenTofu's built-in providers. The blocks include their secrets.
+    pub(super) fn export(&mut self, config: &Config, last: &Address) -> Result<Expression> {
+        let name = |address: &Address| format!("keyhost-{}", address.to_string().replace('.', "-"));
+        let copy = |address: &Address| {
+            reference(&format!(
+                "key_provider.{}.{}",
+                address.kind(),
+                name(address)
+            ))
+        };
+        config.order(last, |address| {
+            let mut block = config.export(address)?;
+            adapt_for_export(address, &mut block.attributes)?;
+            let mut attributes = vec![(
+                METADATA_ALIAS_ATTRIBUTE,
+                config.metadata_key(address)?.into(),
+            )];
+            for (name, value) in &block.attributes {
+                attributes.push((name, hcl::to_value(value).map_err(plain_failure)?.into()));
+            }
+            let mut inputs = Vec::new();
+            for (name, source) in &block.keys {
+                if let KeySource::Provider(input) = source {
+                    attributes.push((name, copy(input)?));
+                    inputs.push(input.clone());
+                }
+            }
+            self.declare(["key_provider", address.kind(), &name(address)], attributes)?;
+            Ok::<_, Error>(inputs)
+        })?;
+        copy(last)
+    }
+
+    /// Adds a target. The methods after the first become nested fallbacks.
+    pub(super) fn target(
+        &mut self,
+        name: &TargetName,
+        enforced: bool,
+        mut methods: Vec<Expression>,
+    ) {
+        methods.dedup();
+        let (list, block) = match name {
+            TargetName::Remote(label) if label.is_empty() => {
+                (&mut self.remote_targets, Block::builder("default"))
+            }
+            TargetName::Remote(label) => (
+                &mut self.remote_targets,
+                Block::builder("remote_state_data_source").add_label(label.as_str()),
+            ),
+            _ => (&mut self.targets, Block::builder(name.to_string())),
+        };
+        let mut methods = methods.into_iter().map(|method| ("method", method));
+        let block = block
+            .add_attributes(enforced.then_some(("enforced", true)))
+            .add_attributes(methods.next());
+        let fallback = methods.rfold(None::<Block>, |inner, method| {
+            Some(
+                Block::builder("fallback")
+                    .add_attribute(method)
+                    .add_blocks(inner)
+                    .build(),
+            )
+        });
+        list.push(block.add_blocks(fallback).build());
+    }
+
+    pub(super) fn into_body(self) -> Body {
+        let remote = (!self.remote_targets.is_empty()).then(|| {
+            Block::builder("remote_state_data_sources")
+                .add_blocks(self.remote_targets)
+                .build()
+        });
+        self.declarations
+            .into_iter()
+            .chain(self.targets)
+            .chain(remote)
+            .collect()
+    }
+}
+
+/// An expression for the keys of the first provider. `tofu` runs the other providers too, and
+/// stores their metadata.
+pub(super) fn first_of(providers: Vec<Expression>) -> Expression {
+    Traversal::builder(Expression::Array(providers))
+        .index(0)
+        .build()
+        .into()
+}
+
+pub(super) fn reference(address: &str) -> Result<Expression> {
+    let mut parts = address.split('.');
+    let mut traversal =
+        Traversal::builder(Variable::new(parts.next().unwrap_or_default()).map_err(plain_failure)?);
+    for part in parts {
+        traversal = traversal.attr(Identifier::new(part).map_err(plain_failure)?);
+    }
+    Ok(traversal.build().into())
+}
+
+pub(super) fn format(body: Body) -> Result<String> {
+    keyhost_config::template::format(body).map_err(plain_failure)
+}
+
+/// Removes the attributes that OpenTofu does not know, and adds those that it requires.
+fn adapt_for_export(address: &Address, attributes: &mut Map<String, Value>) -> Result<()> {
+    if address.kind() == "openbao" {
+        // `same_key` checks that `tofu` has this namespace in its environment.
+        attributes.remove("namespace");
+    }
+    if !matches!(address.kind(), "azure_vault" | "gcp_kms") {
+        return Ok(());
+    }
+    // This attribute cannot simply be dropped: OpenTofu would then use another server.
+    let name = "endpoint_override";
+    if attributes.get(name).is_some_and(|value| !value.is_null()) {
+        return Err(failure(message!(
+            "OpenTofu's {} provider has no `{name}`",
+            address.kind(),
+            help = "rekey with a key provider that does not set it, then migrate"
+        )));
+    }
+    // `additional_authenticated_data` stays. A version of OpenTofu that lacks it rejects the block.
+    attributes.retain(|name, value| !TRANSPORT.contains(&name.as_str()) && !value.is_null());
+    attributes.entry("key_length").or_insert(32.into());
+    Ok(())
+}

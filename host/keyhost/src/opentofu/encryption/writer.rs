@@ -1,0 +1,329 @@
+//! Turns one target into key providers and methods that call the agent.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use hcl::Expression;
+use keyhost_config::target::TargetName;
+use keyhost_policy::descriptor::METADATA_ALIAS_ATTRIBUTE;
+use keyhost_secrets::message::message;
+
+use super::blocks::{self, BUILT_IN, Blocks, first_of};
+use super::targets::{AesGcm, Target, TofuMethod};
+use super::{Access, Encryption};
+use crate::error::{Result, failure};
+use crate::keys::external_key_provider::names::{self, COMMON_KEY};
+use crate::keys::migration::{Migration, OtherMethod};
+use crate::opentofu::agent::Agent;
+use crate::opentofu::agent::invocation::Invocation;
+use crate::opentofu::agent::protocol::{
+    Call, Callback, Decryption, Keys, NewPlans, Plaintext, RemoteDefault, Role,
+};
+use crate::opentofu::unit::loader::Loaded;
+
+const PROBE: &str = "keyhost_probe";
+
+pub(super) struct Writer<'a> {
+    pub(super) encryption: &'a Encryption,
+    pub(super) access: Access,
+    pub(super) invocation: &'a Invocation,
+    pub(super) agent: &'a Agent,
+    pub(super) loaded: &'a Loaded,
+    pub(super) known_keys: BTreeSet<String>,
+    /// The metadata keys that the modules' own `encryption` blocks use.
+    pub(super) own_keys: &'a BTreeSet<String>,
+    /// The data sources that only other configurations name.
+    pub(super) other_sources: &'a BTreeSet<String>,
+    pub(super) plaintext: Plaintext,
+    pub(super) keys: Keys,
+    pub(super) blocks: Blocks,
+}
+
+impl Writer<'_> {
+    pub(super) fn target(
+        &mut self,
+        target: &Target,
+        migration: &Migration,
+        module_has_fallback: bool,
+    ) -> Result<()> {
+        let (name, is_read_only) = (&target.name, self.access == Access::ReadOnly);
+        let is_migrating_away = matches!(migration, Migration::To(_));
+        let writes = !(is_read_only || is_migrating_away || matches!(name, TargetName::Remote(_)));
+        // A generated fallback would replace the module's own, so none is added in normal operation
+        // if the module has one and the configuration does not.
+        let has_fallback = !(module_has_fallback
+            && self.access == Access::ReadWrite
+            && target.methods.len() == 1
+            && *migration == Migration::None);
+        // `tofu` accepts each metadata key only once per target. A method or fallback that the
+        // module declares may need `COMMON_KEY`, so if one is in use, the generated providers must
+        // not use that metadata key.
+        let mut free_keys = self.known_keys.clone();
+        if migration.uses_module_method() || !has_fallback {
+            free_keys.remove(COMMON_KEY);
+        }
+        // Copies of the metadata are stored under these keys, so that the state stays readable
+        // after a method is renamed, and for the module's own `encryption` block.
+        let mut copies = BTreeSet::from([COMMON_KEY.to_owned()]);
+        if *name == TargetName::State && !migration.uses_module_method() {
+            free_keys.extend(self.own_keys.iter().cloned());
+            copies.extend(self.own_keys.iter().cloned());
+        }
+        // Each copy of the metadata makes `tofu` start a process, even during a read-only command,
+        // so copies are configured only for commands that might write.
+        let may_write = writes && self.invocation.may_write(name);
+        copies.retain(|key| may_write && free_keys.contains(key));
+        let decryption = match (self.access, has_fallback) {
+            (Access::Rewrite, _) => Decryption::Never,
+            (_, true) => Decryption::Optional,
+            (_, false) => Decryption::Required,
+        };
+        let mut methods = Vec::new();
+        for method in &target.methods {
+            match method {
+                TofuMethod::Other(other) => methods.extend(self.other_methods(target, other)?),
+                TofuMethod::AesGcm(_)
+                    if is_read_only || self.access == Access::Rewrite && !methods.is_empty() => {}
+                TofuMethod::AesGcm(method) => {
+                    let key = names::metadata_key(&method.address);
+                    free_keys.remove(&key);
+                    copies.remove(&key);
+                    let is_checked =
+                        may_write && *name == TargetName::State && migration.keeps_own_block();
+                    let role = match writes && methods.is_empty() {
+                        true => Role::Write {
+                            aad: method.aad.clone(),
+                            decryption,
+                            written_keys: ([key].into_iter().chain(copies.iter().cloned()))
+                                .filter(|_| is_checked)
+                                .collect(),
+                        },
+                        false => Role::Read {
+                            config: self.loaded.variant.identity.clone(),
+                            provider: method.provider.to_string(),
+                        },
+                    };
+                    let copies = match role {
+                        Role::Write { .. } => std::mem::take(&mut copies),
+                        _ => BTreeSet::new(),
+                    };
+                    free_keys.retain(|key| !copies.contains(key));
+                    methods.push(self.aes_gcm(name, method, role, &copies)?);
+                }
+            }
+        }
+        let enforced = target.enforced && !migration.adds_method();
+        if !has_fallback {
+            self.blocks.target(name, enforced, methods);
+            return Ok(());
+        }
+        let recorders = self.recorders(name, &free_keys)?;
+        if *name == TargetName::Remote(String::new()) {
+            self.add_other_sources(&methods, recorders.as_ref())?;
+        }
+        let position = if is_read_only { 0 } else { methods.len() };
+        let refuse = self.command(name, Role::Encrypt)?;
+        methods.insert(position, self.agent_method(name, refuse, recorders)?);
+        self.blocks.target(name, enforced, methods);
+        Ok(())
+    }
+
+    /// Adds targets that have the `default` methods for remote states, but tell the agent the name
+    /// of their data source.
+    fn add_other_sources(
+        &mut self,
+        default: &[Expression],
+        recorders: Option<&Expression>,
+    ) -> Result<()> {
+        let fail = || Expression::from(vec!["false"]);
+        for name in self.other_sources.iter().cloned().map(TargetName::Remote) {
+            // When `tofu` starts, it runs the key provider of each target's first method. This
+            // method has none.
+            let commands = ["encrypt_command", "decrypt_command"].map(|name| (name, fail()));
+            let first =
+                (self.blocks).declare(["method", "external", "keyhost-skip"], commands.into())?;
+            let last = self.agent_method(&name, fail(), recorders.cloned())?;
+            self.blocks
+                .target(&name, false, [&[first], default, &[last]].concat());
+        }
+        Ok(())
+    }
+
+    /// Adds a `state` target whose only method fails both to encrypt and to decrypt.
+    pub(super) fn inaccessible_state(&mut self) -> Result<()> {
+        let refuse = self.command(&TargetName::State, Role::Encrypt)?;
+        let check = self.provider(&TargetName::State, Role::Check, "keyhost_check")?;
+        let attributes = vec![
+            ("encrypt_command", refuse.clone()),
+            ("decrypt_command", refuse),
+            ("keys", check),
+        ];
+        let name = self.blocks.unique_name();
+        let method = (self.blocks).declare(["method", "external", &name], attributes)?;
+        self.blocks.target(&TargetName::State, false, vec![method]);
+        Ok(())
+    }
+
+    /// Like [`probe`], with the settings of this command.
+    pub(super) fn probe(&mut self) -> Result<()> {
+        let command = self.command(
+            &TargetName::Remote(PROBE.to_owned()),
+            Role::Export(self.loaded.variant.clone()),
+        )?;
+        add_probe(command, &mut self.blocks)
+    }
+
+    fn aes_gcm(
+        &mut self,
+        target: &TargetName,
+        method: &AesGcm,
+        role: Role,
+        copies: &BTreeSet<String>,
+    ) -> Result<Expression> {
+        let writes = matches!(role, Role::Write { .. });
+        let key = names::metadata_key(&method.address);
+        let mut providers = vec![self.provider(target, role, &key)?];
+        for key in copies {
+            providers.push(self.provider(target, Role::Copy, key)?);
+        }
+        let keys = match copies.is_empty() {
+            true => providers.remove(0),
+            false => first_of(providers),
+        };
+        // The method that encrypts the state gets a predictable name, so that a module can refer to
+        // it. All other methods get generated names, so that a module never refers to a method that
+        // cannot encrypt.
+        let name = match writes && *target == TargetName::State {
+            true => names::provider_name(&method.address),
+            false => self.blocks.unique_name(),
+        };
+        self.blocks.aes_gcm(&name, keys, &method.aad)
+    }
+
+    /// Declares key providers that only pass the metadata under `keys` to the agent.
+    fn recorders(
+        &mut self,
+        target: &TargetName,
+        keys: &BTreeSet<String>,
+    ) -> Result<Option<Expression>> {
+        let providers = keys
+            .iter()
+            .map(|key| self.provider(target, Role::Record, key));
+        let providers = providers.collect::<Result<Vec<_>>>()?;
+        Ok((!providers.is_empty()).then(|| first_of(providers)))
+    }
+
+    /// Declares the external method through which the agent decrypts.
+    fn agent_method(
+        &mut self,
+        target: &TargetName,
+        encrypt_command: Expression,
+        recorders: Option<Expression>,
+    ) -> Result<Expression> {
+        let mut attributes = vec![
+            ("encrypt_command", encrypt_command),
+            ("decrypt_command", self.command(target, Role::Decrypt)?),
+        ];
+        attributes.extend(recorders.map(|keys| ("keys", keys)));
+        let name = self.blocks.unique_name();
+        self.blocks
+            .declare(["method", "external", &name], attributes)
+    }
+
+    fn other_methods(&mut self, target: &Target, other: &OtherMethod) -> Result<Vec<Expression>> {
+        match other {
+            OtherMethod::Parent => Ok(Vec::new()),
+            OtherMethod::Unencrypted => Ok(vec![self.blocks.unencrypted()?]),
+            OtherMethod::Module(address) => Ok(vec![blocks::reference(address)?]),
+            OtherMethod::OpenTofu => {
+                // Skip methods whose key provider OpenTofu lacks, such as `age`. A fallback may
+                // still use a provider that OpenTofu has.
+                let methods = target.ciphers();
+                let methods = methods.filter(|method| BUILT_IN.contains(&method.provider.kind()));
+                let mut copies = Vec::new();
+                for method in methods {
+                    let keys = self.blocks.export(&self.loaded.config, &method.provider)?;
+                    let name = self.blocks.unique_name();
+                    copies.push(self.blocks.aes_gcm(&name, keys, &method.aad)?);
+                }
+                if copies.is_empty() && target.name == TargetName::State {
+                    return Err(failure(message!(
+                        "the state uses none of OpenTofu's key providers: {}",
+                        BUILT_IN.join(", "),
+                        help = "instead of `opentofu`, name a method in the module's own `encryption` block, as `method.TYPE.NAME`"
+                    )));
+                }
+                Ok(copies)
+            }
+        }
+    }
+
+    fn provider(&mut self, target: &TargetName, role: Role, key: &str) -> Result<Expression> {
+        let attributes = vec![
+            (METADATA_ALIAS_ATTRIBUTE, key.into()),
+            ("command", self.command(target, role)?),
+        ];
+        let name = self.blocks.unique_name();
+        self.blocks
+            .declare(["key_provider", "external", &name], attributes)
+    }
+
+    fn command(&self, target: &TargetName, role: Role) -> Result<Expression> {
+        let (migration, mut plaintext) = (&self.encryption.migration, self.plaintext.clone());
+        if !role.lists_sources(target) {
+            plaintext.sources.clear();
+        }
+        let call = Call {
+            lookup: self.agent.options.lookup,
+            target: target.clone(),
+            plaintext,
+            keys: self.keys,
+            is_rekey: self.access == Access::Rewrite && !matches!(migration, Migration::To(_)),
+            needs_backup: matches!(migration, Migration::To(OtherMethod::Module(_)))
+                && *target == TargetName::State
+                && self.access == Access::ReadWrite
+                && self.invocation.may_write(target),
+            expected: self.encryption.expected.clone(),
+            role,
+        };
+        command(self.encryption, self.agent, call)
+    }
+}
+
+fn command(encryption: &Encryption, agent: &Agent, call: Call) -> Result<Expression> {
+    let config = agent.root().identity().to_owned();
+    Ok(encryption
+        .callback_command(&Callback { config, call })?
+        .into())
+}
+
+/// Adds a target for a remote state data source that no module has. `tofu` requests its key at
+/// startup anyway, which gives the agent a chance to refuse the module.
+pub(super) fn probe(encryption: &Encryption, agent: &Agent, blocks: &mut Blocks) -> Result<()> {
+    let call = Call {
+        lookup: agent.options.lookup,
+        target: TargetName::Remote(PROBE.to_owned()),
+        role: Role::Probe,
+        plaintext: Plaintext {
+            states: true,
+            plans: true,
+            remote_states: RemoteDefault::Absent,
+            sources: BTreeMap::new(),
+            is_migration: false,
+            writes_states: true,
+            new_plans: NewPlans::Absent,
+        },
+        keys: Keys::Usual,
+        is_rekey: false,
+        needs_backup: false,
+        expected: None,
+    };
+    add_probe(command(encryption, agent, call)?, blocks)
+}
+
+fn add_probe(command: Expression, blocks: &mut Blocks) -> Result<()> {
+    let attributes = vec![("command", command)];
+    let keys = blocks.declare(["key_provider", "external", PROBE], attributes)?;
+    let method = blocks.aes_gcm(PROBE, keys, &[])?;
+    blocks.target(&TargetName::Remote(PROBE.to_owned()), false, vec![method]);
+    Ok(())
+}

@@ -1,0 +1,27 @@
+//! Entry points for fuzzing.
+
+use super::rekey::snapshot::find_state;
+use super::unit::command_line::CommandLine;
+use super::unit::survey::DataSources;
+use crate::keys::state::fields::Fields;
+
+/// Parses the output of `tofu state pull`. Returns whether the state would lose a field if it were
+/// rewritten unchanged.
+pub fn loses_own_fields(output: &[u8]) -> bool {
+    let fields = find_state(output).and_then(|state| Fields::of(&output[state]));
+    fields.is_some_and(|it| !it.dropped_in(&it).is_empty() || !it.are_among(&it))
+}
+
+/// Whether a module file has a `terraform_remote_state` that `label` names.
+pub fn has_data_source(file: &[u8], label: &str) -> bool {
+    DataSources::in_text(file).contains(label)
+}
+
+/// Parses a command line of `tofu` and a value of `TF_CLI_ARGS`. Returns the subcommand and the
+/// operands, or `None` if the command is not understood.
+pub fn command_words(arguments: Vec<String>, inherited: &str) -> Option<Vec<String>> {
+    let environment = [("TF_CLI_ARGS".into(), inherited.into())];
+    let line = CommandLine::new(arguments, &environment.into_iter().collect());
+    let words = line.words().into_iter().map(str::to_owned);
+    line.doubt().is_none().then(|| words.collect())
+}

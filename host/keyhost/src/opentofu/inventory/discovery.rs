@@ -1,0 +1,293 @@
+//! Finds the directories that have a module or a Terragrunt configuration.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Component, Path, PathBuf};
+
+use keyhost_config::backend::BackendBlock;
+use keyhost_config::inputs::Inputs;
+use keyhost_config::lookup::{FILE_NAME, relative};
+use keyhost_config::module::GUARD_FILE;
+use keyhost_config::outline::Outline;
+use keyhost_config::states::States;
+
+use super::backend_files;
+use crate::error::{Error, Result};
+use crate::opentofu::paths::{canonical, directory_of};
+use crate::opentofu::runner::Runner;
+use crate::opentofu::runner::terragrunt::Terragrunt;
+use crate::opentofu::unit::backend::Backend;
+use crate::opentofu::unit::download::to_logical_path;
+use crate::opentofu::unit::environment::Environment;
+use crate::opentofu::unit::error::UnitError;
+use crate::opentofu::unit::lookup::{Declared, Lookup};
+use crate::opentofu::unit::tree::Listing;
+
+/// Why keyhost skips a directory when it searches for states.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum Skipped {
+    /// A module with no `backend` block and no local state: a child module, or a root module that
+    /// was never applied in this checkout.
+    #[error("no backend and no local state")]
+    NoState,
+    /// Terragrunt units use this module as their source.
+    #[error("the source of a Terragrunt unit")]
+    Source,
+    /// Other Terragrunt units include this configuration.
+    #[error("included by other Terragrunt units")]
+    Included,
+    /// A Terragrunt configuration that works only with the `values` of a stack.
+    #[error("a template for Terragrunt stacks")]
+    Template,
+    /// The `states` block excludes the directory.
+    #[error("excluded")]
+    Excluded,
+    /// Another repository or a submodule. It is searched only if the search starts in it.
+    #[error("another repository")]
+    Repository,
+    /// A symbolic link that points outside the searched directory. Its target is searched only if
+    /// it is named explicitly.
+    #[error("a symbolic link")]
+    Link,
+    /// The command is limited to the states of one team key file.
+    #[error("another key")]
+    OtherKey,
+    /// A Terragrunt stack without units.
+    #[error("a stack without units")]
+    EmptyStack,
+}
+
+/// One result of [`search`].
+pub(crate) enum Found {
+    /// A module, or a Terragrunt unit or stack.
+    Directory(Candidate),
+    Skipped(Skipped),
+    Failed(Error),
+}
+
+impl Found {
+    pub(crate) fn candidate(&self) -> Option<&Candidate> {
+        match self {
+            Self::Directory(candidate) => Some(candidate),
+            Self::Skipped(_) | Self::Failed(_) => None,
+        }
+    }
+}
+
+/// Searches the directory `top` and those below it. The paths in the result start with `top`.
+pub(crate) fn search(lookup: &Lookup, top: &Path) -> BTreeMap<PathBuf, Found> {
+    let mut search = Search {
+        lookup,
+        top: canonical(top),
+        configs: Vec::from_iter(lookup.candidates(&canonical(top)).into_iter().flatten()),
+        found: BTreeMap::new(),
+        is_in_link: false,
+        linked: BTreeMap::new(),
+    };
+    search.visit(top, None);
+    search.check_declarations(top);
+    let candidates = search.found.values_mut().filter_map(|found| match found {
+        Found::Directory(candidate) => Some(candidate),
+        Found::Skipped(_) | Found::Failed(_) => None,
+    });
+    let mut candidates = Vec::from_iter(candidates);
+    backend_files::keep_unused(&mut candidates, &search.top);
+    for candidate in candidates {
+        candidate.links = search.linked.remove(&candidate.source).unwrap_or_default();
+    }
+    search.found
+}
+
+struct Search<'a> {
+    lookup: &'a Lookup,
+    top: PathBuf,
+    configs: Vec<PathBuf>,
+    found: BTreeMap<PathBuf, Found>,
+    is_in_link: bool,
+    /// The linked paths of each module.
+    linked: BTreeMap<PathBuf, Vec<PathBuf>>,
+}
+
+impl Search<'_> {
+    /// `module` is the nearest module above the directory.
+    fn visit(&mut self, path: &Path, module: Option<&Path>) {
+        if let Err(error) = self.try_visit(path, module) {
+            self.found.insert(path.to_owned(), Found::Failed(error));
+        }
+    }
+
+    fn try_visit(&mut self, path: &Path, module: Option<&Path>) -> Result<()> {
+        let source = canonical(path);
+        let listing = match Listing::read(path) {
+            Ok(listing) if listing.is_download() && source != self.top => return Ok(()),
+            Ok(listing) if listing.is_repository && source != self.top => {
+                return self.skip(path, Skipped::Repository);
+            }
+            Ok(listing) => listing,
+            Err(_) if self.lookup.declared(&source)?.is_excluded => {
+                return self.skip(path, Skipped::Excluded);
+            }
+            Err(error) => return Err(UnitError::unreadable(path, &error).into()),
+        };
+        if listing.has(FILE_NAME) && self.lookup.is_enabled {
+            // The same spelling as in `Lookup::declared`, so that the places of blocks are equal.
+            self.configs.push(relative(&source.join(FILE_NAME)));
+        }
+        let is_candidate =
+            listing.is_module() && !self.is_in_link || listing.is_unit() || listing.is_stack();
+        if self.is_in_link && listing.is_module() {
+            let links = self.linked.entry(source.clone()).or_default();
+            links.push(canonical("".as_ref()).join(path).components().collect());
+        }
+        if is_candidate {
+            let declared = self.lookup.declared(&source)?;
+            if declared.is_excluded {
+                return self.skip(path, Skipped::Excluded);
+            }
+            if self.is_in_link {
+                self.lookup.check_link(&canonical("".as_ref()).join(path))?;
+            }
+            let candidate = Candidate {
+                listing: listing.clone(),
+                source: source.clone(),
+                declared,
+                backend_files: Vec::new(),
+                shared_files: Vec::new(),
+                links: Vec::new(),
+            };
+            // The search can also start at a link, or behind one.
+            if candidate.listing.is_unit() || candidate.listing.is_stack() {
+                (self.lookup).check_link(&candidate.logical_path(&self.lookup.environment))?;
+            }
+            self.found
+                .insert(path.to_owned(), Found::Directory(candidate));
+        }
+        let module = if is_candidate { Some(path) } else { module };
+        if let Some(module) = module
+            && let Some(Found::Directory(candidate)) = self.found.get_mut(module)
+        {
+            let names = listing
+                .files
+                .iter()
+                .filter(|name| name.ends_with(".tfbackend"));
+            let below = path.strip_prefix(module).unwrap_or(path);
+            let paths = names.map(|name| below.join(name).to_string_lossy().into_owned());
+            candidate.backend_files.extend(paths);
+        }
+        for link in &listing.links {
+            let target = canonical(link);
+            let own = source.join(link.file_name().unwrap_or_default());
+            if !target.starts_with(&self.top) {
+                self.skip(link, Skipped::Link)?;
+            } else if self.lookup.declared(&own)?.is_excluded {
+                self.skip(link, Skipped::Excluded)?;
+            } else if !self.is_in_link && !source.starts_with(&target) {
+                // Search the link too. Terragrunt does not resolve links, so a unit can have a
+                // different state under the link's path.
+                self.is_in_link = true;
+                self.visit(link, None);
+                self.is_in_link = false;
+            }
+        }
+        for child in &listing.directories {
+            self.visit(child, module);
+        }
+        Ok(())
+    }
+
+    fn skip(&mut self, path: &Path, reason: Skipped) -> Result<()> {
+        self.found.insert(path.to_owned(), Found::Skipped(reason));
+        Ok(())
+    }
+
+    /// Reports declared modules that were not found, so that a mistyped or outdated label does not
+    /// silently leave a module out.
+    fn check_declarations(&mut self, top: &Path) {
+        let candidates = self.found.values().filter_map(Found::candidate);
+        let locations = candidates.flat_map(|it| &it.declared.locations);
+        let used: BTreeSet<_> = locations.map(|it| it.place.clone()).collect();
+        for config in &self.configs {
+            for module in States::read(config).unwrap_or_default().modules {
+                let source = directory_of(config).join(&module.directory);
+                let Ok(below) = source.strip_prefix(&self.top) else {
+                    continue;
+                };
+                let path: PathBuf = top.components().chain(below.components()).collect();
+                let error = match module.is_pattern() {
+                    true if used.contains(&module.place) => continue,
+                    true => module.unmatched().into(),
+                    false => Error::from(UnitError::MissingModule {
+                        place: module.place,
+                    }),
+                };
+                self.found.entry(path).or_insert(Found::Failed(error));
+            }
+        }
+    }
+}
+
+pub(crate) struct Candidate {
+    pub(crate) listing: Listing,
+    /// The absolute path.
+    pub(crate) source: PathBuf,
+    pub(crate) declared: Declared,
+    /// The backend files that no declaration uses, as paths relative to the directory.
+    pub(crate) backend_files: Vec<String>,
+    /// Those that only other modules use, beside one that they share with this one.
+    pub(crate) shared_files: Vec<String>,
+    /// The other absolute paths of a module, which lead through a symbolic link.
+    pub(crate) links: Vec<PathBuf>,
+}
+
+impl Candidate {
+    /// The absolute path with symbolic links unresolved, as in a shell. Terragrunt derives the
+    /// state's location and its download directory from it.
+    pub(crate) fn logical_path(&self, environment: &Environment) -> PathBuf {
+        let path = &self.listing.path;
+        match path.components().any(|part| part == Component::ParentDir) {
+            true => to_logical_path(&self.source, environment),
+            false => to_logical_path(&canonical("".as_ref()), environment)
+                .join(path)
+                .components()
+                .collect(),
+        }
+    }
+
+    /// The module's variables that its backend depends on.
+    pub(crate) fn backend_variables(&self) -> BTreeSet<String> {
+        let block = BackendBlock::read(&self.source).ok().flatten();
+        block
+            .map(|block| block.variables(&self.source))
+            .unwrap_or_default()
+    }
+
+    /// Whether this directory has a local state, extra local workspaces or an initialized backend,
+    /// or the `states` block declares a location for it.
+    pub(crate) fn is_in_use(&self, environment: &Environment) -> bool {
+        let local = Backend::implicit(&self.source);
+        !self.declared.locations.is_empty()
+            || local.local_workspaces().len() > 1
+            || local.has_local_state("default")
+            || Backend::saved(&self.source, &environment.data_directory(&self.source)).is_some()
+    }
+
+    /// Whether the module is set up to encrypt a state, which only a root module can have.
+    pub(crate) fn encrypts_state(&self) -> bool {
+        self.listing.has(GUARD_FILE)
+            || (Outline::read(&self.source, &Inputs::default()).state_provider)
+                .is_some_and(|provider| provider.keyhost_address.is_some())
+    }
+
+    /// Whether this is a root module that can have a state. A module that cannot be parsed counts
+    /// as one, because it may have a backend.
+    pub(crate) fn is_root_module(&self, environment: &Environment) -> bool {
+        self.listing.is_module()
+            && (self.is_in_use(environment)
+                || !matches!(BackendBlock::read(&self.source), Ok(None)))
+    }
+
+    /// Terragrunt, for this unit or stack.
+    pub(super) fn terragrunt<'a>(&self, runner: &'a Runner<'a>) -> Terragrunt<'a> {
+        Terragrunt::new(runner, self.logical_path(runner.agent().environment()))
+    }
+}

@@ -1,0 +1,135 @@
+//! Evaluates a configuration in every environment that is known without running a program or
+//! contacting a backend.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use keyhost_config::inputs::Inputs;
+use keyhost_config::module::own_file;
+use keyhost_config::states::Declaration;
+use keyhost_config::{Config, Context, workspace};
+
+use super::discovery::{Found, search};
+use crate::error::Result;
+use crate::opentofu::paths::identity;
+use crate::opentofu::unit::backend::Backend;
+use crate::opentofu::unit::enclosing::Enclosing;
+use crate::opentofu::unit::environment::Environment;
+use crate::opentofu::unit::loader::prepare;
+use crate::opentofu::unit::lookup::Lookup;
+use crate::opentofu::unit::site::StateVariables;
+use crate::opentofu::unit::tree::Listing;
+
+/// A configuration with the variables and the workspace of some of its states.
+#[doc(hidden)]
+#[non_exhaustive]
+pub struct Evaluated {
+    /// The `var_files` that the `states` block declares.
+    pub var_files: Vec<PathBuf>,
+    /// The workspace, if the configuration depends on it.
+    pub workspace: Option<String>,
+    /// Whether states use this environment. If all are declared with `var_files`, the command's own
+    /// variables need not be complete.
+    pub is_used: bool,
+    /// The ways in which commands load the configuration: with and without `TF_ENCRYPTION`, and
+    /// with the module beside it, as `--config DIRECTORY` does.
+    pub configs: Result<Vec<Config>>,
+}
+
+/// Evaluates the configuration at `path` with the command's inputs, and for each declared location
+/// and each declared or local workspace of the modules below it. `is_found` says that no option
+/// named `path`.
+#[doc(hidden)]
+pub fn environments(path: &Path, is_found: bool, inputs: &Inputs) -> Vec<Evaluated> {
+    let lookup = Lookup::new(Environment::current(), Some(path), is_found);
+    let file = own_file(path).unwrap_or_else(|_| path.to_owned());
+    let parent = file
+        .parent()
+        .filter(|parent| !parent.as_os_str().is_empty());
+    let directory = parent.unwrap_or(Path::new("."));
+
+    let mut known = known_states(&lookup, path, directory);
+    let has_states = known.values().any(|is_used| *is_used);
+    *known
+        .entry((Vec::new(), workspace::chosen(directory)))
+        .or_default() |= !has_states;
+
+    let enclosing = Enclosing::of(&lookup.environment);
+    let context = prepare(Context::default(), path, is_found, enclosing.as_ref());
+    let has_module = !path.is_dir() && Listing::read(directory).is_ok_and(|it| it.is_module());
+    let load = |files: &[PathBuf], workspace: &str| {
+        let variables = StateVariables::declared(files.to_vec());
+        let context = variables.add_to(context.clone().workspace(workspace));
+        let mut configs = vec![Config::load_in(&context, path, inputs)?];
+        // No state was written in a way that does not load.
+        configs.extend(
+            has_module
+                .then(|| Config::load_in(&context, directory, inputs).ok())
+                .flatten(),
+        );
+        if inputs.encryption.is_some() {
+            let inputs = Inputs {
+                encryption: None,
+                ..inputs.clone()
+            };
+            let sources = [path].into_iter().chain(has_module.then_some(directory));
+            configs.extend(sources.filter_map(|it| Config::load_in(&context, it, &inputs).ok()));
+        }
+        Ok(configs)
+    };
+    let mut all: Vec<Evaluated> = Vec::new();
+    for ((var_files, workspace), is_used) in known {
+        // One evaluation serves every workspace, unless the configuration depends on it.
+        if let Some(last) = all
+            .last_mut()
+            .filter(|it| it.var_files == var_files && it.workspace.is_none())
+        {
+            last.is_used |= is_used;
+            continue;
+        }
+        let configs: Result<Vec<_>> = load(&var_files, &workspace);
+        let depends = configs.iter().flatten().any(Config::depends_on_workspace);
+        all.push(Evaluated {
+            var_files,
+            workspace: depends.then_some(workspace),
+            is_used,
+            configs,
+        });
+    }
+    all
+}
+
+/// The `var_files` and workspace of each state below `directory`, and whether the configuration at
+/// `path` is the nearest for one of them. It may apply to the others too.
+fn known_states(
+    lookup: &Lookup,
+    path: &Path,
+    directory: &Path,
+) -> BTreeMap<(Vec<PathBuf>, String), bool> {
+    let mut known = BTreeMap::new();
+    let found = search(lookup, directory);
+    let modules = found.values().filter_map(Found::candidate);
+    for module in
+        modules.filter(|it| it.listing.is_unit() || it.is_root_module(&lookup.environment))
+    {
+        let nearest = lookup.candidates(&module.source).into_iter().next();
+        let is_used = matches!(nearest, Some(Ok(nearest)) if identity(&nearest) == identity(path));
+        let mut workspaces = Backend::implicit(&module.source).local_workspaces();
+        workspaces.extend([
+            workspace::DEFAULT.to_owned(),
+            workspace::chosen(&module.source),
+        ]);
+        let undeclared = module
+            .declared
+            .locations
+            .is_empty()
+            .then(Declaration::default);
+        for location in module.declared.locations.iter().chain(&undeclared) {
+            let files = Vec::from_iter(location.var_files.iter().map(|it| module.source.join(it)));
+            for name in workspaces.iter().chain(&location.workspaces) {
+                *known.entry((files.clone(), name.clone())).or_default() |= is_used;
+            }
+        }
+    }
+    known
+}

@@ -1,0 +1,66 @@
+//! The public modules whose items come from several layers.
+
+/// The agent behind `keyhost exec`. It reads each secret once and derives each key once, for a
+/// command and all of its descendants.
+///
+/// An [`Agent`](agent::Agent) holds the configurations and their keys, a [`Server`](agent::Server)
+/// serves the agent on a Unix socket, and a [`Client`](agent::Client) sends requests there.
+/// [`crate::tofu`] connects OpenTofu to the agent.
+pub mod agent {
+    pub use crate::opentofu::agent::journal::{Event, EventKind};
+    pub use crate::opentofu::agent::secrets::remove_secrets;
+    pub use crate::opentofu::agent::{Agent, Client, Options, Session};
+    pub use crate::opentofu::server::Server;
+    pub use crate::opentofu::unit::enclosing::SOCKET_VARIABLE;
+    #[doc(hidden)]
+    pub use crate::opentofu::unit::environment::set_leased;
+}
+
+/// Runs OpenTofu with keys from an [agent].
+///
+/// [`Encryption`](tofu::Encryption) generates a `TF_ENCRYPTION` that makes `tofu` start your program
+/// for each key, and [`Callback`](tofu::Callback) responds to those calls:
+///
+/// ```no_run
+#[doc = include_str!("../../examples/custom_provider.rs")]
+/// ```
+pub mod tofu {
+    #[doc(hidden)]
+    pub use crate::keys::key_provider::team::versions::MemberVersion;
+    pub use crate::keys::migration::{Migration, OtherMethod};
+    pub use crate::opentofu::agent::invocation::{Invocation, Mode};
+    pub use crate::opentofu::agent::protocol::Callback;
+    pub use crate::opentofu::compat::names;
+    pub use crate::opentofu::encryption::committed::{Form, standalone};
+    pub use crate::opentofu::encryption::{Access, Encryption, is_unencrypted, refusal};
+    #[doc(hidden)]
+    pub use crate::opentofu::fuzzing;
+    pub use crate::opentofu::inventory::root_modules::{find_modules, find_root_modules};
+    pub use crate::opentofu::rekey::{RekeyError, Rekeyed};
+    pub use crate::opentofu::runner::error::TofuError;
+    pub use crate::opentofu::runner::module::Module;
+    #[doc(hidden)]
+    pub use crate::opentofu::safeguards::{bypass, terraform};
+    pub use crate::opentofu::safeguards::{diagnosis, guard};
+    pub use crate::opentofu::status::{Status, TeamStatus};
+    #[doc(hidden)]
+    pub use crate::opentofu::unit::program;
+}
+
+/// Determines which states exist, and which configuration protects each of them.
+///
+/// The commands share this logic, so the readers of a state do not depend on how `tofu` was
+/// started. Any ambiguity is a [`UnitError`](unit::UnitError).
+pub mod unit {
+    #[doc(hidden)]
+    pub use crate::opentofu::inventory::environments::{Evaluated, environments};
+    pub use crate::opentofu::unit::UnitError;
+    #[doc(hidden)]
+    pub use crate::opentofu::unit::standalone::{
+        check_printed_values, enclosing_config, find_config, find_config_for_tofu,
+        find_state_config, has_enclosing_files, has_nested_config, load_config,
+        load_config_for_tofu, load_config_without_state, refuse_unsearched_config,
+    };
+    #[doc(hidden)]
+    pub use crate::opentofu::unit::state_paths::StatePaths;
+}

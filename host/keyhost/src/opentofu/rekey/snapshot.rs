@@ -1,0 +1,181 @@
+//! Reads a state as `tofu` would rewrite it, and refuses if that loses anything.
+
+use std::fs;
+use std::ops::Range;
+use std::time::Duration;
+
+use keyhost_config::requirements::required_versions;
+use keyhost_secrets::secret::Secret;
+use keyhost_secrets::{file, shown_text};
+use serde::de::IgnoredAny;
+use serde_json::{Deserializer, json};
+
+use super::RekeyError;
+use crate::error::Result;
+use crate::keys::envelope::Contents;
+use crate::keys::migration::OtherMethod;
+use crate::keys::readers::Readers;
+use crate::keys::state::fields::Fields;
+use crate::opentofu::agent::journal::Watch;
+use crate::opentofu::agent::protocol::MAXIMUM_SIZE;
+use crate::opentofu::encryption::Encryption;
+use crate::opentofu::runner::error::TofuError;
+use crate::opentofu::runner::messages::UNSUPPORTED_VERSION;
+use crate::opentofu::runner::module::Module;
+use crate::opentofu::runner::process::Observed;
+
+const READ_FAILED: &str = "tofu failed to read the state";
+
+/// The maximum number of fields that an error names.
+const MAXIMUM_NAMES: usize = 8;
+
+/// A state as `tofu` writes it.
+pub(crate) struct Snapshot {
+    pub(crate) plaintext: Secret,
+    pub(crate) fields: Fields,
+    pub(crate) readers: Readers,
+    /// Whether the backend has, or may have, the state in encrypted form.
+    pub(crate) may_be_encrypted: bool,
+}
+
+/// Reads a state that is about to be rewritten. Returns `None` if there is none.
+///
+/// # Errors
+/// If the state cannot be read, or this `tofu` would drop one of its fields.
+pub(super) fn take_snapshot(
+    module: &Module<'_>,
+    workspace: &str,
+    timeout: Duration,
+) -> Result<Option<Snapshot>> {
+    let (agent, reading) = (module.runner.agent(), module.read_only());
+    let (snapshot, decrypted) =
+        agent
+            .journal
+            .watching(&module.directory(), workspace, Watch::Record(None), || {
+                pull(module, workspace, &reading, timeout, |read| {
+                    read.error(READ_FAILED)
+                })
+            });
+    let Some(snapshot) = snapshot? else {
+        return Ok(None);
+    };
+
+    match decrypted.or_else(|| unencrypted_fields(module, workspace)) {
+        Some(stored) => refuse_loss(&stored, &snapshot.fields, snapshot.may_be_encrypted)?,
+        None => check_required_version(module, workspace)?,
+    }
+    Ok(Some(snapshot))
+}
+
+/// Runs `tofu state pull`. `error` describes a failed read.
+pub(super) fn pull(
+    module: &Module<'_>,
+    workspace: &str,
+    encryption: &Encryption,
+    timeout: Duration,
+    error: fn(Observed) -> TofuError,
+) -> Result<Option<Snapshot>> {
+    let pull = module.observe(
+        workspace,
+        encryption,
+        &["state", "pull", "-no-color"],
+        timeout,
+    )?;
+    if pull.has_no_state() {
+        return Ok(None);
+    }
+    if !pull.process.succeeded {
+        return Err(error(pull).into());
+    }
+    // The agent does not see a state that `tofu` decrypts with another method.
+    let method = module.runner.migration.method();
+    let has_other_method = method.is_some_and(|it| *it != OtherMethod::Unencrypted);
+    // For a missing state, `state pull` prints either nothing or an empty state.
+    let snapshot = parse(&pull, pull.reached_agent() || has_other_method);
+    if !snapshot.as_ref().is_some_and(|it| it.fields.has_lineage()) {
+        let list = ["state", "list", "-no-color"];
+        let list = module.observe(workspace, encryption, &list, timeout)?;
+        if list.has_no_state() {
+            return Ok(None);
+        }
+        if !list.process.succeeded {
+            return Err(error(list).into());
+        }
+    }
+    let missing = || TofuError::failed(READ_FAILED, "`tofu state pull` printed no state");
+    Ok(Some(snapshot.ok_or_else(missing)?))
+}
+
+/// The fields of a local state that is not encrypted, and so never reaches the agent.
+fn unencrypted_fields(module: &Module<'_>, workspace: &str) -> Option<Fields> {
+    let path = module.location.site.backend.state_path(workspace)?;
+    match Contents::of(file::read(&path, MAXIMUM_SIZE).ok()?).ok()? {
+        Contents::Plain(_, plaintext) => Fields::of(plaintext.expose()),
+        Contents::Encrypted(_) => None,
+    }
+}
+
+/// Has `tofu` check the module's version constraints. That is the only evidence left if `tofu`
+/// decodes a state without keyhost seeing it first.
+fn check_required_version(module: &Module<'_>, workspace: &str) -> Result<()> {
+    let required = required_versions(&module.location.site.working);
+    // `tofu` has checked them already if it ran with the module's files.
+    if required.is_empty() || module.has_module_code() {
+        return Ok(());
+    }
+    let module = module.with_temporary_backend()?;
+    for (number, (extension, constraint)) in required.iter().enumerate() {
+        // The extension is kept, because later versions ignore the setting in `.tf` files.
+        let path = (module.directory()).join(format!("required_version_{number}.{extension}.json"));
+        let code = json!({ "terraform": { "required_version": constraint } });
+        fs::write(path, code.to_string()).map_err(TofuError::temporary)?;
+    }
+    let pull = ["state", "pull", "-no-color"];
+    let check = module.observe(workspace, &module.read_only(), &pull, Duration::ZERO)?;
+    if check.process.failed_with(UNSUPPORTED_VERSION) {
+        let constraints = Vec::from_iter(required.iter().map(|(_, it)| it.as_str()));
+        return Err(
+            RekeyError::RequiredVersion(shown_text::sanitize(&constraints.join(", "))).into(),
+        );
+    }
+    match check.process.succeeded {
+        true => Ok(()),
+        false => Err(check
+            .error("tofu failed to check the module's required_version")
+            .into()),
+    }
+}
+
+pub(super) fn refuse_loss(stored: &Fields, rewritten: &Fields, is_encrypted: bool) -> Result<()> {
+    let dropped = stored.dropped_in(rewritten).into_iter().take(MAXIMUM_NAMES);
+    match Vec::from_iter(dropped.map(shown_text::sanitize)) {
+        names if names.is_empty() => Ok(()),
+        names => Err(RekeyError::DropsFields {
+            fields: names.join(", "),
+            is_encrypted,
+        }
+        .into()),
+    }
+}
+
+fn parse(pull: &Observed, may_be_encrypted: bool) -> Option<Snapshot> {
+    let output = &pull.process.stdout;
+    let state = &output[find_state(output)?];
+    Some(Snapshot {
+        fields: Fields::of(state)?,
+        plaintext: state.into(),
+        readers: Readers::of(&pull.stored),
+        may_be_encrypted,
+    })
+}
+
+/// The first JSON object that starts a line. A wrapper of `tofu` may print other lines around it.
+pub(crate) fn find_state(output: &[u8]) -> Option<Range<usize>> {
+    let start = match output.starts_with(b"{") {
+        true => 0,
+        false => memchr::memmem::find(output, b"\n{")? + 1,
+    };
+    let mut values = Deserializer::from_slice(&output[start..]).into_iter::<IgnoredAny>();
+    values.next()?.ok()?;
+    Some(start..start + values.byte_offset())
+}

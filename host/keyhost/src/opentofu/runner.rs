@@ -1,0 +1,108 @@
+//! Runs `tofu` and Terragrunt for commands such as `status` and `rekey`.
+
+pub(crate) mod error;
+pub(super) mod messages;
+pub(super) mod module;
+pub(super) mod process;
+pub(super) mod relay;
+pub(super) mod scratch;
+pub(super) mod terragrunt;
+
+mod variables;
+
+use std::ffi::{OsStr, OsString};
+use std::path::Path;
+use std::process::Command;
+
+use keyhost_config::inputs::TF_ENCRYPTION;
+use serde_json::Value;
+
+use super::agent::Agent;
+use super::encryption::Encryption;
+use super::unit::command_line::CommandLine;
+use super::unit::environment::Environment;
+use super::unit::program;
+use super::unit::resolver::Unit;
+use crate::error::Result;
+use crate::keys::key_provider::key_version::CurrentVersions;
+use crate::keys::migration::Migration;
+
+/// The settings shared by all `tofu` and Terragrunt commands of one operation, such as `rekey`.
+#[derive(Clone)]
+pub(crate) struct Runner<'a> {
+    /// It must have a server.
+    pub(crate) agent: &'a Agent,
+    pub(crate) encryption: Encryption,
+    pub(crate) migration: Migration,
+    /// The `tofu` program, if the caller chose one.
+    pub(crate) program: Option<OsString>,
+    pub(crate) key_versions: CurrentVersions,
+}
+
+/// How `tofu` is started for a module.
+#[derive(Clone)]
+pub(crate) struct Launch {
+    pub(super) program: OsString,
+    pub(crate) environment: Environment,
+    /// For a Terragrunt unit, the arguments with which Terragrunt initializes it.
+    pub(crate) init: Option<CommandLine>,
+    /// For a Terragrunt unit with a `remote_state` block for S3, that block's `config`.
+    pub(super) bucket: Option<Value>,
+}
+
+impl Launch {
+    /// For a module that the user runs without Terragrunt.
+    pub(crate) fn direct(runner: &Runner<'_>) -> Self {
+        Self {
+            program: runner.tofu(),
+            environment: runner.agent().environment().clone(),
+            init: None,
+            bucket: None,
+        }
+    }
+}
+
+impl Runner<'_> {
+    pub(crate) fn agent(&self) -> &Agent {
+        self.agent
+    }
+
+    /// The `tofu` program to run, unless the Terragrunt settings name another.
+    pub(super) fn tofu(&self) -> OsString {
+        program::chosen(self.program.as_deref(), self.agent().environment())
+    }
+
+    /// Builds a command to run in `unit`, with a `TF_ENCRYPTION` through which it obtains the
+    /// unit's keys. The agent's secrets are removed from the command's environment, unless the
+    /// migration uses a method that the module declares, which may need them. `module` is the
+    /// directory whose files `tofu` reads.
+    pub(super) fn command(
+        &self,
+        program: &OsStr,
+        environment: impl Iterator<Item = (OsString, OsString)>,
+        encryption: &Encryption,
+        unit: &Unit,
+        module: &Path,
+    ) -> Result<Command> {
+        let agent = self.agent();
+        let mut text = encryption.render_state_command(agent, unit, module)?;
+        let mut command = Command::new(program);
+        command
+            .current_dir(&unit.site.working)
+            .env_clear()
+            .envs(environment);
+        if self.migration.uses_module_method() {
+            text = agent.environment().inputs().encryption_with(&text)?.into();
+        } else {
+            agent.remove_secrets(&mut command);
+        }
+        // Without a log file, `tofu` logs to standard error, where the log would hide the
+        // diagnostics.
+        if agent.environment().get("TF_LOG_PATH").is_none() {
+            command.env_remove("TF_LOG").env_remove("TF_LOG_CORE");
+        }
+        command.env(TF_ENCRYPTION, &*text).env("TF_INPUT", "0");
+        agent.configure(&mut command);
+        Ok(command)
+    }
+}

@@ -1,0 +1,124 @@
+//! Failures of the programs that keyhost runs.
+
+use keyhost_secrets::message::{Explain, Message, message};
+
+/// A `tofu` or Terragrunt command failed. Diagnostics are safe to print.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{}", self.explain())]
+#[non_exhaustive]
+pub enum TofuError {
+    /// The program cannot be started.
+    #[non_exhaustive]
+    NotStarted {
+        /// The program's name or path.
+        program: String,
+        /// The operating system's error.
+        cause: String,
+    },
+    /// A temporary directory or file for the program cannot be prepared.
+    TemporaryDirectory(String),
+    /// The program reported an error.
+    #[non_exhaustive]
+    Failed {
+        /// The operation that failed.
+        summary: &'static str,
+        /// The program's error message.
+        diagnostic: String,
+        #[doc(hidden)]
+        advice: Vec<String>,
+    },
+    /// Another process holds the state's lock.
+    #[non_exhaustive]
+    Locked {
+        /// The operation that failed.
+        summary: &'static str,
+        /// The program's error message, which names the lock's holder.
+        diagnostic: String,
+    },
+    /// A state is not encrypted, and no migration allows that.
+    Unencrypted(&'static str),
+    /// No configured key decrypts a state.
+    Undecryptable(String),
+    /// The migration uses a method that the module declares, so `tofu` must run in the module's
+    /// directory. That directory is not initialized for this backend location.
+    NotInitialized,
+    /// The program ignores `TF_ENCRYPTION`.
+    NoKeyRequested(String),
+    /// The command would run Terraform in a module whose guard file requires encryption. Holds that
+    /// file's path.
+    Terraform(String),
+    /// A program wrote the states of these modules under `keyhost exec` without requesting a key.
+    LeftUnencrypted(String),
+    /// Terragrunt failed, and predates the commands that keyhost uses.
+    OldTerragrunt(String),
+}
+
+impl Explain for TofuError {
+    fn explain(&self) -> Message {
+        match self {
+            Self::NotStarted { program, cause } => message!(
+                "failed to run {program}",
+                cause = cause,
+                help = "check that it is installed and in PATH"
+            ),
+            Self::TemporaryDirectory(cause) => message!(
+                "failed to prepare a temporary directory\n  {cause}",
+                help = "set TMPDIR to a writable directory"
+            ),
+            Self::Failed {
+                summary,
+                diagnostic,
+                advice,
+            } => advice
+                .iter()
+                .fold(message!("{summary}", cause = diagnostic), Message::help),
+            Self::Locked {
+                summary,
+                diagnostic,
+            } => message!(
+                "{summary}\n  {diagnostic}",
+                help = "try again later or raise --lock-timeout; `keyhost exec -- tofu force-unlock` removes the lock of a killed run"
+            ),
+            Self::Unencrypted(summary) => message!(
+                "{summary}\n  found an unencrypted state",
+                help = "to accept it, add `--migrate-from unencrypted`"
+            ),
+            Self::Undecryptable(text) => Message::parse(text),
+            Self::NotInitialized => message!(
+                "the backend is not initialized\n  a method of the module needs the module itself",
+                help = "run `tofu init` for this backend in the module"
+            ),
+            Self::NoKeyRequested(program) => message!(
+                "{program} requested no key",
+                help = "use OpenTofu 1.10 or later; Terraform cannot encrypt states"
+            ),
+            Self::Terraform(guard) => message!(
+                "Terraform cannot encrypt states, and {guard} requires that",
+                help = "run tofu instead, or delete the file to accept an unencrypted state"
+            ),
+            Self::LeftUnencrypted(modules) => message!(
+                "the command left an unencrypted state in {modules}\n  it ran a program that ignores TF_ENCRYPTION, such as Terraform, or did not pass that variable on",
+                help = "make it run OpenTofu 1.10 or later, encrypt the state with `keyhost rekey --migrate-from unencrypted`, and replace the secrets in it"
+            ),
+            Self::OldTerragrunt(program) => message!(
+                "{program} cannot describe its units",
+                help = "install Terragrunt 1.0 or later"
+            ),
+        }
+    }
+}
+
+impl TofuError {
+    pub(crate) fn failed(summary: &'static str, cause: impl Explain) -> Self {
+        let cause = cause.explain();
+        Self::Failed {
+            summary,
+            advice: cause.advice().to_vec(),
+            diagnostic: cause.without_help().to_string(),
+        }
+    }
+
+    pub(crate) fn temporary(error: impl ToString) -> Self {
+        Self::TemporaryDirectory(error.to_string())
+    }
+}

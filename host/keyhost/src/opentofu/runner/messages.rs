@@ -1,0 +1,94 @@
+//! The phrases that keyhost recognizes in the output of `tofu` and Terragrunt, which report these
+//! conditions only as text.
+
+/// The first words of two errors. Anywhere else, they could be a quotation from the state.
+pub(super) const NO_STATE: &str = "No state file was found";
+pub(crate) const NO_MATCH: &str = "Invalid target address No matching objects found";
+
+pub(crate) const UNENCRYPTED: &str = "encountered unencrypted payload";
+pub(crate) const UNSUPPORTED_VERSION: &str = "Unsupported OpenTofu Core version";
+pub(super) const NO_WORKSPACES: &str = "workspaces not supported";
+pub(super) const NOT_INITIALIZED: &str = "Backend initialization required";
+
+/// The beginnings of a line that starts an error. A wrapper of `tofu` may print other lines before it.
+pub(super) const ERROR_STARTS: [&str; 3] = ["Error", "Failed", NO_STATE];
+
+/// The words before the only part of an envelope that `tofu` quotes without calling the agent.
+pub(super) const QUOTED_VERSION: &str = "invalid encrypted payload version";
+
+/// A key provider or external method was ended by SIGINT.
+pub(super) const INTERRUPTED: &str = "(signal: interrupt)";
+
+/// The first words of the advice that `tofu` prints after a lock error. That advice is
+/// about `tofu`'s own options.
+pub(super) const LOCK_ADVICE: &str = "OpenTofu acquires a state lock";
+
+/// Evidence that another process holds the lock. `tofu` reports every other failure to take it, such
+/// as a denied request, as a lock error too. It prints the first phrase if it can read the holder.
+pub(super) const LOCK_IS_HELD: [&str; 8] = [
+    "Lock Info:",
+    "already locked",
+    "resource temporarily unavailable",
+    "PreconditionFailed",
+    "ConditionalRequestConflict",
+    "ConditionalCheckFailed",
+    "conditionNotMet",
+    "LeaseAlreadyPresent",
+];
+
+/// The errors of backends that lock a workspace as soon as they open it. They ignore
+/// `-lock-timeout` at that point, so keyhost has to retry.
+pub(super) const LOCKED_ON_OPENING: [&str; 5] = [
+    "failed to lock state in",
+    "failed to lock s3 state",
+    "failed to lock azure state",
+    "failed to lock OSS state",
+    "Failed to lock cos state",
+];
+
+/// Appears in the debug log of the `s3` backend, which otherwise hides that it was denied
+/// permission to list workspaces.
+pub(super) const LISTING_DENIED: &str = "<Code>AccessDenied</Code>";
+
+/// Terragrunt: a dependency was not applied, and has no mock outputs for this command.
+pub(super) const NO_OUTPUTS: &str = "but detected no outputs";
+
+/// Terragrunt: the unit or stack is only a template, which needs `values` from another stack.
+pub(super) const NO_VALUES: &str = "There is no variable named \"values\"";
+
+/// Errors about missing providers. `tofu` reports them only after it has configured the backend, so
+/// they show that the backend is valid.
+pub(super) const NO_PROVIDERS: [&str; 2] = [
+    "Required plugins are not installed",
+    "Inconsistent dependency lock file",
+];
+
+/// The name of the file that holds a scratch module's backend, including its
+/// credentials.
+pub(super) const BACKEND_FILE: &str = "backend.tf.json";
+
+/// Whether a line of a diagnostic names or quotes [`BACKEND_FILE`]. Such lines are dropped from
+/// errors, because they can show credentials.
+pub(super) fn is_source_snippet(line: &str) -> bool {
+    line.contains(BACKEND_FILE) || line.contains(r#"{"terraform":{"backend":"#)
+}
+
+/// The names in the output of `tofu workspace list`.
+pub(super) fn workspaces(output: &str) -> Vec<String> {
+    let lines = output.lines();
+    let names = lines.filter_map(|line| line.strip_prefix("* ").or(line.strip_prefix("  ")));
+    // Warnings have indented lines too. They are filtered out by their spaces, which a workspace
+    // name cannot contain.
+    let names = names.filter(|name| !name.is_empty() && !name.contains(' '));
+    names.map(str::to_owned).collect()
+}
+
+/// The major and minor version in a line such as `OpenTofu v1.11.5` or `terragrunt version v1.0.6`.
+pub(crate) fn version(line: &str, prefix: &str) -> Option<(u32, u32)> {
+    let mut numbers = line
+        .strip_prefix(prefix)?
+        .trim_start_matches('v')
+        .split('.');
+    let mut next = || numbers.next()?.parse().ok();
+    next().zip(next())
+}

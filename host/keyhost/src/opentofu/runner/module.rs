@@ -1,0 +1,549 @@
+//! Accesses the states in one backend location through `tofu`, which supports every backend.
+
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use std::{fs, mem, thread};
+
+use keyhost_config::inputs::Inputs;
+use keyhost_config::outline::Outline;
+use keyhost_config::target::TargetName;
+use keyhost_config::workspace;
+use keyhost_secrets::message::message;
+use keyhost_secrets::shown_text;
+use memchr::memmem;
+use tempfile::NamedTempFile;
+use zeroize::Zeroizing;
+
+use super::error::TofuError;
+use super::messages::{self, LISTING_DENIED, NO_PROVIDERS, NO_WORKSPACES, NOT_INITIALIZED};
+use super::process::{self, Finished, Observed};
+use super::scratch::{OVERRIDE_FILE, Scratch, make_absolute};
+use super::variables::variables_file;
+use super::{Launch, Runner};
+use crate::error::{Error, Result};
+use crate::keys::key_provider::cache::lock;
+use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::keys::migration::{Migration, OtherMethod};
+use crate::opentofu::agent::BackendType;
+use crate::opentofu::agent::journal::{EventKind, Refusals};
+use crate::opentofu::agent::protocol::Expected;
+use crate::opentofu::encryption::{Access, Encryption, Scope};
+use crate::opentofu::unit::UnitError;
+use crate::opentofu::unit::backend::Backend;
+use crate::opentofu::unit::gap::{Gap, Sign};
+use crate::opentofu::unit::resolver::Unit;
+use crate::opentofu::unit::site::Location;
+
+const LIST_WORKSPACES: [&str; 3] = ["workspace", "list", "-no-color"];
+
+const LOCK_RETRY_DELAY: Duration = Duration::from_secs(1);
+
+/// The states of a root module or Terragrunt unit in one backend location.
+///
+/// It consumes the [events](crate::agent::Agent::take_events) of the `tofu` commands that it runs.
+/// Threads can work on different modules and workspaces at once, unless a migration uses a `method`
+/// block that the module itself declares.
+pub struct Module<'a> {
+    pub(crate) runner: Runner<'a>,
+    pub(crate) location: Location,
+    pub(crate) launch: Launch,
+    pub(crate) lock_timeout: Duration,
+    /// `None` if `tofu` runs in the module itself.
+    scratch: Option<Scratch>,
+    /// See [`variables_file`].
+    variables: Option<Arc<NamedTempFile>>,
+}
+
+impl<'a> Module<'a> {
+    pub(crate) fn at(runner: Runner<'a>, location: Location, launch: Launch) -> Result<Self> {
+        let site = &location.site;
+        if site.backend.receives_plaintext() {
+            let kind = site.backend.kind.clone();
+            return Err(UnitError::PlaintextBackend { kind }.into());
+        }
+        // A scratch module cannot be used with a method that the module declares, because only the
+        // module has the variables and files that the method refers to.
+        let needs_module = matches!(runner.migration.method(), Some(OtherMethod::Module(address))
+            if Outline::read(&site.working, &Inputs::default()).methods.contains(address));
+        let scratch = (!needs_module).then(|| Scratch::new(site)).transpose()?;
+        let mut module = Self {
+            scratch,
+            variables: None,
+            lock_timeout: Duration::from_secs(60),
+            runner,
+            location,
+            launch,
+        };
+        module.register();
+        if needs_module {
+            module.variables = variables_file(&module)?.map(Arc::new);
+        }
+        if module.location.may_be_stale {
+            module.confirm_saved_backend()?;
+        }
+        if let Some(backend) = module.location.with_saved.take()
+            && module.scratch.is_some()
+            && module.confirm_saved_backend().is_ok()
+        {
+            let mut location = module.location.clone();
+            location.site.backend = backend;
+            return Self::at(module.runner.clone(), location, module.launch.clone());
+        }
+        module.initialize()?;
+        Ok(module)
+    }
+
+    /// A module with the same keys and methods, and an empty local backend in a temporary
+    /// directory.
+    pub(crate) fn with_temporary_backend(&self) -> Result<Self> {
+        let mut site = self.location.site.clone();
+        let scratch = match self.runs_in_place() {
+            true => Scratch::mirror(&site)?,
+            false => Scratch::without_backend(&site)?,
+        };
+        site.backend = Backend::implicit(&scratch.module());
+        let module = Self {
+            runner: self.runner.clone(),
+            location: Location::new(site),
+            launch: self.launch.clone(),
+            lock_timeout: self.lock_timeout,
+            scratch: Some(scratch),
+            variables: self.variables.clone(),
+        };
+        module.register();
+        if let Some(mirror) = module.scratch.as_ref().filter(|it| it.is_mirror) {
+            module.initialize()?;
+            let site = &module.location.site;
+            let data_directory = self.launch.environment.data_directory(&site.working);
+            (mirror.link_child_modules(&data_directory)).map_err(TofuError::temporary)?;
+        }
+        Ok(module)
+    }
+
+    /// Tells the agent which location a `tofu` in this module's directory works on.
+    fn register(&self) {
+        let sites = &self.runner.agent().resolver.scratch;
+        lock(sites).insert(self.directory(), self.location.site.clone());
+    }
+
+    /// Whether `tofu` runs in the real module.
+    pub(crate) fn runs_in_place(&self) -> bool {
+        self.scratch.is_none()
+    }
+
+    /// Whether `tofu` reads the real module's files, there or in a mirror.
+    pub(crate) fn has_module_code(&self) -> bool {
+        self.scratch.as_ref().is_none_or(|it| it.is_mirror)
+    }
+
+    /// Sets how long [`Module::status`] waits for the lock in a backend that locks a state even for
+    /// reading. The default is one minute.
+    #[must_use]
+    pub fn lock_timeout(mut self, timeout: Duration) -> Self {
+        self.lock_timeout = timeout;
+        self
+    }
+
+    /// Fails if the `backend` block has changed since `tofu init`. Only `tofu` can detect that, so
+    /// this runs `tofu workspace list` in the module.
+    fn confirm_saved_backend(&self) -> Result<()> {
+        let (site, workspace) = (&self.location.site, workspace::DEFAULT);
+        let mut command = self.command_in(None, workspace, &self.read_only(), &LIST_WORKSPACES)?;
+        let list = process::run(&mut command, Stdio::null())?;
+        self.take_refusals(&site.working, workspace)?;
+        let mut later_errors = NO_PROVIDERS.iter().chain([&NO_WORKSPACES]);
+        if list.failed_with(NOT_INITIALIZED) {
+            let location = site.backend.describe(workspace, &self.launch.environment);
+            return Err(UnitError::StaleBackend { location }.into());
+        }
+        match list.succeeded || later_errors.any(|phrase| list.failed_with(phrase)) {
+            true => Ok(()),
+            false => Err(list
+                .error("tofu failed to confirm the module's backend")
+                .into()),
+        }
+    }
+
+    fn initialize(&self) -> Result<()> {
+        let Some(scratch) = &self.scratch else {
+            return self.initialize_in_place();
+        };
+        let mut command = self.backend_command(&["init", "-no-color", "-get=false"])?;
+        command.arg("-plugin-dir").arg(scratch.empty_directory());
+        // The exit status is ignored: `tofu init` configures the backend, and then fails to read
+        // the state if there is one.
+        let init = self.run_for_backend(&mut command, Stdio::null())?;
+        match scratch.saved_backend() {
+            None => Err(init.error("tofu failed to configure the backend").into()),
+            Some(saved) if scratch.is_mirror && !saved.covers(&self.location.site.backend) => {
+                let cause = message!(
+                    "an override file of the module, or a wrapper of tofu, replaces the temporary backend",
+                    help = "rename that file, so that it sorts before {OVERRIDE_FILE}, or set KEYHOST_TOFU to the real tofu"
+                );
+                Err(TofuError::failed("cannot rewrite a copy of the state", cause).into())
+            }
+            Some(saved) => self.check_backend(&saved),
+        }
+    }
+
+    fn initialize_in_place(&self) -> Result<()> {
+        let site = &self.location.site;
+        if site
+            .backend
+            .covers(&Backend::current(&self.launch.environment, &site.working))
+        {
+            return Ok(());
+        }
+        let arguments = self.launch.init.as_ref().ok_or(TofuError::NotInitialized)?;
+        let arguments = Vec::from_iter(arguments.arguments().iter().map(String::as_str));
+        let mut command = self.command(workspace::DEFAULT, &self.read_only(), &arguments)?;
+        let init = self.run_for_backend(&mut command, Stdio::null())?;
+        match init.succeeded {
+            true => self.check_backend(&Backend::current(&self.launch.environment, &site.working)),
+            false => Err(init.error("tofu failed to initialize the unit").into()),
+        }
+    }
+
+    /// Fails unless `tofu init` saved this location. A wrapper may add settings, such as
+    /// credentials, because it adds them to the user's commands too.
+    fn check_backend(&self, saved: &Backend) -> Result<()> {
+        match self.location.site.backend.is_part_of(saved) {
+            true => Ok(()),
+            false => Err(self.overridden("the backend, perhaps with TF_CLI_ARGS_init")),
+        }
+    }
+
+    /// Runs a command that was prepared for the default workspace, but needs no state.
+    fn run_for_backend(&self, command: &mut Command, stdout: Stdio) -> Result<Finished> {
+        let finished = process::run(command, stdout)?;
+        self.take_refusals(&self.directory(), workspace::DEFAULT)?;
+        Ok(finished)
+    }
+
+    /// What the agent refused the last command. Fails if that command was about to use another
+    /// state, in which case its result means nothing.
+    fn take_refusals(&self, directory: &Path, workspace: &str) -> Result<Refusals> {
+        let refusals = self
+            .runner
+            .agent()
+            .journal
+            .take_refusals(directory, workspace);
+        let Some(overridden) = &refusals.overridden else {
+            return Ok(refusals);
+        };
+        if let Some(scratch) = &self.scratch {
+            scratch.remove_plugin_path(&overridden.data_directory);
+        }
+        Err(self.overridden(overridden.setting))
+    }
+
+    fn overridden(&self, setting: &str) -> Error {
+        let cause = message!(
+            "{} is a wrapper that overrides {setting}",
+            shown_text::path(self.launch.program.as_ref()),
+            help = "set KEYHOST_TOFU (for Terragrunt, also TG_TF_PATH) to the real program, such as the result of `mise which tofu`"
+        );
+        TofuError::failed("cannot make tofu use the intended state", cause).into()
+    }
+
+    /// The backend's type and the location of a workspace's state in it, without credentials.
+    pub fn location(&self, workspace: &str) -> String {
+        let backend = &self.location.site.backend;
+        backend.describe(workspace, &self.launch.environment)
+    }
+
+    /// The setting that would turn on state locking, if locking is known to be off in this backend.
+    pub fn missing_lock_setting(&self) -> Option<&'static str> {
+        let backend = &self.location.site.backend;
+        backend.missing_lock_setting(&self.launch.environment)
+    }
+
+    /// The local backups that are not encrypted.
+    pub fn unencrypted_backups(&self) -> Vec<PathBuf> {
+        let site = &self.location.site;
+        site.backend.unencrypted_backups(&site.working)
+    }
+
+    pub(crate) fn unit(&self, workspace: &str) -> Result<Unit> {
+        let resolver = &self.runner.agent().resolver;
+        resolver.resolve_site(&resolver.lookup, self.location.site.clone(), workspace)
+    }
+
+    /// The settings for reading only: `tofu` decrypts with the configured methods and those of the
+    /// runner's migration, and every write fails.
+    pub(crate) fn read_only(&self) -> Encryption {
+        self.encryption(Access::ReadOnly, self.runner.migration.clone())
+    }
+
+    pub(crate) fn encryption(&self, access: Access, migration: Migration) -> Encryption {
+        let encryption = self.runner.encryption.clone();
+        encryption.access(access).migration(migration)
+    }
+
+    /// The directory in which `tofu` runs.
+    pub(crate) fn directory(&self) -> PathBuf {
+        let scratch = self.scratch.as_ref().map(Scratch::module);
+        scratch.unwrap_or_else(|| self.location.site.working.clone())
+    }
+
+    /// A command that needs no state.
+    fn backend_command(&self, arguments: &[&str]) -> Result<Command> {
+        self.scoped_command(
+            workspace::DEFAULT,
+            self.read_only(),
+            Scope::Backend,
+            arguments,
+        )
+    }
+
+    pub(crate) fn command(
+        &self,
+        workspace: &str,
+        encryption: &Encryption,
+        arguments: &[&str],
+    ) -> Result<Command> {
+        self.scoped_command(workspace, encryption.clone(), Scope::State, arguments)
+    }
+
+    /// Prepares a `tofu` command for a workspace. `scope` does not apply if `tofu` reads the real
+    /// module's files, because they can refer to any target.
+    fn scoped_command(
+        &self,
+        workspace: &str,
+        mut encryption: Encryption,
+        scope: Scope,
+        arguments: &[&str],
+    ) -> Result<Command> {
+        if !self.has_module_code() {
+            encryption.scope = scope;
+        }
+        self.command_in(self.scratch.as_ref(), workspace, &encryption, arguments)
+    }
+
+    fn command_in(
+        &self,
+        scratch: Option<&Scratch>,
+        workspace: &str,
+        encryption: &Encryption,
+        arguments: &[&str],
+    ) -> Result<Command> {
+        let unit = self.unit(workspace)?;
+        let working: &Path = &unit.site.working;
+        let directory = (scratch.filter(|it| !it.is_mirror))
+            .map_or_else(|| working.to_owned(), Scratch::module);
+        // The `TF_CLI_ARGS` variables are removed, because their arguments could turn off locking,
+        // or make the `state rm` of a rekey remove a real resource.
+        let environment = (self.launch.environment.iter())
+            .filter(|(name, _)| !name.as_encoded_bytes().starts_with(b"TF_CLI_ARGS"))
+            .map(|(name, value)| (name, make_absolute(value, working)));
+        let (program, mut encryption) = (&self.launch.program, encryption.clone());
+        let own_data = || self.launch.environment.data_directory(working);
+        encryption.expected = Some(Box::new(Expected {
+            directory: scratch
+                .map_or_else(|| working.to_owned(), Scratch::module)
+                .into(),
+            data_directory: scratch
+                .map_or_else(own_data, Scratch::data_directory)
+                .into(),
+            workspace: workspace.to_owned(),
+            has_state: encryption.scope != Scope::Backend,
+        }));
+        let mut command =
+            self.runner
+                .command(program, environment, &encryption, &unit, &directory)?;
+        // With `-chdir`, the process still starts in the real module, where a version manager looks
+        // for its settings.
+        if let Some(scratch) = scratch {
+            command
+                .arg(scratch.chdir_option())
+                .env_remove("TF_DATA_DIR");
+        }
+        command.env("TF_WORKSPACE", workspace);
+        // Options have to follow the subcommand, and precede the operands.
+        let words = arguments.iter().take_while(|word| !word.starts_with('-'));
+        let (subcommand, rest) = arguments.split_at(words.count());
+        let variables = (self.variables.iter())
+            .map(|file| OsString::from_iter(["-var-file=".as_ref(), file.path().as_os_str()]));
+        command.args(subcommand).args(variables).args(rest);
+        Ok(command)
+    }
+
+    /// The names of all workspaces: those that the backend lists, and those that the `states` block
+    /// declares.
+    ///
+    /// # Errors
+    /// If the backend cannot be reached.
+    pub fn workspaces(&self) -> Result<Vec<String>> {
+        let (names, gap) = self.list_workspaces()?;
+        if let Some(gap) = gap {
+            self.runner.agent().warn_once(&gap.to_string());
+        }
+        Ok(names)
+    }
+
+    /// Like [`Module::workspaces`], but returns the gap of an incomplete list or an absent state.
+    pub(crate) fn list_workspaces(&self) -> Result<(Vec<String>, Option<Gap>)> {
+        let (known, backend_type) = (&self.runner.agent().without_workspaces, self.backend_type());
+        if lock(known).contains(&backend_type) {
+            return Ok((vec![workspace::DEFAULT.to_owned()], None));
+        }
+        let mut command = self.backend_command(&LIST_WORKSPACES)?;
+        let log = self.scratch.as_ref().map(Scratch::log);
+        let log = log.filter(|_| self.location.site.backend.kind == "s3");
+        if let Some(path) = &log {
+            command.env("TF_LOG", "debug").env("TF_LOG_PATH", path);
+        }
+        let list = self.run_for_backend(&mut command, Stdio::piped())?;
+        if list.failed_with(NO_WORKSPACES) {
+            lock(known).insert(backend_type);
+            return Ok((vec![workspace::DEFAULT.to_owned()], None));
+        }
+        let mut names = messages::workspaces(&String::from_utf8_lossy(&list.stdout));
+        if !list.succeeded || names.is_empty() {
+            return Err(list.error("tofu failed to list the workspaces").into());
+        }
+        let log = log.and_then(|path| fs::read(path).ok()).unwrap_or_default();
+        let is_incomplete = memmem::find(&log, LISTING_DENIED.as_bytes()).is_some()
+            && self.location.workspaces.is_empty();
+        let gap = || Gap::new(self.location.site.source(), Sign::UnlistedWorkspaces);
+        for name in self.unlisted_workspaces() {
+            if !names.contains(&name) {
+                names.push(name);
+            }
+        }
+        Ok((
+            names,
+            is_incomplete.then(gap).or(self.location.absence.clone()),
+        ))
+    }
+
+    fn backend_type(&self) -> BackendType {
+        let backend = &self.location.site.backend;
+        BackendType {
+            program: self.launch.program.clone(),
+            kind: backend.kind.clone(),
+            settings: backend.settings.keys().cloned().collect(),
+        }
+    }
+
+    /// The workspaces that may have a state although the backend does not list them.
+    pub(crate) fn unlisted_workspaces(&self) -> Vec<String> {
+        let site = &self.location.site;
+        let selected = self.launch.environment.workspace(&site.working);
+        let selected =
+            Some(selected).filter(|name| site.backend.kind == "s3" && name != workspace::DEFAULT);
+        self.location
+            .workspaces
+            .iter()
+            .cloned()
+            .chain(selected)
+            .collect()
+    }
+
+    /// Reads a state without writing it.
+    pub(crate) fn read(&self, workspace: &str, encryption: &Encryption) -> Result<Observed> {
+        self.observe(
+            workspace,
+            encryption,
+            &["state", "list", "-no-color"],
+            self.lock_timeout,
+        )
+    }
+
+    /// The result of `tofu output -json`.
+    pub(super) fn outputs(&self, workspace: &str) -> Result<Zeroizing<Vec<u8>>> {
+        let read = self.observe(
+            workspace,
+            &self.read_only(),
+            &["output", "-json", "-no-color"],
+            self.lock_timeout,
+        )?;
+        match read.process.succeeded {
+            true => Ok(read.process.stdout),
+            false if read.has_no_state() => Ok(b"{}".to_vec().into()),
+            false => Err(read
+                .error("tofu failed to read the outputs of a dependency")
+                .into()),
+        }
+    }
+
+    pub(crate) fn observe(
+        &self,
+        workspace: &str,
+        encryption: &Encryption,
+        arguments: &[&str],
+        lock_timeout: Duration,
+    ) -> Result<Observed> {
+        let (agent, start) = (self.runner.agent(), Instant::now());
+        let mut command = self.command(workspace, encryption, arguments)?;
+        let take_events = || agent.journal.take_events_of(&self.directory(), workspace);
+        let take_refusals = || self.take_refusals(&self.directory(), workspace);
+        let mut is_repeated = false;
+        let process = loop {
+            take_events();
+            take_refusals()?;
+            // Other commands may write the state, and a broken pipe could kill them midway if this
+            // process died first.
+            let stdout = match arguments {
+                ["output", ..] | ["state", "pull", ..] => Stdio::piped(),
+                _ => Stdio::null(),
+            };
+            let process = process::run(&mut command, stdout)?;
+            // Ctrl-C reaches the whole process group, but work on a state that has already begun
+            // must finish, so an interrupted command is retried once. A separate process group is
+            // not an option, because `tofu` could not prompt for a backend's credentials there.
+            if process.was_interrupted() && !mem::replace(&mut is_repeated, true) {
+                continue;
+            }
+            if !process.was_locked_on_opening() || start.elapsed() >= lock_timeout {
+                break process;
+            }
+            thread::sleep(LOCK_RETRY_DELAY);
+        };
+        let mut observed = Observed {
+            process,
+            stored: StoredMetadata::new(),
+            method: None,
+            failure: None,
+            refusals: take_refusals()?,
+        };
+        let events = take_events().into_iter();
+        for event in events.filter(|event| event.target == TargetName::State) {
+            match event.kind {
+                EventKind::Stored(metadata) if !metadata.is_empty() => observed.stored = metadata,
+                EventKind::Decrypted {
+                    method, is_current, ..
+                } => {
+                    observed.method = Some((method, is_current));
+                }
+                EventKind::Failed(reason) => observed.failure = Some(reason),
+                _ => {}
+            }
+        }
+        Ok(observed)
+    }
+
+    /// Fails if the program has run in a workspace without calling the agent.
+    pub(crate) fn require_key_request(&self, workspace: &str) -> Result<()> {
+        let key = (self.directory(), workspace.to_owned());
+        match lock(&self.runner.agent().journal.activity).contains_key(&key) {
+            true => Ok(()),
+            false => Err(
+                TofuError::NoKeyRequested(shown_text::path(self.launch.program.as_ref())).into(),
+            ),
+        }
+    }
+}
+
+impl Drop for Module<'_> {
+    fn drop(&mut self) {
+        let (agent, directory) = (self.runner.agent(), self.directory());
+        lock(&agent.resolver.scratch).remove(&directory);
+        if self.scratch.is_some() {
+            agent.journal.forget(&directory);
+        }
+    }
+}

@@ -1,0 +1,253 @@
+//! Runs `tofu` and Terragrunt without a terminal.
+
+use std::fs::File;
+use std::io::{self, Read, Seek, Write};
+use std::os::unix::process::ExitStatusExt;
+use std::process::{Child, Command, Stdio};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use keyhost_secrets::shown_text;
+use rustix::process::{Pid, Signal, kill_process};
+use zeroize::Zeroizing;
+
+use super::error::TofuError;
+use super::messages::{
+    ERROR_STARTS, INTERRUPTED, LOCK_ADVICE, LOCK_IS_HELD, LOCKED_ON_OPENING, NO_STATE,
+    QUOTED_VERSION, UNENCRYPTED, is_source_snippet,
+};
+use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::opentofu::agent::journal::Refusals;
+
+const MAXIMUM_STDERR: u64 = 1 << 20;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// The maximum number of lines that an error quotes from a diagnostic.
+const MAXIMUM_LINES: usize = 30;
+
+pub(crate) struct Running {
+    child: Child,
+    program: String,
+    /// Standard error goes to a file, not a pipe. If keyhost died, a broken pipe would kill `tofu`
+    /// before `tofu` released its state lock.
+    stderr: File,
+}
+
+pub(crate) struct Finished {
+    pub(crate) succeeded: bool,
+    signal: Option<i32>,
+    pub(crate) stdout: Zeroizing<Vec<u8>>,
+    stderr: String,
+}
+
+pub(crate) fn run(command: &mut Command, stdout: Stdio) -> Result<Finished, TofuError> {
+    start(command, stdout)?.finish()
+}
+
+/// Like [`run`], for a program that reads all of `input` before it prints anything.
+pub(crate) fn run_with_input(command: &mut Command, input: &[u8]) -> Result<Finished, TofuError> {
+    let mut running = spawn(command.stdin(Stdio::piped()), Stdio::null())?;
+    if let Some(mut stdin) = running.child.stdin.take() {
+        // An error means that the program has ended early, and its status says why.
+        let _ = stdin.write_all(input);
+    }
+    running.finish()
+}
+
+pub(crate) fn start(command: &mut Command, stdout: Stdio) -> Result<Running, TofuError> {
+    spawn(command.stdin(Stdio::null()), stdout)
+}
+
+fn spawn(command: &mut Command, stdout: Stdio) -> Result<Running, TofuError> {
+    let program = shown_text::path(command.get_program().as_ref());
+    let stderr = tempfile::tempfile().map_err(TofuError::temporary)?;
+    let copy = stderr.try_clone().map_err(TofuError::temporary)?;
+    let child = command.stdout(stdout).stderr(copy).spawn();
+    Ok(Running {
+        child: child.map_err(|error| not_started(&program, &error))?,
+        program,
+        stderr,
+    })
+}
+
+fn not_started(program: &str, error: &io::Error) -> TofuError {
+    TofuError::NotStarted {
+        program: program.to_owned(),
+        cause: error.to_string(),
+    }
+}
+
+impl Running {
+    /// Waits for the program. At the deadline, sends it SIGINT and returns `None`. SIGKILL could
+    /// leave a state locked.
+    pub(crate) fn finish_by(mut self, deadline: Instant) -> Option<Finished> {
+        while self.child.try_wait().ok()?.is_none() {
+            if Instant::now() >= deadline {
+                // An error is ignored, because the program may have just exited.
+                let _ = kill_process(Pid::from_child(&self.child), Signal::INT);
+                return None;
+            }
+            thread::sleep(POLL_INTERVAL);
+        }
+        self.finish().ok()
+    }
+
+    pub(super) fn finish(mut self) -> Result<Finished, TofuError> {
+        let wait = || -> io::Result<_> {
+            let output = self.child.wait_with_output()?;
+            let mut stderr = Vec::new();
+            self.stderr.rewind()?;
+            (&self.stderr)
+                .take(MAXIMUM_STDERR)
+                .read_to_end(&mut stderr)?;
+            Ok(Finished {
+                succeeded: output.status.success(),
+                signal: output.status.signal(),
+                stdout: output.stdout.into(),
+                stderr: match stderr.is_empty() {
+                    true if output.status.success() => String::new(),
+                    // On a full disk, the program's message is lost too.
+                    true => match self.stderr.write_all(b"\n") {
+                        Ok(()) => output.status.to_string(),
+                        Err(error) => format!(
+                            "{}\nits message could not be saved in TMPDIR: {error}",
+                            output.status
+                        ),
+                    },
+                    false => String::from_utf8_lossy(&stderr).into_owned(),
+                },
+            })
+        };
+        wait().map_err(|error| not_started(&self.program, &error))
+    }
+}
+
+impl Finished {
+    /// Whether standard error has this phrase, even if the program succeeded.
+    pub(crate) fn printed(&self, phrase: &str) -> bool {
+        self.stderr.contains(phrase)
+    }
+
+    /// Whether the program failed with this phrase, regardless of line wrapping. The text
+    /// after [`QUOTED_VERSION`] does not count.
+    pub(crate) fn failed_with(&self, phrase: &str) -> bool {
+        let has_phrase = |text: String| {
+            text.split(QUOTED_VERSION)
+                .take(1)
+                .any(|it| it.contains(phrase))
+        };
+        !self.succeeded && has_phrase(unwrapped(self.stderr.lines()))
+    }
+
+    /// Whether the program's first error starts with this phrase. A quotation cannot imitate that.
+    pub(crate) fn failed_first_with(&self, phrase: &str) -> bool {
+        let is_other = |line: &&str| !ERROR_STARTS.iter().any(|start| line.starts_with(start));
+        let errors = unwrapped(self.stderr.lines().skip_while(is_other));
+        !self.succeeded
+            && errors
+                .strip_prefix("Error: ")
+                .unwrap_or(&errors)
+                .starts_with(phrase)
+    }
+
+    /// Whether SIGINT ended `tofu` before it had installed its handler, or ended one of its children.
+    pub(super) fn was_interrupted(&self) -> bool {
+        self.signal == Some(Signal::INT.as_raw()) || self.failed_with(INTERRUPTED)
+    }
+
+    pub(super) fn was_locked_on_opening(&self) -> bool {
+        self.failed_with_any(&LOCKED_ON_OPENING) && self.failed_with_any(&LOCK_IS_HELD)
+    }
+
+    /// Whether `tofu` reported a lock error, although no other process holds the lock.
+    fn blames_free_lock(&self) -> bool {
+        self.failed_with(LOCK_ADVICE) && !self.failed_with_any(&LOCK_IS_HELD)
+    }
+
+    fn failed_with_any(&self, phrases: &[&str]) -> bool {
+        phrases.iter().any(|phrase| self.failed_with(phrase))
+    }
+
+    /// Converts the failure into an error that quotes the program's diagnostic below `summary`. An
+    /// unencrypted state gets keyhost's own message instead.
+    pub(crate) fn error(&self, summary: &'static str) -> TofuError {
+        match self.failed_with(UNENCRYPTED) {
+            true => TofuError::Unencrypted(summary),
+            false => self.quoted_error(summary),
+        }
+    }
+
+    /// Like [`Self::error`], for a state that is known to be encrypted.
+    fn quoted_error(&self, summary: &'static str) -> TofuError {
+        let before_advice = self.stderr.split_once(LOCK_ADVICE).map(|(text, _)| text);
+        let text = before_advice.unwrap_or(&self.stderr);
+        let lines = text[text.find("\nError: ").unwrap_or(0)..].lines();
+        let lines = lines
+            .map(str::trim)
+            .filter(|line| !line.is_empty() && !is_source_snippet(line));
+        let diagnostic =
+            Vec::from_iter(lines.take(MAXIMUM_LINES).map(shown_text::sanitize)).join("\n  ");
+        let is_locked = before_advice.is_some() && !self.blames_free_lock();
+        match is_locked || self.was_locked_on_opening() {
+            true => TofuError::Locked {
+                summary,
+                diagnostic,
+            },
+            false => TofuError::failed(summary, diagnostic),
+        }
+    }
+}
+
+fn unwrapped<'a>(lines: impl Iterator<Item = &'a str>) -> String {
+    Vec::from_iter(lines.flat_map(str::split_whitespace)).join(" ")
+}
+
+pub(crate) struct Observed {
+    pub(crate) process: Finished,
+    pub(crate) stored: StoredMetadata,
+    /// The method that decrypted the state, and whether that method also encrypts new states.
+    pub(crate) method: Option<(String, bool)>,
+    /// Why no method could decrypt the state.
+    pub(crate) failure: Option<String>,
+    pub(crate) refusals: Refusals,
+}
+
+impl Observed {
+    /// Whether the command failed because the state does not exist. A refused write counts too,
+    /// because some backends try to create a missing state when they open it.
+    pub(crate) fn has_no_state(&self) -> bool {
+        let is_missing = self.process.failed_first_with(NO_STATE) || self.refusals.write;
+        is_missing && !self.process.succeeded && !self.reached_agent()
+    }
+
+    /// Whether the command failed because the state is not encrypted.
+    pub(crate) fn has_unencrypted_state(&self) -> bool {
+        self.process.failed_with(UNENCRYPTED) && !self.reached_agent()
+    }
+
+    /// Whether the agent saw a state, which is then an encrypted one.
+    pub(crate) fn reached_agent(&self) -> bool {
+        !self.stored.is_empty() || self.method.is_some() || self.failure.is_some()
+    }
+
+    pub(crate) fn error(self, summary: &'static str) -> TofuError {
+        let is_encrypted = self.reached_agent();
+        match (self.failure, self.refusals.rekey) {
+            (Some(failure), _) => TofuError::Undecryptable(failure),
+            // `tofu` backs up a local state while it takes the lock, and needs a key for that.
+            (None, Some(refusal)) if self.process.blames_free_lock() => {
+                TofuError::failed(summary, refusal)
+            }
+            (None, _) if is_encrypted => self.process.quoted_error(summary),
+            (None, _) => self.process.error(summary),
+        }
+    }
+
+    /// The error for a state that was just rewritten. It quotes `tofu`, because the agent would
+    /// blame its own keys for the failure of another method.
+    pub(crate) fn read_back_error(self) -> TofuError {
+        self.process
+            .error("tofu failed to read the rewritten state")
+    }
+}

@@ -1,0 +1,195 @@
+//! A temporary module that has only another module's backend.
+//!
+//! `tofu` accesses the states there without modules, providers or a lock file. So a fresh clone
+//! works, the checkout is unchanged, and an untrusted state cannot cause a provider to be
+//! installed. Only a [mirror](Scratch::mirror) has the module's code too.
+
+use std::ffi::OsString;
+use std::os::unix::fs::{PermissionsExt, symlink};
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use keyhost_config::module::is_module_file;
+use keyhost_config::template;
+use keyhost_secrets::file;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+use zeroize::Zeroizing;
+
+use super::error::TofuError;
+use super::messages::BACKEND_FILE;
+use crate::error::Result;
+use crate::opentofu::paths::canonical;
+use crate::opentofu::unit::UnitError;
+use crate::opentofu::unit::backend::{Backend, STATE_FILE};
+use crate::opentofu::unit::site::Site;
+
+/// The file that gives a mirror its backend. `tofu` applies override files in the order of their
+/// names, so this one comes last.
+pub(super) const OVERRIDE_FILE: &str = "~keyhost_override.tf.json";
+
+const DATA_DIRECTORY: &str = ".terraform";
+
+/// The file in the data directory in which `tofu init` saves `-plugin-dir`.
+const PLUGIN_PATH: &str = "plugin_path";
+
+/// The entries that `tofu` keeps in its data directory.
+const DATA_ENTRIES: [&str; 4] = ["environment", "modules", PLUGIN_PATH, "providers"];
+
+pub(crate) struct Scratch {
+    directory: TempDir,
+    module: PathBuf,
+    /// Whether the module has the real module's code too.
+    pub(super) is_mirror: bool,
+}
+
+impl Scratch {
+    pub(crate) fn new(site: &Site) -> Result<Self> {
+        let Backend { kind, settings, .. } = &site.backend;
+        // `tofu` treats strings in a JSON module as templates, so they have to be escaped.
+        let settings = template::escape_value(&Value::Object(settings.clone()));
+        let text =
+            Zeroizing::new(json!({ "terraform": { "backend": { kind: settings } } }).to_string());
+        Self::with_code(site, &text)
+    }
+
+    /// A module that keeps its states in its own directory, and needs no `tofu init`.
+    pub(super) fn without_backend(site: &Site) -> Result<Self> {
+        Self::with_code(site, "{}")
+    }
+
+    fn with_code(site: &Site, code: &str) -> Result<Self> {
+        let scratch = Self::create(Path::new("module"), false).map_err(TofuError::temporary)?;
+        fs::write(scratch.module.join(BACKEND_FILE), code).map_err(TofuError::temporary)?;
+        // Link the module's other files into the scratch module, because a backend can name files
+        // in ways that keyhost does not recognize, such as in a connection string.
+        link_entries(&site.working, &scratch.module, |name| {
+            is_module_file(name) || is_written_by_tofu(name) || name.contains(".tfvars")
+        })?;
+        Ok(scratch)
+    }
+
+    /// A module with links to all files of the real one, but with its states in its own directory.
+    /// The parent directories are mirrored too, so that paths such as `../bin/encrypt` work.
+    pub(super) fn mirror(site: &Site) -> Result<Self> {
+        let below_root = site.working.strip_prefix("/").unwrap_or(&site.working);
+        let scratch = Self::create(&Path::new("root").join(below_root), true)
+            .map_err(TofuError::temporary)?;
+        let code = json!({ "terraform": { "backend": { "local": {} } } });
+        fs::write(scratch.module.join(OVERRIDE_FILE), code.to_string())
+            .map_err(TofuError::temporary)?;
+        link_entries(&site.working, &scratch.module, is_written_by_tofu)?;
+        // The paths of child modules lead through a `TF_DATA_DIR` such as `.terraform/prod`.
+        let (real, own) = (site.working.join(DATA_DIRECTORY), scratch.data_directory());
+        if real.is_dir() {
+            fs::create_dir(&own).map_err(TofuError::temporary)?;
+            link_entries(&real, &own, |name| {
+                is_written_by_tofu(name) || DATA_ENTRIES.contains(&name)
+            })?;
+        }
+        let parents = site.working.ancestors().zip(scratch.module.ancestors());
+        for (real, mirror) in parents.skip(1) {
+            // A parent need not be listable. If the module needs a file there, `tofu` reports it.
+            let _ = link_entries(real, mirror, |name| mirror.join(name).exists());
+        }
+        Ok(scratch)
+    }
+
+    fn create(module: &Path, is_mirror: bool) -> io::Result<Self> {
+        let directory = private_directory()?;
+        let scratch = Self {
+            module: canonical(directory.path()).join(module),
+            directory,
+            is_mirror,
+        };
+        fs::create_dir_all(&scratch.module)?;
+        fs::create_dir(scratch.empty_directory())?;
+        Ok(scratch)
+    }
+
+    /// Gives an initialized mirror the child modules that are installed in `data_directory`.
+    pub(super) fn link_child_modules(&self, data_directory: &Path) -> io::Result<()> {
+        let installed = data_directory.join("modules");
+        match installed.exists() {
+            true => symlink(installed, self.data_directory().join("modules")),
+            false => Ok(()),
+        }
+    }
+
+    pub(super) fn module(&self) -> PathBuf {
+        self.module.clone()
+    }
+
+    pub(super) fn data_directory(&self) -> PathBuf {
+        self.module.join(DATA_DIRECTORY)
+    }
+
+    pub(crate) fn chdir_option(&self) -> OsString {
+        let mut option = OsString::from("-chdir=");
+        option.push(self.module());
+        option
+    }
+
+    /// An empty directory to pass as `-plugin-dir`. That option turns off every other source of
+    /// providers.
+    pub(crate) fn empty_directory(&self) -> PathBuf {
+        self.directory.path().join("empty")
+    }
+
+    /// Removes the only trace of a `tofu init` that was refused for using another data directory:
+    /// it saves `-plugin-dir` before it requests a key.
+    pub(super) fn remove_plugin_path(&self, data_directory: &Path) {
+        let path = data_directory.join(PLUGIN_PATH);
+        let saved = file::read(&path, 1 << 16).ok();
+        if saved.and_then(|it| serde_json::from_slice(&it).ok()) == Some([self.empty_directory()]) {
+            // The refusal is reported, and matters more than a failure here.
+            let _ = fs::remove_file(path);
+        }
+    }
+
+    pub(super) fn log(&self) -> PathBuf {
+        self.directory.path().join("log")
+    }
+
+    /// The backend that `tofu init` configured.
+    pub(super) fn saved_backend(&self) -> Option<Backend> {
+        Backend::saved(&self.module, &self.data_directory())
+    }
+}
+
+pub(crate) fn private_directory() -> io::Result<TempDir> {
+    tempfile::Builder::new()
+        .prefix("keyhost-")
+        .permissions(fs::Permissions::from_mode(0o700))
+        .tempdir()
+}
+
+fn is_written_by_tofu(name: &str) -> bool {
+    match name.strip_prefix(STATE_FILE) {
+        Some(rest) => matches!(rest, "" | ".d") || rest.ends_with(".backup"),
+        None => matches!(
+            name,
+            DATA_DIRECTORY | ".terraform.lock.hcl" | ".terraform.tfstate.lock.info"
+        ),
+    }
+}
+
+fn link_entries(from: &Path, to: &Path, is_omitted: impl Fn(&str) -> bool) -> Result<()> {
+    let unreadable = |error| UnitError::unreadable(from, &error);
+    for entry in fs::read_dir(from).map_err(unreadable)? {
+        let name = entry.map_err(unreadable)?.file_name();
+        if !is_omitted(&name.to_string_lossy()) {
+            symlink(from.join(&name), to.join(&name)).map_err(TofuError::temporary)?;
+        }
+    }
+    Ok(())
+}
+
+/// Makes an environment variable's value absolute if it names a file above the module, so that it
+/// also works in the scratch directory.
+pub(crate) fn make_absolute(value: OsString, module: &Path) -> OsString {
+    match Path::new(&value).starts_with("..") && module.join(&value).exists() {
+        true => module.join(value).into(),
+        false => value,
+    }
+}

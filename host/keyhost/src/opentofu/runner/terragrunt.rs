@@ -1,0 +1,413 @@
+//! Asks Terragrunt about its stacks and units.
+//!
+//! keyhost then runs `tofu` itself. Running every command through Terragrunt would install
+//! providers, read the unit's dependencies each time, and select the unit's workspace in those
+//! dependencies too.
+
+use std::collections::BTreeMap;
+use std::ffi::{OsStr, OsString};
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use keyhost_config::Context;
+use keyhost_config::states::Declaration;
+use keyhost_secrets::file;
+use keyhost_secrets::message::message;
+use keyhost_secrets::shown_text::sanitize;
+use memchr::memmem;
+use serde_json::Value;
+
+use super::error::TofuError;
+use super::messages::{self, NO_OUTPUTS, NO_VALUES, NOT_INITIALIZED};
+use super::module::Module;
+use super::process::{self, Finished};
+use super::relay::{Call, FINAL_CALL, PROGRAM, Relay};
+use super::{Launch, Runner};
+use crate::error::{Error, Result, failure};
+use crate::opentofu::agent::protocol::Payload;
+use crate::opentofu::encryption::Access;
+use crate::opentofu::paths::{canonical, shown};
+use crate::opentofu::unit::caller::Caller;
+use crate::opentofu::unit::site::{self, Location, Site, StateVariables};
+use crate::opentofu::unit::tree::{STACK_DIRECTORY, STACK_FILE, UNIT_FILES};
+
+/// Terragrunt removes this file after it has initialized a unit whose source changed.
+const INIT_REQUIRED: &str = ".terragrunt-init-required";
+
+/// Terragrunt's environment variables, without their `TG_` or `TERRAGRUNT_` prefix, that keyhost
+/// removes. They would select other units, hide the `init` call, or change the backend.
+const IGNORED_SETTINGS: [&str; 10] = [
+    "ALL",
+    "BACKEND_BOOTSTRAP",
+    "FILTER",
+    "FILTER_AFFECTED",
+    "FILTERS_FILE",
+    "GRAPH",
+    "NO_AUTO_INIT",
+    "NO_STACK_GENERATE",
+    "PROVIDER_CACHE",
+    "WORKING_DIR",
+];
+
+const MAXIMUM_LINES: usize = 4;
+
+/// Runs Terragrunt commands in one directory.
+pub(crate) struct Terragrunt<'a> {
+    runner: &'a Runner<'a>,
+    /// The absolute path with symbolic links unresolved, because Terragrunt derives the state's
+    /// location from it.
+    directory: PathBuf,
+}
+
+/// The result of evaluating a unit's configuration.
+pub(crate) struct Rendered {
+    /// The unit's `source`, if that is a local directory.
+    pub(crate) source: Option<PathBuf>,
+    program: OsString,
+    bucket: Option<Value>,
+}
+
+/// How Terragrunt is run when a stand-in for `tofu` relays its calls to keyhost.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum RelayMode {
+    Render,
+    Init,
+    /// Runs `plan`, for a unit whose mock outputs are allowed only for planning.
+    Plan,
+    /// Like `Init`, but the real `tofu` handles every call except the unit's own final `init`. This
+    /// is for a dependency whose hooks run `tofu` themselves, and so need a real `init`.
+    InitWithDependencies,
+    /// Runs `terragrunt exec`, for a unit that `terragrunt run` excludes.
+    Exec,
+}
+
+/// The result of running Terragrunt with the stand-in for `tofu` that relays its calls to keyhost.
+struct Relayed {
+    finished: Finished,
+    /// The working directory and launch settings of the `tofu` call that keyhost asked Terragrunt
+    /// to make, which is marked with `FINAL_CALL`.
+    prepared: Option<(PathBuf, Launch)>,
+    /// Why the outputs of a dependency could not be read.
+    cause: Option<Error>,
+}
+
+impl<'a> Terragrunt<'a> {
+    pub(crate) fn new(runner: &'a Runner<'a>, directory: PathBuf) -> Self {
+        Self { runner, directory }
+    }
+
+    /// Generates the units of a stack. Returns `false` if the stack is only a template: it needs
+    /// `values` that no other stack has supplied.
+    pub(crate) fn generate(&self) -> Result<bool> {
+        let finished = process::run(&mut self.command(&["stack", "generate"])?, Stdio::null())?;
+        match finished.succeeded
+            || finished.failed_with(NO_VALUES) && self.lacks_values(&[STACK_FILE])
+        {
+            true => Ok(finished.succeeded),
+            false => Err(self.error(&finished, "Terragrunt failed to generate the stack")),
+        }
+    }
+
+    /// Whether a unit below this directory includes this directory's `terragrunt.hcl`.
+    pub(crate) fn is_included(&self) -> Result<bool> {
+        let mut command = self.command(&["find", "--json", "--include", "--no-filters-file"])?;
+        let finished = process::run(&mut command, Stdio::piped())?;
+        let units = json(&finished)
+            .ok_or_else(|| self.error(&finished, "Terragrunt failed to list the units"))?;
+        let includes = units.as_array().into_iter().flatten();
+        let includes = includes.filter_map(|unit| unit["include"].as_object());
+        let mut paths = includes
+            .flat_map(|named| named.values())
+            .filter_map(Value::as_str);
+        Ok(paths.any(|path| {
+            let path = self.directory.join(path);
+            UNIT_FILES.iter().any(|name| path.ends_with(name))
+                && path.parent().map(canonical) == Some(canonical(&self.directory))
+        }))
+    }
+
+    /// Evaluates a unit. Returns `None` if it is a template, which works only with the `values` of
+    /// a stack.
+    pub(crate) fn render(&self, outputs: &mut Outputs) -> Result<Option<Rendered>> {
+        let environment = self.runner.agent().environment();
+        let named = environment
+            .get("TG_TF_PATH")
+            .or(environment.get("TERRAGRUNT_TFPATH"));
+        let program = named.map_or_else(|| self.runner.tofu(), OsString::from);
+        let Relayed {
+            finished, cause, ..
+        } = self.relayed(RelayMode::Render, &program, outputs)?;
+        if !finished.succeeded && self.lacks_values(&UNIT_FILES) {
+            // Ask `hcl validate` whether the unit is a template. Unlike `render`, it skips
+            // dependencies, which can crash Terragrunt in a template.
+            let report = process::run(&mut self.command(&["hcl", "validate"])?, Stdio::piped())?;
+            if String::from_utf8_lossy(&report.stdout).contains(NO_VALUES) {
+                return Ok(None);
+            }
+        }
+        let failed = || {
+            cause.unwrap_or_else(|| self.error(&finished, "Terragrunt failed to evaluate the unit"))
+        };
+        let config = json(&finished).ok_or_else(failed)?;
+        let source = config["terraform"]["source"].as_str().and_then(|source| {
+            let path = source.strip_prefix("file://").unwrap_or(source);
+            fs::canonicalize(self.directory.join(path)).ok()
+        });
+        let own = config["terraform_binary"].as_str();
+        let own = own.filter(|name| !name.is_empty() && named.is_none());
+        let program = own.map_or(program, OsString::from);
+        let program = match Path::new(&program).components().count() > 1 {
+            true => canonical(&self.directory).join(program).into(),
+            false => program,
+        };
+        let state = &config["remote_state"];
+        let bucket = (state["backend"] == "s3").then(|| state["config"].clone());
+        Ok(Some(Rendered {
+            source,
+            program,
+            bucket,
+        }))
+    }
+
+    /// Whether one of these files refers to `values`, and no stack has supplied them.
+    fn lacks_values(&self, names: &[&str]) -> bool {
+        let mut texts = names
+            .iter()
+            .flat_map(|name| file::read(&self.directory.join(name), 16 << 20));
+        texts.any(|text| memmem::find(&text, b"values.").is_some())
+            && !self.directory.join("terragrunt.values.hcl").exists()
+            && self.directory.iter().all(|part| part != STACK_DIRECTORY)
+    }
+
+    /// Has Terragrunt prepare a unit. Returns its working directory, and how `tofu` runs there.
+    pub(crate) fn prepare(
+        &self,
+        rendered: &Rendered,
+        outputs: &mut Outputs,
+    ) -> Result<(PathBuf, Launch)> {
+        let mut run = |mode| self.relayed(mode, &rendered.program, outputs);
+        let mut result = run(RelayMode::Init)?;
+        let finished = &result.finished;
+        let retry = match &result.prepared {
+            Some(_) => None,
+            None if finished.failed_with(NO_OUTPUTS) => Some(RelayMode::Plan),
+            None if finished.failed_with(NOT_INITIALIZED) => Some(RelayMode::InitWithDependencies),
+            None => finished.succeeded.then_some(RelayMode::Exec),
+        };
+        if let Some(mode) = retry {
+            result = run(mode)?;
+        }
+        match (result.prepared, result.cause) {
+            (Some((working, launch)), _) => {
+                let bucket = rendered.bucket.clone();
+                Ok((working, Launch { bucket, ..launch }))
+            }
+            (None, Some(cause)) => Err(cause),
+            (None, None) => {
+                Err(self.error(&result.finished, "Terragrunt failed to prepare the unit"))
+            }
+        }
+    }
+
+    /// Runs Terragrunt with a stand-in for `tofu`, which relays each call to this process.
+    fn relayed(&self, mode: RelayMode, program: &OsStr, outputs: &mut Outputs) -> Result<Relayed> {
+        let relay = Relay::new(
+            &self.runner.encryption,
+            mode == RelayMode::InitWithDependencies,
+        )?;
+        let stand_in = relay.program();
+        let (subcommand, arguments): (_, &[&OsStr]) = match mode {
+            RelayMode::Render => ("render", &["--json".as_ref()]),
+            RelayMode::Init | RelayMode::InitWithDependencies => {
+                ("run", &["--", "init", FINAL_CALL].map(OsStr::new))
+            }
+            RelayMode::Plan => ("run", &["--", "plan", FINAL_CALL].map(OsStr::new)),
+            RelayMode::Exec => (
+                "exec",
+                &[
+                    "--in-download-dir".as_ref(),
+                    "--".as_ref(),
+                    stand_in.as_ref(),
+                    FINAL_CALL.as_ref(),
+                ],
+            ),
+        };
+        let mut command = self.command(&[subcommand])?;
+        command.arg("--tf-path").arg(&stand_in).args(arguments);
+        // A unit can choose its `tofu` binary with `terraform_binary`, so the binary is
+        // unknown until `render` has finished.
+        if mode != RelayMode::Render {
+            command.env(PROGRAM, program);
+        }
+        let (mut inits, mut markers) = (BTreeMap::new(), Vec::new());
+        let (mut prepared, mut cause) = (None, None);
+        let finished = relay.run(&mut command, |call| {
+            if call.command.words().first() == Some(&"init") {
+                inits.insert(call.directory.clone(), call.command.clone());
+                markers
+                    .extend(Some(call.directory.join(INIT_REQUIRED)).filter(|path| path.exists()));
+            }
+            let launch = Launch {
+                program: program.to_owned(),
+                environment: call.environment.clone(),
+                init: inits.get(&call.directory).cloned(),
+                bucket: None,
+            };
+            if call.is_final {
+                prepared = Some((call.directory, launch));
+            } else if call.command.words().first() == Some(&"output") {
+                return outputs
+                    .read(self.runner, &call, launch)
+                    .map_err(|error| failure(cause.insert(error)));
+            }
+            Ok(Payload::default())
+        });
+        // Restore the `INIT_REQUIRED` files that Terragrunt removed. The stand-in intercepted
+        // `init`, so those units are still not initialized.
+        for path in markers {
+            fs::write(&path, "").map_err(|error| {
+                let cause = message!(
+                    "{}: {error}",
+                    shown(&path),
+                    help = "run `terragrunt init` in that unit"
+                );
+                TofuError::failed("failed to mark a unit as not initialized", cause)
+            })?;
+        }
+        Ok(Relayed {
+            finished: finished?,
+            prepared,
+            cause,
+        })
+    }
+
+    fn command(&self, subcommand: &[&str]) -> Result<Command> {
+        let (runner, agent) = (self.runner, self.runner.agent());
+        let unit = agent.resolve(&agent.caller(&self.directory))?;
+        let encryption = runner.encryption.clone().access(Access::ReadOnly);
+        let encryption = encryption.migration(runner.migration.clone());
+        let is_ignored = |name: &str| {
+            let name = name
+                .strip_prefix("TG_")
+                .or(name.strip_prefix("TERRAGRUNT_"));
+            name.is_some_and(|name| IGNORED_SETTINGS.contains(&name))
+        };
+        let environment = agent.environment().iter();
+        let environment = environment.filter(|(name, _)| !name.to_str().is_some_and(is_ignored));
+        let mut command = runner.command(
+            "terragrunt".as_ref(),
+            environment,
+            &encryption,
+            &unit,
+            &self.directory,
+        )?;
+        command
+            .current_dir(&self.directory)
+            .env("PWD", &self.directory);
+        command.env("TG_NO_FILTERS_FILE", "true");
+        command
+            .args(subcommand)
+            .args(["--non-interactive", "--no-color"]);
+        command.args(["--log-level=error", "--log-custom-format=%msg"]);
+        Ok(command)
+    }
+
+    fn error(&self, finished: &Finished, summary: &'static str) -> Error {
+        let version = process::run(Command::new("terragrunt").arg("--version"), Stdio::piped());
+        let version = version.map(|it| String::from_utf8_lossy(&it.stdout).trim().to_owned());
+        match version {
+            Ok(line)
+                if matches!(
+                    messages::version(&line, "terragrunt version "),
+                    Some((0, _))
+                ) =>
+            {
+                TofuError::OldTerragrunt(sanitize(&line)).into()
+            }
+            _ => match finished.error(summary) {
+                TofuError::Failed { diagnostic, .. } => {
+                    TofuError::failed(summary, shorten(&diagnostic)).into()
+                }
+                error => error.into(),
+            },
+        }
+    }
+}
+
+/// Parses the JSON value that ends the output. `run_cmd` and hooks can print lines before it.
+pub(crate) fn json(finished: &Finished) -> Option<Value> {
+    let text = str::from_utf8(&finished.stdout)
+        .ok()
+        .filter(|_| finished.succeeded)?;
+    let starts = text.rmatch_indices('\n').map(|(position, _)| position + 1);
+    starts
+        .chain([0])
+        .find_map(|start| serde_json::from_str(&text[start..]).ok())
+}
+
+/// Terragrunt prints each error in full, often twice, and then lists them. This keeps the first
+/// line of each distinct item of that list. Without a list, it keeps the first error.
+fn shorten(diagnostic: &str) -> String {
+    let lines = || diagnostic.lines().map(str::trim);
+    let list = lines().skip_while(|line| !line.ends_with(" occurred:"));
+    let mut kept = Vec::new();
+    for item in list.filter_map(|line| line.strip_prefix("* ")) {
+        if !kept.contains(&item) {
+            kept.push(item);
+        }
+    }
+    // A hook or `run_cmd` says why it failed before Terragrunt does.
+    let before = lines().take_while(|it| !it.starts_with("Error: ") && !it.ends_with(" occurred:"));
+    match kept.is_empty() {
+        true => kept.extend(lines()),
+        false => drop(kept.splice(..0, before.take(MAXIMUM_LINES / 2))),
+    }
+    kept.truncate(MAXIMUM_LINES);
+    kept.join("\n  ")
+}
+
+/// The outputs that were read so far, by their backend and workspace.
+#[derive(Default)]
+pub(crate) struct Outputs(BTreeMap<String, Payload>);
+
+impl Outputs {
+    /// Responds to a call of `tofu output -json`.
+    pub(super) fn read(
+        &mut self,
+        runner: &Runner<'_>,
+        call: &Call,
+        launch: Launch,
+    ) -> Result<Payload> {
+        let lookup = &runner.agent().resolver.lookup;
+        let caller = Caller::new(&call.environment, &call.directory).running(call.command.clone());
+        let mut site = Site::of(lookup, &caller)?;
+        // keyhost's stand-in for `tofu` intercepted Terragrunt's `init` call, so no backend was
+        // saved. Evaluate the backend from that call's arguments instead.
+        if let Some(init) = &launch.init {
+            let module = site::Module {
+                source: site.source(),
+                working: &site.working,
+                context: &Context::default(),
+                inputs: &call.environment.inputs(),
+                init,
+            };
+            let (backend, _) = module.backend(&Declaration::default())?;
+            let declared = lookup.declared(site.source())?.locations;
+            site.variables = StateVariables::of(&module, &declared, Some(&backend))?;
+            site.backend = backend;
+        }
+        let (backend, workspace) = (&site.backend, caller.workspace());
+        let place = backend.describe(workspace, &call.environment);
+        let key = format!("{place} {workspace} {:?}", backend.settings);
+        // Cached outputs are not used for a partial backend, because the environment supplies its
+        // missing settings and can differ between units.
+        if let Some(outputs) = self.0.get(&key).filter(|_| backend.missing.is_none()) {
+            return Ok(outputs.clone());
+        }
+        let outputs =
+            Module::at(runner.clone(), Location::new(site), launch)?.outputs(workspace)?;
+        self.0.insert(key, outputs.clone());
+        Ok(outputs)
+    }
+}

@@ -1,0 +1,186 @@
+//! Finds the states that a program wrote unencrypted under `keyhost exec`, because it ignores
+//! `TF_ENCRYPTION` or did not get it. Such a program never calls the agent, so this can only be
+//! found out afterwards.
+
+use std::collections::BTreeSet;
+use std::ffi::{OsStr, OsString};
+use std::iter;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant, SystemTime};
+
+use keyhost_config::workspace;
+use keyhost_secrets::file;
+use keyhost_secrets::message::Explain;
+use serde_json::Value;
+
+use super::{diagnosis, guard, plaintext};
+use crate::error::Result;
+use crate::keys::key_provider::cache::lock;
+use crate::keys::migration::Migration;
+use crate::opentofu::agent::Agent;
+use crate::opentofu::agent::invocation::{Invocation, Mode};
+use crate::opentofu::paths::{canonical, shown};
+use crate::opentofu::runner::error::TofuError;
+use crate::opentofu::server::Server;
+use crate::opentofu::unit::backend::{Backend, STATE_FILE, is_file_encrypted};
+use crate::opentofu::unit::download::{MARKER, directory_option};
+use crate::opentofu::unit::tree::{Listing, Tree};
+
+/// The words with which a command asks Terragrunt or `tofu` to write a state.
+const WRITING_WORDS: [&str; 5] = ["apply", "destroy", "import", "push", "refresh"];
+
+/// The total timeout for reading remote states.
+const BACKEND_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// A command that is about to run.
+pub struct Check {
+    invocation: Invocation,
+    /// Whether the command may ask for a state to be written, as far as its words show.
+    may_write: bool,
+    downloads: Option<PathBuf>,
+    is_migration: bool,
+    start: SystemTime,
+}
+
+impl Check {
+    /// Starts the check, unless the command cannot write a state unnoticed.
+    pub fn before(server: &Server, command: &[OsString], migration: &Migration) -> Option<Self> {
+        let invocation = Invocation::new(command);
+        let is_checked = matches!(invocation.mode, Mode::ReadWrite | Mode::Wrapper)
+            && !matches!(migration, Migration::To(_));
+        let words = Vec::from_iter(
+            command
+                .iter()
+                .map(|word| word.to_string_lossy().into_owned()),
+        );
+        let is_script = !invocation.is_tofu() && !words.first()?.ends_with("terragrunt");
+        let option = directory_option(&words);
+        let variable = server.agent().environment().get("TG_DOWNLOAD_DIR");
+        is_checked.then_some(Self {
+            may_write: is_script
+                || words
+                    .iter()
+                    .any(|word| WRITING_WORDS.contains(&word.as_str())),
+            downloads: option.map(OsStr::new).or(variable).map(PathBuf::from),
+            is_migration: *migration != Migration::None,
+            invocation,
+            // Files get their times from a clock that lags the system's.
+            start: server.socket().metadata().ok()?.modified().ok()?,
+        })
+    }
+
+    /// Checks the modules that the command worked in. A module without a guard file may be left to
+    /// Terraform on purpose, so under a wrapper it only causes a warning.
+    ///
+    /// # Errors
+    /// If one has an unencrypted state that its configuration does not allow.
+    pub fn after(&self, agent: &Agent) -> Result<()> {
+        let (lookup, deadline) = (&agent.resolver.lookup, Instant::now() + BACKEND_TIMEOUT);
+        let (mut guarded, mut others) = (BTreeSet::new(), BTreeSet::new());
+        for directory in self.modules(agent) {
+            if !self.has_plaintext(agent, &directory, deadline) {
+                continue;
+            }
+            let site = agent.resolver.site(lookup, &agent.caller(&directory));
+            let source = site.as_ref().map_or(&*directory, |site| site.source());
+            if self.invocation.is_tofu() || directory.join(guard::FILE_NAME).exists() {
+                guarded.insert(shown(source));
+            } else if lookup.declared(source).is_ok_and(|it| !it.is_excluded) {
+                others.insert(shown(source));
+            }
+        }
+        let error = |modules: BTreeSet<String>| {
+            let list = Vec::from_iter(modules).join(", ");
+            (!list.is_empty()).then_some(TofuError::LeftUnencrypted(list))
+        };
+        if let Some(error) = error(others) {
+            agent.warn_once(
+                &error
+                    .explain()
+                    .help("if that is intended, exclude the module in the `states` block")
+                    .to_string(),
+            );
+        }
+        error(guarded).map_or(Ok(()), |error| Err(error.into()))
+    }
+
+    fn modules(&self, agent: &Agent) -> Vec<PathBuf> {
+        if self.invocation.is_tofu() {
+            return Vec::from_iter(
+                (!agent.was_used()).then(|| canonical(&self.invocation.directory)),
+            );
+        }
+        let downloads = self.downloads.as_deref().map(canonical);
+        let tops = iter::once(agent.resolver.lookup.top()).chain(downloads);
+        let listings = tops.flat_map(|top| Tree::read(&top).listings);
+        listings
+            .filter(Listing::is_module)
+            .map(|it| it.path)
+            .collect()
+    }
+
+    /// Whether the command used the module, and left it with a state that should be encrypted.
+    fn has_plaintext(&self, agent: &Agent, directory: &Path, deadline: Instant) -> bool {
+        let data = self.data_directory(agent, directory);
+        let backend =
+            Backend::saved(directory, &data).unwrap_or_else(|| Backend::implicit(directory));
+        let is_required = || !diagnosis::reads_unencrypted(agent, directory);
+        let was_served = || {
+            lock(&agent.journal.activity)
+                .keys()
+                .any(|(it, _)| it == directory)
+        };
+        if backend.is_local() {
+            let workspaces = backend.local_workspaces().into_iter();
+            let mut states = workspaces.filter_map(|name| backend.state_path(&name));
+            // During a migration, Terragrunt copies a unit's unencrypted state for `tofu` to read.
+            return states.any(|it| self.is_new(&it) && is_file_encrypted(&it) == Some(false))
+                && !(self.is_migration && was_served())
+                && is_required();
+        }
+        // Reading a remote state takes a run of `tofu`, so it needs a sign that the module was used.
+        // A command that requested no key at all may have left none.
+        let is_suspect = || {
+            directory == canonical(&self.invocation.directory)
+                || directory.join(guard::FILE_NAME).exists() && is_from_terraform(&data)
+        };
+        let was_used = self.is_new(&data.join(STATE_FILE))
+            || self.may_write
+                && (self.is_refreshed_copy(directory) || !agent.was_used() && is_suspect());
+        let workspace = workspace::selected(agent.environment().get("TF_WORKSPACE"), &data);
+        was_used
+            && !was_served()
+            && is_required()
+            && plaintext::is_in(agent, directory, backend, &workspace, deadline)
+    }
+
+    /// The directory in which the command saved the module's backend, or else the usual one. A script
+    /// can choose it with `TF_DATA_DIR`.
+    fn data_directory(&self, agent: &Agent, module: &Path) -> PathBuf {
+        let mut children = Listing::read(module)
+            .unwrap_or_default()
+            .directories
+            .into_iter();
+        let chosen = children
+            .find(|it| self.is_new(&it.join(STATE_FILE)) && Backend::saved(module, it).is_some());
+        chosen.unwrap_or_else(|| agent.environment().data_directory(module))
+    }
+
+    /// Terragrunt regenerates files in its copy of a unit, or creates a temporary one, on each run.
+    fn is_refreshed_copy(&self, directory: &Path) -> bool {
+        let files = || Listing::read(directory).unwrap_or_default().files;
+        directory.ancestors().any(|it| it.join(MARKER).exists())
+            && (self.is_new(directory) || files().iter().any(|it| self.is_new(&directory.join(it))))
+    }
+
+    fn is_new(&self, path: &Path) -> bool {
+        let written = path.metadata().and_then(|file| file.modified());
+        written.is_ok_and(|time| time > self.start)
+    }
+}
+
+/// Terraform 1.11 records its version with the saved backend, which OpenTofu 1.11 does not.
+fn is_from_terraform(data_directory: &Path) -> bool {
+    let bytes = file::read(&data_directory.join(STATE_FILE), 4 << 20).unwrap_or_default();
+    serde_json::from_slice::<Value>(&bytes).is_ok_and(|it| it["terraform_version"].is_string())
+}

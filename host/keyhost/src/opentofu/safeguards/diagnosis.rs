@@ -1,0 +1,373 @@
+//! Explains why `tofu` cannot use a module's state. `keyhost exec` and `keyhost doctor` share it.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use keyhost_config::backend::BackendBlock;
+use keyhost_config::inputs::Inputs;
+use keyhost_config::lookup;
+use keyhost_config::method::Method;
+use keyhost_config::outline::{Outline, lacks_value};
+use keyhost_config::target::TargetName;
+use keyhost_secrets::message::message;
+use keyhost_secrets::{file, shown_text};
+
+use super::{guard, plaintext};
+use crate::keys::envelope::Contents;
+use crate::keys::key_provider::cache::lock;
+use crate::keys::migration::{Migration, OtherMethod};
+use crate::opentofu::agent::Agent;
+use crate::opentofu::agent::invocation::Invocation;
+use crate::opentofu::runner::messages;
+use crate::opentofu::server::decrypt::decrypt_local;
+use crate::opentofu::unit::UnitError;
+use crate::opentofu::unit::backend::{self, Backend};
+use crate::opentofu::unit::standalone::find_config;
+use crate::opentofu::unit::tree::{Listing, STACK_FILE};
+
+/// The first OpenTofu release with external key providers.
+pub const MINIMUM_VERSION: (u32, u32) = (1, 10);
+
+/// The total timeout for checking backends after a failed command.
+const BACKEND_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// A problem with a module that the user should know about.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Finding {
+    /// This local state is not encrypted, although the configuration says it should be.
+    UnencryptedState(PathBuf),
+    /// `tofu` failed in this directory, and a separate `tofu init` then reported that the state in
+    /// the backend is not encrypted.
+    PossiblyUnencryptedBackend(PathBuf),
+    /// This backup is not encrypted.
+    UnencryptedBackup(PathBuf),
+    /// A state or plan cannot be decrypted, for the given reason.
+    Unreadable(String),
+    /// `tofu` left an encrypted `errored.tfstate` in this directory.
+    ErroredState(PathBuf),
+    /// The module's own `encryption` block has this fallback, which applies under keyhost too.
+    ModuleFallback(String),
+    /// This [guard] file does not exist.
+    MissingGuard(PathBuf),
+    /// The units of the Terragrunt stack in this directory are not known to get a [guard] file.
+    UnguardedStack(PathBuf),
+    /// This [guard] file still exists after a migration away from keyhost.
+    LeftoverGuard(PathBuf),
+    /// The module has a backend of this type, to which `tofu` uploads the state or its outputs in
+    /// plaintext, even with encryption.
+    PlaintextBackend(String),
+    /// The module requires this variable, and `keyhost exec` hid its `TF_VAR_…` value from `tofu`.
+    HiddenVariable(String),
+    /// The `terraform_remote_state` data source of this name rejects its unencrypted state.
+    UnencryptedRemoteState(String),
+}
+
+impl Finding {
+    /// Describes the finding and its remedy. The argument `keyhost` is the prefix of
+    /// suggested keyhost commands, and `quote` turns a path into a shell word.
+    pub fn message(&self, keyhost: &str, quote: fn(&Path) -> String) -> String {
+        match self {
+            // Only a configuration that is found by lookup depends on the working directory.
+            Self::ErroredState(directory)
+                if keyhost == "keyhost"
+                    && !directory.as_os_str().is_empty()
+                    && matches!(find_config(directory), Ok(Some(_))) =>
+            {
+                let change = format!("`cd {} && keyhost ", quote(directory));
+                self.plain_message(true, quote)
+                    .replacen("`keyhost ", &change, 1)
+            }
+            _ => self.text(keyhost, false, quote),
+        }
+    }
+
+    /// Like [`Finding::message`], for a caller that completes the commands itself. `is_beside` says
+    /// that they will run in the directory of the finding's file.
+    #[doc(hidden)]
+    pub fn plain_message(&self, is_beside: bool, quote: fn(&Path) -> String) -> String {
+        self.text("keyhost", is_beside, quote)
+    }
+
+    fn text(&self, keyhost: &str, is_beside: bool, quote: fn(&Path) -> String) -> String {
+        let shown = shown_text::path;
+        let file = |path: &Path| {
+            quote(
+                path.file_name()
+                    .filter(|_| is_beside)
+                    .map_or(path, Path::new),
+            )
+        };
+        let tofu = |directory: &Path| match is_beside || directory.as_os_str().is_empty() {
+            true => "tofu".to_owned(),
+            false => format!("tofu -chdir={}", quote(directory)),
+        };
+        let message = match self {
+            Self::UnencryptedState(path) => {
+                message!(
+                    "{} is not encrypted yet",
+                    shown(path),
+                    help = "encrypt it with `{keyhost} rekey --migrate-from unencrypted`"
+                )
+            }
+            Self::PossiblyUnencryptedBackend(directory) => message!(
+                "the state in the backend is not encrypted",
+                help = "if it has never been encrypted, run `{keyhost} exec --migrate-from unencrypted -- {} init`, then the same with `apply`",
+                tofu(directory)
+            ),
+            Self::UnencryptedBackup(path) => message!(
+                "{} is still unencrypted",
+                shown(path),
+                help = "delete it, or run `{keyhost} state encrypt --in-place {}`",
+                file(path)
+            ),
+            Self::Unreadable(text) => return text.clone(),
+            Self::PlaintextBackend(kind) => {
+                return UnitError::PlaintextBackend { kind: kind.clone() }.to_string();
+            }
+            Self::ErroredState(directory) => {
+                let path = directory.join(ERRORED_STATE);
+                let (file, tofu) = (file(&path), tofu(directory));
+                message!(
+                    "{} is encrypted, and `tofu state push` accepts only unencrypted input",
+                    shown(&path),
+                    help = "once the backend works again, run `{keyhost} state decrypt {file} | {keyhost} exec -- {tofu} state push -`"
+                )
+            }
+            Self::ModuleFallback(method) => message!(
+                "the module's own `encryption` block has the fallback {method}, which tofu also uses under `keyhost exec`",
+                help = "remove the fallback once every workspace is migrated"
+            ),
+            Self::MissingGuard(path) => message!(
+                "tofu writes an unencrypted state here if it runs without `keyhost exec`",
+                help = "run `keyhost init --print guard > {}`",
+                quote(path)
+            ),
+            Self::UnguardedStack(directory) => message!(
+                "the units of {} are generated, and have no guard unless their sources do",
+                shown(&directory.join(STACK_FILE)),
+                help = "add this block to a file that they include, such as root.hcl:\n  \
+                        generate \"keyhost_guard\" {{\n    \
+                          path      = \"{}\"\n    \
+                          if_exists = \"skip\"\n    \
+                          contents  = run_cmd(\"--terragrunt-quiet\", \"keyhost\", \"init\", \"--print\", \"guard\")\n  \
+                        }}",
+                guard::FILE_NAME
+            ),
+            Self::LeftoverGuard(path) => message!(
+                "{} still stops tofu from running without keyhost",
+                shown(path),
+                help = "delete it once every workspace is migrated"
+            ),
+            Self::UnencryptedRemoteState(name) => message!(
+                "the state that data.terraform_remote_state.{name} reads is not encrypted",
+                help = "encrypt that state; or, if you trust everyone who can write it, add this to the `encryption` block of keyhost.hcl:\n  \
+                        method \"unencrypted\" \"{name}\" {{}}\n  \
+                        remote_state_data_sources {{\n    \
+                          remote_state_data_source \"{name}\" {{ method = method.unencrypted.{name} }}\n  \
+                        }}"
+            ),
+            Self::HiddenVariable(name) => message!(
+                "the module requires the variable {name}, but tofu did not get TF_VAR_{name}",
+                cause = "keyhost's configuration has a sensitive variable of that name, so keyhost hides its value",
+                help = "if the module no longer uses the variable, delete it from the module; otherwise rename one of the two variables"
+            ),
+        };
+        message.to_string()
+    }
+}
+
+const ERRORED_STATE: &str = "errored.tfstate";
+
+/// Whether the first line of `tofu version` names a release before [`MINIMUM_VERSION`].
+pub fn is_too_old(line: &str) -> bool {
+    messages::version(line, "OpenTofu ").is_some_and(|version| version < MINIMUM_VERSION)
+}
+
+/// Reports the current workspace's local state if it is unencrypted and no method accepts that.
+/// Uses no key.
+pub fn before_command(agent: &Agent, directory: &Path) -> Option<Finding> {
+    let finding = unencrypted_state(agent, directory, &agent.environment().workspace(directory))?;
+    (!reads_unencrypted(agent, directory)).then_some(finding)
+}
+
+/// Checks every module in which `tofu` used the agent. If `tofu` failed before it read the state
+/// from a remote backend, this runs `tofu` again, without write access, to see whether that state
+/// is encrypted.
+pub fn after_command(agent: &Agent, migration: &Migration, succeeded: bool) -> Vec<Finding> {
+    let activity = lock(&agent.journal.activity).clone();
+    let mut findings = Vec::new();
+    let mut directories = BTreeSet::new();
+    let deadline = Instant::now() + BACKEND_TIMEOUT;
+    for ((directory, workspace), activity) in activity {
+        let directory = lookup::relative(&directory);
+        directories.insert(directory.clone());
+        let saw_state = activity
+            .stored
+            .iter()
+            .any(|(target, _)| *target == TargetName::State);
+        if !succeeded
+            && !activity.was_refused
+            && migration.method() != Some(&OtherMethod::Unencrypted)
+        {
+            let names =
+                plaintext::rejected_sources(agent, &directory, &workspace, &activity, deadline);
+            findings.extend(names.into_iter().map(Finding::UnencryptedRemoteState));
+        }
+        if let Some(reason) = activity.failure {
+            findings.push(Finding::Unreadable(reason.to_string()));
+        } else if succeeded || activity.was_refused {
+            continue;
+        } else if backend::is_file_encrypted(&directory.join(ERRORED_STATE)) == Some(true) {
+            findings.push(Finding::ErroredState(directory));
+        } else if !saw_state
+            && migration.method() != Some(&OtherMethod::Unencrypted)
+            && !reads_unencrypted(agent, &directory)
+        {
+            findings.extend(unencrypted_state(agent, &directory, &workspace));
+            if plaintext::is_in_backend(agent, &directory, &workspace, deadline) {
+                findings.push(Finding::PossiblyUnencryptedBackend(directory));
+            }
+        }
+    }
+    if succeeded && matches!(migration, Migration::From(_)) {
+        let backups = directories
+            .iter()
+            .flat_map(|directory| backend(agent, directory).unencrypted_backups(directory));
+        findings.extend(backups.map(Finding::UnencryptedBackup));
+    }
+    if succeeded && matches!(migration, Migration::To(_)) {
+        let guards = directories
+            .iter()
+            .map(|directory| directory.join(guard::FILE_NAME));
+        findings.extend(
+            guards
+                .filter(|path| path.exists())
+                .map(Finding::LeftoverGuard),
+        );
+    }
+    findings
+}
+
+/// Reports the variables for which `tofu` has no value because `exec` hides their `TF_VAR_…`.
+/// Reports nothing if they might get a value in another way, as from a wrapper or `-var`.
+#[doc(hidden)]
+pub fn hidden_variables(agent: &Agent, invocation: &Invocation) -> Vec<Finding> {
+    if !invocation.needs_variables_from_module() {
+        return Vec::new();
+    }
+    let hidden = agent.hidden_variables().into_iter();
+    let missing = hidden.filter(|name| lacks_value(&invocation.directory, name));
+    missing.map(Finding::HiddenVariable).collect()
+}
+
+/// Checks a module's files, and decrypts the local states of its workspaces.
+pub fn examine(agent: &Agent, directory: &Path) -> Vec<Finding> {
+    let methods = state_methods(agent, directory);
+    if !matches!(methods.first(), Some(Method::AesGcm { .. })) {
+        return Vec::new();
+    }
+    let backend = backend(agent, directory);
+    let workspaces = backend.local_workspaces();
+    let mut findings: Vec<_> = workspaces
+        .iter()
+        .filter_map(|workspace| examine_state(agent, directory, workspace))
+        .collect();
+    findings.extend(
+        backend
+            .unencrypted_backups(directory)
+            .into_iter()
+            .map(Finding::UnencryptedBackup),
+    );
+    if backend::is_file_encrypted(&directory.join(ERRORED_STATE)) == Some(true) {
+        findings.push(Finding::ErroredState(directory.to_owned()));
+    }
+    if let Ok(Some(block)) = BackendBlock::read(&directory.join("."))
+        && Backend::new(block.kind(), Default::default(), directory).receives_plaintext()
+    {
+        findings.push(Finding::PlaintextBackend(block.kind().to_owned()));
+    }
+    let module = Outline::read(directory, &Inputs::default());
+    if methods.len() == 1 {
+        findings.extend(
+            module
+                .state
+                .iter()
+                .skip(1)
+                .cloned()
+                .map(Finding::ModuleFallback),
+        );
+    }
+    let path = directory.join(guard::FILE_NAME);
+    if module.is_module && guard::own_method(&module).is_none() && !path.exists() {
+        findings.push(Finding::MissingGuard(path));
+    }
+    if Listing::read(directory).is_ok_and(|it| guard::is_unguarded_stack(&it)) {
+        findings.push(Finding::UnguardedStack(directory.to_owned()));
+    }
+    findings
+}
+
+fn examine_state(agent: &Agent, directory: &Path, workspace: &str) -> Option<Finding> {
+    let path = state_path(agent, directory, workspace)?;
+    // An empty file is not a problem: `tofu` leaves one when it moves a state to a backend.
+    let size = usize::try_from(path.metadata().ok()?.len()).ok()?;
+    if !(1..=backend::MAXIMUM_STATE_SIZE).contains(&size) {
+        return None;
+    }
+    let reason = match file::read(&path, backend::MAXIMUM_STATE_SIZE).map(Contents::of) {
+        Ok(Ok(Contents::Plain(..))) => return Some(Finding::UnencryptedState(path)),
+        Ok(Ok(Contents::Encrypted(mut envelope))) => {
+            decrypt_local(agent, directory, workspace, &mut envelope.encrypted_data)
+                .err()?
+                .to_string()
+        }
+        Ok(Err(error)) => error.to_string(),
+        Err(error) => error.to_string(),
+    };
+    Some(Finding::Unreadable(format!(
+        "{}: {reason}",
+        shown_text::path(&path)
+    )))
+}
+
+fn backend(agent: &Agent, directory: &Path) -> Backend {
+    Backend::current(agent.environment(), directory)
+}
+
+fn state_path(agent: &Agent, directory: &Path, workspace: &str) -> Option<PathBuf> {
+    Some(lookup::relative(
+        &backend(agent, directory).state_path(workspace)?,
+    ))
+}
+
+fn unencrypted_state(agent: &Agent, directory: &Path, workspace: &str) -> Option<Finding> {
+    let path = state_path(agent, directory, workspace)?;
+    (!backend::is_file_encrypted(&path)?).then_some(Finding::UnencryptedState(path))
+}
+
+fn state_methods(agent: &Agent, directory: &Path) -> Vec<Method> {
+    let session = agent.module(directory).ok();
+    let decision = session.and_then(|it| it.providers().decide(&TargetName::State).ok());
+    let methods = decision.iter().flat_map(|it| it.own());
+    methods.map(|named| named.method.clone()).collect()
+}
+
+pub(super) fn reads_unencrypted(agent: &Agent, directory: &Path) -> bool {
+    match &state_methods(agent, directory)[..] {
+        [] | [Method::Unencrypted] => true,
+        // If keyhost's configuration has no fallback, `tofu` keeps those of the module's own
+        // `encryption` block.
+        [_] => {
+            let methods = Outline::read(directory, &Inputs::default()).state;
+            methods
+                .iter()
+                .skip(1)
+                .any(|method| method.starts_with("method.unencrypted."))
+        }
+        methods => methods
+            .iter()
+            .any(|method| matches!(method, Method::Unencrypted)),
+    }
+}

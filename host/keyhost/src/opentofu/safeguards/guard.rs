@@ -1,0 +1,75 @@
+//! A module file that makes `tofu` fail, instead of writing an unencrypted state, when it runs
+//! without keyhost.
+
+use std::path::{Path, PathBuf};
+
+use keyhost_config::outline::Outline;
+use keyhost_secrets::file;
+use memchr::memmem;
+
+use crate::opentofu::paths::{canonical, repository};
+use crate::opentofu::unit::tree::{Listing, STACK_DIRECTORY, Tree};
+
+#[doc(hidden)]
+pub use super::terraform::refuse_terraform;
+#[doc(hidden)]
+pub use crate::opentofu::inventory::root_modules::find_unused_modules;
+
+/// The file's name. An override file can coexist with the module's own `encryption` block, and
+/// Terraform, which has no such block, ignores `.tofu` files.
+pub const FILE_NAME: &str = keyhost_config::module::GUARD_FILE;
+
+/// The file's contents.
+pub const CONTENTS: &str = "\
+# Stops tofu from writing an unencrypted state when it runs without keyhost. Commit this file.
+# Delete it if the module gets its own `encryption` block, or after `keyhost exec --migrate-to`.
+terraform {
+  encryption {
+    state {
+      method = method.aes_gcm.run_with_keyhost_exec # Run: keyhost exec -- tofu ...
+    }
+  }
+}
+";
+
+/// The method with which a module's own `encryption` block encrypts its state, if any. A module
+/// with such a method needs no guard.
+pub fn own_method(module: &Outline) -> Option<&str> {
+    let method = module.state.first()?;
+    (!method.starts_with("method.unencrypted.")).then_some(method.as_str())
+}
+
+/// The Terragrunt stacks in and below `directory` whose units are not known to be guarded.
+#[doc(hidden)]
+pub fn unguarded_stacks(directory: &Path) -> Vec<PathBuf> {
+    let listings = Tree::read(directory).listings.into_iter();
+    let stacks = listings.filter(is_unguarded_stack).map(|it| it.path);
+    stacks
+        .filter(|it| it.iter().all(|part| part != STACK_DIRECTORY))
+        .collect()
+}
+
+/// A stack's units are generated, so a guard file has to come from their sources or from a
+/// `generate` block in or above the stack.
+pub(super) fn is_unguarded_stack(stack: &Listing) -> bool {
+    let source = canonical(&stack.path);
+    let generates_guard = |listing: Listing| {
+        let names = listing.files.iter().filter(|name| name.ends_with(".hcl"));
+        let mut texts = names.flat_map(|name| file::read(&listing.path.join(name), 16 << 20));
+        texts.any(|text| memmem::find(&text, FILE_NAME.as_bytes()).is_some())
+    };
+    let has_generator = || {
+        let parents = source.ancestors();
+        let parents =
+            parents.take_while(|it| repository(&source).is_none_or(|top| it.starts_with(top)));
+        parents.flat_map(Listing::read).any(generates_guard)
+    };
+    let has_guarded_units = || {
+        let tree = Tree::read(&source.join(STACK_DIRECTORY));
+        let is_guarded = |unit: &PathBuf| {
+            unit.join(FILE_NAME).exists() || Listing::read(unit).is_ok_and(generates_guard)
+        };
+        !tree.units.is_empty() && tree.units.iter().all(is_guarded)
+    };
+    stack.is_stack() && !has_generator() && !has_guarded_units()
+}

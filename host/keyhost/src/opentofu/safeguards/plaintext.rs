@@ -1,0 +1,157 @@
+//! Checks whether a remote backend holds an unencrypted state.
+//!
+//! `tofu` rejects such a state without calling the agent, and its diagnostics go straight to the
+//! user. To the agent, that looks like any other failure before the state is read.
+
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::time::Instant;
+
+use keyhost_config::Context;
+use keyhost_config::backend::{Evaluated, remote_states};
+use keyhost_config::inputs::{Inputs, TF_ENCRYPTION};
+use keyhost_config::outline::Outline;
+use keyhost_config::target::TargetName;
+use serde_json::Value;
+
+use crate::opentofu::agent::Agent;
+use crate::opentofu::agent::journal::Activity;
+use crate::opentofu::paths::canonical;
+use crate::opentofu::runner::messages::UNENCRYPTED;
+use crate::opentofu::runner::process::{self, Finished};
+use crate::opentofu::runner::scratch::{Scratch, make_absolute};
+use crate::opentofu::unit::backend::{self, Backend};
+use crate::opentofu::unit::program;
+
+/// A `TF_ENCRYPTION` whose only method always fails. It needs no key, and it prevents writes, which
+/// matters because some backends try to create a missing state when they open it.
+const FAILING_METHOD: &str = r#"
+method "external" "none" {
+  encrypt_command = ["false"]
+  decrypt_command = ["false"]
+}
+state { method = method.external.none }
+"#;
+
+/// Whether `tofu` reports, before `deadline`, an unencrypted state in the backend that `tofu init`
+/// saved in `directory`.
+pub(super) fn is_in_backend(
+    agent: &Agent,
+    directory: &Path,
+    workspace: &str,
+    deadline: Instant,
+) -> bool {
+    let backend = Backend::current(agent.environment(), directory);
+    is_in(agent, directory, backend, workspace, deadline)
+}
+
+/// Like [`is_in_backend`], for any `backend` of the module.
+pub(super) fn is_in(
+    agent: &Agent,
+    directory: &Path,
+    backend: Backend,
+    workspace: &str,
+    deadline: Instant,
+) -> bool {
+    run_init(agent, directory, backend, workspace, deadline)
+        .is_some_and(|init| init.failed_with(UNENCRYPTED))
+}
+
+/// The names of the module's `terraform_remote_state` data sources that reject their state because
+/// it is unencrypted. Only a state that `tofu` is known to use is examined.
+pub(super) fn rejected_sources(
+    agent: &Agent,
+    directory: &Path,
+    workspace: &str,
+    activity: &Activity,
+    deadline: Instant,
+) -> Vec<String> {
+    let (module, context) = (
+        canonical(directory),
+        Context::default().workspace(workspace),
+    );
+    let inputs = Inputs {
+        module_environment: agent.environment().inputs().module_environment,
+        ..Inputs::default()
+    };
+    let sources = remote_states(&module, &context, &inputs);
+    // `tofu` has sent the metadata of each encrypted state, which usually spares the search.
+    let read = activity.stored.iter();
+    let read = read
+        .filter(|(target, stored)| matches!(target, TargetName::Remote(_)) && !stored.is_empty());
+    if read.count() >= sources.len() {
+        return Vec::new();
+    }
+    let own = Outline::read(directory, &Inputs::default()).targets;
+    let is_rejected = |name: &str, source: &Evaluated| {
+        let (target, settings) = (TargetName::Remote(name.to_owned()), &source.settings);
+        let session = agent.module_in(directory, workspace).ok()?;
+        if session
+            .providers()
+            .decide(&target)
+            .ok()?
+            .accepts_plaintext()
+            || own.iter().any(|(other, _)| *other == target)
+            || activity.has_own_variables && !source.variables.is_empty()
+            || settings.contains_key("for_each")
+            || settings.get("count").is_some_and(|it| *it != 1)
+        {
+            return None;
+        }
+        let text = |name: &str| settings.get(name).and_then(Value::as_str);
+        let config = settings.get("config").and_then(Value::as_object).cloned();
+        let backend = Backend::new(text("backend")?, config.unwrap_or_default(), &module);
+        let workspace = text("workspace").unwrap_or(keyhost_config::workspace::DEFAULT);
+        Some(match backend.state_path(workspace) {
+            Some(path) => !backend::is_file_encrypted(&path)?,
+            None => is_in(agent, directory, backend, workspace, deadline),
+        })
+    };
+    let rejected = sources
+        .into_iter()
+        .filter(|(name, source)| is_rejected(name, source) == Some(true));
+    rejected.map(|(name, _)| name).collect()
+}
+
+fn run_init(
+    agent: &Agent,
+    directory: &Path,
+    backend: Backend,
+    workspace: &str,
+    deadline: Instant,
+) -> Option<Finished> {
+    if backend.is_local() || backend.receives_plaintext() || Instant::now() >= deadline {
+        return None;
+    }
+    let caller = agent.caller(directory).in_workspace(workspace);
+    let mut site = agent.resolve(&caller).ok()?.site;
+    site.backend = backend;
+    let scratch = Scratch::new(&site).ok()?;
+    let environment = (agent.environment().iter())
+        .filter(|(name, _)| {
+            let name = name.as_encoded_bytes();
+            !name.starts_with(b"TF_CLI_ARGS") && !name.starts_with(b"TF_LOG")
+        })
+        .map(|(name, value)| (name, make_absolute(value, &site.working)));
+    let mut command = Command::new(program::chosen(None, agent.environment()));
+    command.env_clear().envs(environment);
+    agent.remove_secrets(&mut command);
+    command
+        // Start in the real module, where a version manager looks for its settings.
+        .current_dir(&site.working)
+        .env_remove("TF_DATA_DIR")
+        .env(TF_ENCRYPTION, FAILING_METHOD)
+        .env("TF_WORKSPACE", workspace)
+        .arg(scratch.chdir_option())
+        .args([
+            "init",
+            "-input=false",
+            "-no-color",
+            "-get=false",
+            "-plugin-dir",
+        ])
+        .arg(scratch.empty_directory());
+    process::start(&mut command, Stdio::null())
+        .ok()?
+        .finish_by(deadline)
+}

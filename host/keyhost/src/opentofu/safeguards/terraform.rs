@@ -1,0 +1,82 @@
+//! Keeps Terraform, which ignores the guard file and `TF_ENCRYPTION`, from writing the state of a
+//! guarded module under `keyhost exec`.
+//!
+//! A command that finds `terraform` in `PATH` gets a link to keyhost, which refuses. For a program
+//! that a wrapper starts in another way, there is only the [check afterwards](super::bypass).
+
+use std::ffi::{OsStr, OsString};
+use std::os::unix::fs::symlink;
+use std::process::{Command, Stdio};
+use std::{env, iter};
+
+use super::guard;
+use crate::error::Result;
+use crate::opentofu::agent::invocation::Invocation;
+use crate::opentofu::paths::shown;
+use crate::opentofu::runner::error::TofuError;
+use crate::opentofu::runner::{messages, process};
+use crate::opentofu::server::Server;
+use crate::opentofu::unit::program;
+
+/// The name of the program, and of the link to keyhost that stands in for it.
+pub const NAME: &str = "terraform";
+
+/// Refuses a Terraform command that would write a guarded module's state, because Terraform itself
+/// ignores the guard file. `program` is the command's first word.
+///
+/// # Errors
+/// If the command would have Terraform write the state of a guarded module.
+#[doc(hidden)]
+pub fn refuse_terraform(invocation: &Invocation, program: &OsStr) -> Result<()> {
+    refuse(invocation, Command::new(program))
+}
+
+/// Like [`refuse_terraform`], for a wrapper's call. Linters and test scripts need `init` and `plan`,
+/// so those pass. `command` starts the program, and has no arguments yet.
+///
+/// # Errors
+/// As for [`refuse_terraform`].
+pub fn refuse_in_wrapper(invocation: &Invocation, command: Command) -> Result<()> {
+    match invocation.stores_data() {
+        true => refuse(invocation, command),
+        false => Ok(()),
+    }
+}
+
+fn refuse(invocation: &Invocation, mut command: Command) -> Result<()> {
+    let path = invocation.directory.join(guard::FILE_NAME);
+    if !invocation.writes_with_terraform() || !path.exists() {
+        return Ok(());
+    }
+    // Check the program's version, because `terraform` may be another name for `tofu`.
+    let version = process::run(
+        command.arg("version").env("CHECKPOINT_DISABLE", "1"),
+        Stdio::piped(),
+    );
+    // A script that starts `tofu` may print lines of its own first.
+    let of_tofu = |text: &str| {
+        text.lines()
+            .find_map(|it| messages::version(it, "OpenTofu "))
+    };
+    match version.map(|it| of_tofu(&String::from_utf8_lossy(&it.stdout))) {
+        Ok(None) => Err(TofuError::Terraform(shown(&path)).into()),
+        Ok(Some(_)) | Err(_) => Ok(()),
+    }
+}
+
+/// If Terraform is installed, links [`NAME`] to this program in the server's directory, and returns
+/// a `PATH` that starts with that directory.
+pub fn intercepting_path(server: &Server) -> Option<OsString> {
+    let path = env::var_os("PATH").filter(|_| keyhost_config::program::is_installed(NAME))?;
+    let link = server.socket().with_file_name(NAME);
+    symlink(env::current_exe().ok()?, &link).ok()?;
+    let own = iter::once(link.parent()?.to_owned());
+    env::join_paths(own.chain(env::split_paths(&path))).ok()
+}
+
+/// `PATH` without the links of [`intercepting_path`], which a version manager would find again.
+pub fn original_path() -> OsString {
+    let path = env::var_os("PATH").unwrap_or_default();
+    let others = env::split_paths(&path).filter(|it| !program::is_shim(&it.join(NAME)));
+    env::join_paths(others).unwrap_or(path)
+}

@@ -1,0 +1,189 @@
+//! Checks that run at `tofu`'s first key request, before `tofu` has changed anything.
+
+use std::sync::Arc;
+
+use keyhost_config::inputs::Inputs;
+use keyhost_config::outline::Outline;
+use keyhost_config::reference::Address;
+use keyhost_config::target::TargetName;
+
+use crate::error::Result;
+use crate::opentofu::agent::Agent;
+use crate::opentofu::agent::protocol::{Call, NewPlans, Plaintext, RemoteDefault};
+use crate::opentofu::unit::UnitError;
+use crate::opentofu::unit::caller::Caller;
+use crate::opentofu::unit::loader::Loaded;
+use crate::opentofu::unit::lookup::Origin;
+use crate::opentofu::unit::resolver::Unit;
+use crate::opentofu::unit::survey::Survey;
+
+/// Refuses to read the state of an unidentified Terragrunt dependency if the configuration
+/// chosen for it has no team key, but another loaded configuration has one. The dependency
+/// might use that team key, so its state must not be read with a key that an outsider could
+/// forge.
+pub(super) fn check_dependency(agent: &Agent, unit: &Unit) -> Result<()> {
+    let has_team = |loaded: &Arc<Loaded>| agent.session(loaded).has_team();
+    match unit.site.origin == Origin::Dependency
+        && !has_team(&unit.loaded)
+        && agent.resolver.all().iter().any(has_team)
+    {
+        true => Err(UnitError::UnknownDependency.into()),
+        false => Ok(()),
+    }
+}
+
+pub(super) fn check_backend(agent: &Agent, unit: &Unit) -> Result<()> {
+    let backend = unit
+        .site
+        .next_backend
+        .as_ref()
+        .unwrap_or(&unit.site.backend);
+    if !backend.receives_plaintext() || !unit.loaded.config.has_target(&TargetName::State) {
+        return Ok(());
+    }
+    let error = UnitError::PlaintextBackend {
+        kind: backend.kind.clone(),
+    };
+    if unit.loaded.config.target(&TargetName::State)?.enforced {
+        return Err(error.into());
+    }
+    agent.warn_once(&error.to_string());
+    Ok(())
+}
+
+/// Refuses a unit, or warns, if `TF_ENCRYPTION` allows unencrypted data that the unit's own
+/// configuration does not. The two can differ because all units share one `TF_ENCRYPTION`.
+pub(super) fn check_plaintext(
+    agent: &Agent,
+    unit: &Unit,
+    caller: &Caller,
+    call: &Call,
+) -> Result<()> {
+    let (session, allowed) = (agent.session(&unit.loaded), &call.plaintext);
+    let error = |rule: String| UnitError::Unencrypted {
+        config: unit.loaded.path.clone(),
+        rule,
+        start: agent.root().path().to_owned(),
+    };
+    for (name, is_allowed) in [
+        (TargetName::State, allowed.states),
+        (TargetName::Plan, allowed.plans),
+    ] {
+        if !is_allowed {
+            continue;
+        }
+        let decision = session.providers().decide(&name)?;
+        let error = |verb: &str| error(format!("{verb} the {name}"));
+        if decision.enforced {
+            return Err(error("enforces encryption of").into());
+        }
+        let is_written = || match name {
+            TargetName::State => allowed.writes_states,
+            _ => saves_unencrypted_plan(unit, caller, allowed),
+        };
+        if !decision.writer().is_plaintext() && is_written() {
+            return Err(error("encrypts").into());
+        }
+        if !decision.accepts_plaintext() && !allowed.is_migration {
+            if session.has_team() {
+                return Err(error("has a team key for").into());
+            }
+            agent.warn_once(&error("encrypts").to_string());
+        }
+    }
+    for name in unencrypted_sources(agent, unit, call) {
+        // An exception for one data source is never meant for another configuration's modules.
+        let is_exception = !name.is_empty()
+            && (agent.root().config().targets()).any(|it| it == TargetName::Remote(name.clone()));
+        let decision = session.providers().decide(&TargetName::Remote(name))?;
+        if !decision.accepts_plaintext() {
+            let error = error("requires encrypted remote states".to_owned());
+            if is_exception || session.has_team() || decision.team.is_some() {
+                return Err(error.into());
+            }
+            agent.warn_once(&error.to_string());
+        }
+    }
+    Ok(())
+}
+
+/// The module's remote states that `TF_ENCRYPTION` would read unencrypted, by the names of
+/// their targets.
+fn unencrypted_sources(agent: &Agent, unit: &Unit, call: &Call) -> Vec<String> {
+    let allowed = &call.plaintext;
+    let named = allowed.sources.iter().filter(|(_, accepts)| **accepts);
+    let mut names = Vec::from_iter(named.map(|(name, _)| name.clone()));
+    if allowed.is_migration || names.is_empty() && allowed.remote_states == RemoteDefault::Encrypted
+    {
+        return Vec::new();
+    }
+    let module = Survey::of_module(&unit.site.working, agent.environment());
+    let uses_default = match allowed.remote_states {
+        RemoteDefault::Encrypted => false,
+        RemoteDefault::Unencrypted => true,
+        RemoteDefault::Absent => !module.has_remote_default,
+    };
+    let has_all_sources = call.role.lists_sources(&call.target);
+    if uses_default && has_all_sources {
+        names.extend(unit.loaded.config.targets().filter_map(|name| match name {
+            TargetName::Remote(name) if !allowed.sources.contains_key(&name) => Some(name),
+            _ => None,
+        }));
+    }
+    names.retain(|name| module.sources.contains(name));
+    names.extend((uses_default && module.reads_remote_state).then(String::new));
+    names
+}
+
+/// Fails if the module's own `encryption` block can decrypt the state now, but could not after a
+/// write with the key of `provider` and metadata under `written_keys`. If `written_keys` is `None`,
+/// the write includes every metadata key that the block needs.
+pub(crate) fn check_own_block(
+    unit: &Unit,
+    provider: &Address,
+    written_keys: Option<&[String]>,
+) -> Result<()> {
+    let outline = Outline::read(&unit.site.working, &Inputs::default());
+    let (Some(own), Some(method)) = (outline.state_provider, outline.state.first()) else {
+        return Ok(());
+    };
+    let cause = match own.keyhost_address {
+        Some(address) if address != provider.to_string() => {
+            format!("it uses {address}, and the configuration encrypts with {provider}")
+        }
+        Some(_) if written_keys.is_none_or(|keys| keys.contains(&own.metadata_key)) => {
+            return Ok(());
+        }
+        Some(_) => "it or the configuration changed after `keyhost exec` started".to_owned(),
+        // The block uses one of OpenTofu's key providers. Only a local state needs checking: in any
+        // other backend, keyhost cannot read a state that this block encrypted unless the user
+        // requests a migration.
+        None => match unit.site.backend.local_metadata(&unit.workspace) {
+            Some(stored) if stored.contains_key(&own.metadata_key) => {
+                "it encrypted the state with a key provider of OpenTofu".to_owned()
+            }
+            _ => return Ok(()),
+        },
+    };
+    Err(UnitError::OwnBlock {
+        module: unit.site.source().to_owned(),
+        method: method.clone(),
+        cause: keyhost_secrets::shown_text::sanitize(&cause),
+    }
+    .into())
+}
+
+/// Whether `tofu` would save a plan unencrypted. If the arguments of `tofu` are unknown, this
+/// assumes that it saves a plan.
+fn saves_unencrypted_plan(unit: &Unit, caller: &Caller, allowed: &Plaintext) -> bool {
+    let is_encrypted_by_module = || {
+        let methods = Outline::read(&unit.site.working, &Inputs::default()).plan;
+        (methods.first()).is_some_and(|method| !method.starts_with("method.unencrypted."))
+    };
+    (caller.command.has("out") || caller.command.words().is_empty())
+        && match allowed.new_plans {
+            NewPlans::AsRequested => false,
+            NewPlans::Unencrypted => true,
+            NewPlans::Absent => !is_encrypted_by_module(),
+        }
+}

@@ -1,0 +1,393 @@
+//! Decrypts data for the external method that keyhost adds to a target, usually as its last
+//! fallback.
+//!
+//! `tofu` tries one key per metadata name, so on its own it cannot read data after a method was
+//! renamed, or try a second configuration. It passes the ciphertext here instead, and rewrites a
+//! state that was decrypted this way with the next apply.
+
+use std::path::Path;
+
+use keyhost_config::lookup::relative_to;
+use keyhost_config::method::Method;
+use keyhost_config::reference::Address;
+use keyhost_config::target::{NamedMethod, TargetName};
+use keyhost_config::template::quote;
+use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::secret::Secret;
+use keyhost_secrets::shown_text::{self, sanitize};
+
+use super::provide::record_metadata;
+use super::request::Resolved;
+use crate::error::{Error, Result, failure};
+use crate::keys::decision::Decision;
+use crate::keys::key_provider::metadata::{MetadataError, StoredMetadata};
+use crate::keys::key_provider::output::DecryptionKey;
+use crate::keys::key_provider::team::copies::KeptCopy;
+use crate::keys::key_provider::team::error::TeamError;
+use crate::keys::key_provider::team::file::KeyFile;
+use crate::keys::key_provider::team::metadata::GenerationRef;
+use crate::keys::method;
+use crate::keys::migration::{Migration, OtherMethod};
+use crate::opentofu::agent::journal::EventKind;
+use crate::opentofu::agent::protocol::{Call, Keys, Plaintext, Role};
+use crate::opentofu::agent::relatives::{Relatives, relatives_among};
+use crate::opentofu::agent::{Agent, Session};
+use crate::opentofu::paths::{canonical, shown};
+use crate::opentofu::unit::lookup::Origin;
+use crate::opentofu::unit::resolver::{Unit, local_metadata, module_suffix};
+
+/// Decrypts the ciphertext of a module's local state, with the same keys that the agent would
+/// try for `tofu`.
+pub(crate) fn decrypt_local(
+    agent: &Agent,
+    directory: &Path,
+    workspace: &str,
+    data: &mut Vec<u8>,
+) -> Result<Secret> {
+    let call = Call {
+        lookup: agent.options.lookup,
+        target: TargetName::State,
+        role: Role::Decrypt,
+        plaintext: Plaintext::default(),
+        keys: Keys::Usual,
+        is_rekey: false,
+        needs_backup: false,
+        expected: None,
+    };
+    let caller = agent.caller(directory).in_workspace(workspace);
+    let resolved = Resolved {
+        call: &call,
+        caller: &caller,
+        lookup: &agent.resolver.lookup,
+        unit: agent.resolve(&caller)?,
+    };
+    decrypt(agent, &resolved, data)
+}
+
+pub(super) fn decrypt(
+    agent: &Agent,
+    resolved: &Resolved<'_>,
+    data: &mut Vec<u8>,
+) -> Result<Secret> {
+    let Resolved {
+        call, caller, unit, ..
+    } = resolved;
+    let session = &agent.session(&unit.loaded);
+    if call.target == TargetName::State {
+        // `tofu` never passes the metadata of its built-in key providers to an external
+        // provider, so read that metadata from the local state file.
+        record_metadata(agent, caller, call, local_metadata(unit).as_ref());
+    }
+    let candidates = agent
+        .journal
+        .record(caller, |activity| activity.candidates(&call.target));
+    let report = |source: &Session, named: &NamedMethod, is_current: bool| {
+        let (target, method) = (&call.target, &named.address);
+        let text = format!(
+            "{method} of {} decrypted the {target}",
+            shown(source.path())
+        );
+        (source.providers().blocks.components.log).decision(&shown(unit.site.source()), &text);
+        let event = EventKind::Decrypted {
+            method: named.address.clone(),
+            config: source.path().to_owned(),
+            is_current,
+        };
+        agent.journal.emit(caller, &call.target, event);
+    };
+    // The module's own keys come first, so that the other configurations are loaded only if
+    // those fail.
+    let own = session.keys_for(&call.target);
+    let methods = Vec::from_iter(own.iter().flat_map(Decision::own));
+    let mut causes = match try_methods(agent, session, &methods, call, &candidates, data) {
+        Ok((position, plaintext)) => {
+            report(session, methods[position], position == 0);
+            return Ok(plaintext);
+        }
+        Err(causes) => causes,
+    };
+    causes.extend(own.err().map(|error| (String::new(), error)));
+    let (subject, config) = (
+        subject(unit, &call.target),
+        shown_text::path(session.path()),
+    );
+    let relatives = relatives(agent, resolved);
+    for (other, methods) in &relatives.admitted {
+        let methods = Vec::from_iter(methods);
+        let (position, plaintext) =
+            match try_methods(agent, other, &methods, call, &candidates, data) {
+                Ok(found) => found,
+                Err(more) => {
+                    let parent = shown_text::path(other.path());
+                    let more = more.into_iter().filter(|_| call.keys == Keys::WithParents);
+                    causes
+                        .extend(more.map(|(method, error)| (format!("{parent}: {method}"), error)));
+                    continue;
+                }
+            };
+        if call.target == TargetName::State && unit.site.origin != Origin::Dependency {
+            let owner = match other.identity() == session.identity() {
+                true if other.config().depends_on_workspace() => "another workspace".to_owned(),
+                true => "an earlier secret".to_owned(),
+                false => shown_text::path(other.path()),
+            };
+            agent.warn_once(
+                &message!(
+                    "{subject} was encrypted with the key of {owner}",
+                    help = "an apply re-encrypts it with its own key from {config}"
+                )
+                .to_string(),
+            );
+        }
+        report(other, methods[position], false);
+        return Ok(plaintext);
+    }
+    let attempt = Undecryptable {
+        resolved,
+        session,
+        candidates: &candidates,
+        causes,
+        excludes_parent: relatives.excludes_parent,
+    };
+    let message = attempt.describe(message!("{config} cannot decrypt {subject}"));
+    agent
+        .journal
+        .record(caller, |activity| activity.failure = Some(message.clone()));
+    agent
+        .journal
+        .emit(caller, &call.target, EventKind::Failed(message.to_string()));
+    Err(failure(message))
+}
+
+/// Returns the first key that another configuration recovers from the `stored` metadata.
+///
+/// This is for an agent that does not serve a socket. The last fallback, an external method,
+/// then runs in a separate process that receives the ciphertext but no metadata, so the key
+/// provider's process has to choose the key.
+pub(super) fn other_key(
+    agent: &Agent,
+    resolved: &Resolved<'_>,
+    stored: &StoredMetadata,
+) -> Option<DecryptionKey> {
+    let admitted = relatives(agent, resolved).admitted;
+    admitted.iter().find_map(|(other, methods)| {
+        let mut addresses = methods.iter().filter_map(|it| it.method.key_provider());
+        addresses.find_map(|address| {
+            agent
+                .stored_key(other, &resolved.call.target, address, stored)
+                .ok()
+        })
+    })
+}
+
+/// Tries each AES-GCM method with each candidate metadata, and returns the position of the one
+/// that decrypts. AES-GCM authenticates the data, so trying a wrong key is harmless. The error
+/// lists why each method failed with the newest metadata.
+fn try_methods(
+    agent: &Agent,
+    session: &Session,
+    methods: &[&NamedMethod],
+    call: &Call,
+    candidates: &[StoredMetadata],
+    data: &mut Vec<u8>,
+) -> std::result::Result<(usize, Secret), Vec<(String, Error)>> {
+    let ciphers = || {
+        methods
+            .iter()
+            .enumerate()
+            .filter(|(_, named)| matches!(named.method, Method::AesGcm { .. }))
+    };
+    let mut causes = Vec::new();
+    for stored in candidates {
+        let find = |address: &Address| match call.keys {
+            Keys::Recovery if !session.providers().has_recovery_identity() => {
+                Err(Error::Recovery("no recovery identity was given".to_owned()))
+            }
+            // Unlike `shared_decryption_key`, `decryption_key` does not fall back from the
+            // recovery identity to the key provider.
+            Keys::Recovery => session.providers().decryption_key(address, stored),
+            _ => agent.stored_key(session, &call.target, address, stored),
+        };
+        for (position, named) in ciphers() {
+            match method::open(&named.method, data, &find) {
+                Ok(plaintext) => return Ok((position, plaintext)),
+                Err(error) => causes.push((format!("{}: ", named.address), error)),
+            }
+        }
+    }
+    causes.truncate(ciphers().count());
+    Err(causes)
+}
+
+fn relatives(agent: &Agent, resolved: &Resolved<'_>) -> Relatives {
+    let Resolved {
+        call,
+        caller,
+        lookup,
+        unit,
+    } = resolved;
+    let migration = match call.keys {
+        Keys::WithParents => Migration::From(OtherMethod::Parent),
+        Keys::Usual | Keys::Recovery => Migration::None,
+    };
+    let others = agent.resolver.predecessors(lookup, unit);
+    let may_be_elsewhere = unit.may_use_other_location(caller);
+    relatives_among(
+        agent,
+        &others,
+        unit,
+        &call.target,
+        &migration,
+        may_be_elsewhere,
+    )
+}
+
+fn subject(unit: &Unit, target: &TargetName) -> String {
+    let kind = match target {
+        TargetName::Remote(_) => "a terraform_remote_state".to_owned(),
+        other => format!("the {other}"),
+    };
+    kind + &module_suffix(unit)
+}
+
+/// An attempt to decrypt in which every key failed.
+struct Undecryptable<'a> {
+    pub(super) resolved: &'a Resolved<'a>,
+    pub(super) session: &'a Session,
+    /// The metadata that may belong to the data.
+    candidates: &'a [StoredMetadata],
+    /// Each error, after a prefix that names the method.
+    pub(super) causes: Vec<(String, Error)>,
+    /// Whether a parent configuration has a key that was not tried.
+    excludes_parent: bool,
+}
+
+impl Undecryptable<'_> {
+    /// Adds the causes and the advice to `summary`.
+    pub(super) fn describe(&self, summary: Message) -> Message {
+        let causes = self.causes.iter();
+        let mut message =
+            summary.causes(causes.map(|(prefix, error)| message!("{prefix}", then = error)));
+        if self.causes.is_empty() {
+            message =
+                message.cause("it has no metadata under the names that this configuration uses");
+        }
+        let call = self.resolved.call;
+        match &call.target {
+            _ if call.keys == Keys::Recovery => {
+                message.or_help(Some("use the private key of one of its recovery keys"))
+            }
+            TargetName::Remote(name) if name.is_empty() => self.for_unnamed_source(message),
+            TargetName::Remote(_) => self.for_named_source(message),
+            TargetName::Plan => message.or_help(Some("create the plan again")),
+            _ => self.for_state(message),
+        }
+    }
+
+    /// Whether every cause says that the data has another key, and none that a key is unavailable.
+    fn has_other_key(&self) -> bool {
+        self.causes.iter().all(|(_, error)| {
+            matches!(
+                error,
+                Error::Method(_)
+                    | Error::Metadata {
+                        cause: MetadataError::Missing { .. },
+                        ..
+                    }
+                    | Error::Team(
+                        TeamError::UnknownGeneration { .. } | TeamError::NewerGeneration { .. }
+                    )
+            )
+        })
+    }
+
+    /// For a `terraform_remote_state` that has no method of its own.
+    fn for_unnamed_source(&self, message: Message) -> Message {
+        let is_named = |name| matches!(name, TargetName::Remote(it) if !it.is_empty());
+        let has_team_key = (self.candidates.iter()).any(|it| GenerationRef::of(it).is_some());
+        let help = if self.session.config().targets().any(is_named) {
+            "no `remote_state_data_source` applied; give the block the data source's exact name, such as `NAME[0]` or `MODULE.NAME`, and if it has that name, start `keyhost exec` in the module's directory"
+        } else if has_team_key {
+            "if the other module has another key, declare that here, and give the data source its method in `remote_state_data_sources`; otherwise update your checkout"
+        } else {
+            "add the method of the other module to `remote_state_data_sources`"
+        };
+        match self.has_other_key() {
+            true => message.without_help().help(help),
+            false => message.or_help(Some(help)),
+        }
+    }
+
+    /// For a `terraform_remote_state` whose `remote_state_data_source` block applied.
+    fn for_named_source(&self, message: Message) -> Message {
+        // `tofu` never shows keyhost the metadata of its built-in key providers.
+        message.or_help(Some(match self.causes.is_empty() {
+            true => "if OpenTofu's own key provider encrypted it, move that provider, its method and the `remote_state_data_source` block to the reading module's `encryption` block; otherwise set `encrypted_metadata_alias` to the address of the other module's provider",
+            false => "check the passphrase or key of the method in its `remote_state_data_source` block",
+        }))
+    }
+
+    fn for_state(&self, message: Message) -> Message {
+        if let Some(moved) = self.has_other_key().then(|| self.other_team()).flatten() {
+            return message.without_help().cause(&moved);
+        }
+        if let Some(advice) = self.lost_conversion() {
+            return message.without_help().help(advice);
+        }
+        let message = message.or_help(Some(match self.causes.is_empty() {
+            true => "run once with `--migrate-from opentofu` if OpenTofu encrypted it with the same settings, or with `--migrate-from method.TYPE.NAME` for a method of the module",
+            false => "check the passphrase or key; if it was changed, add the old method as a fallback, or run `keyhost rekey --migrate-from method.TYPE.NAME` for a method of the module",
+        }));
+        if !self.excludes_parent || self.resolved.call.keys != Keys::Usual {
+            return message;
+        }
+        let reason = match self.session.has_team() {
+            true => "has a team key",
+            false => "is enforced",
+        };
+        message.help(format!(
+            "the state {reason}, so no parent's key was tried; to allow that once, pass `--migrate-from parent`"
+        ))
+    }
+
+    /// The advice if the configuration has no team key, and the state's key file survives as a copy.
+    fn lost_conversion(&self) -> Option<String> {
+        let generation = self.candidates.iter().find_map(GenerationRef::of);
+        let generation = generation.filter(|_| !self.session.has_team())?;
+        let copy = KeptCopy::with(&generation).filter(|it| it.has_lost(&generation))?;
+        Some(format!(
+            "the state has a team key, so update your checkout; if that key was never committed, run `keyhost team convert`, then `{}`",
+            copy.restore_command(&self.session.path().with_extension("team"))
+        ))
+    }
+
+    /// Names a key file elsewhere in the repository that lists the state's generation. Neither is
+    /// authenticated, so this serves only as advice.
+    fn other_team(&self) -> Option<Message> {
+        let (alias, generation) = self.candidates.iter().flatten().find_map(|(key, text)| {
+            Some((
+                key,
+                GenerationRef::of(&[(key.clone(), text.clone())].into())?,
+            ))
+        })?;
+        let (tree, module) = (
+            self.resolved.lookup.tree(),
+            self.resolved.unit.site.source(),
+        );
+        // The key files above the module are its own, or those that `--migrate-from parent` tries.
+        let listings = (tree.listings.iter()).filter(|it| !module.starts_with(&it.path));
+        let file = listings
+            .flat_map(|it| it.files.iter().map(|name| it.path.join(name)))
+            .filter(|path| path.extension().is_some_and(|it| it == "team") && path.is_file())
+            .find(|path| KeyFile::read(path).is_ok_and(|it| it.contents.has(&generation)))?;
+        let from_config = relative_to(&canonical(self.session.path().parent()?), &file);
+        let literal = |text: &str| quote(&sanitize(text));
+        Some(message!(
+            "{} has that generation",
+            shown(&file),
+            help = "if you moved the module, add a `key_provider \"team\"` block with `file = {}` and `encrypted_metadata_alias = {}`, and make its method the state's fallback until you have run `keyhost rekey`",
+            literal(&from_config.to_string_lossy()),
+            literal(alias)
+        ))
+    }
+}

@@ -1,0 +1,411 @@
+//! The path of a request, from top to bottom: whether the agent serves it, which checks it has to
+//! pass, and what responds to it.
+
+use std::path::{Path, PathBuf};
+use std::slice;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use keyhost_config::inputs::Inputs;
+use keyhost_config::outline::Outline;
+use keyhost_config::reference::Address;
+use keyhost_config::target::TargetName;
+use keyhost_policy::kind::PluginKind;
+use keyhost_secrets::crypto::random;
+use keyhost_secrets::message::{Explain, message};
+use keyhost_secrets::secret::Secret;
+use zeroize::Zeroizing;
+
+use super::checks::{check_dependency, check_plaintext};
+use super::decrypt::decrypt;
+use super::provide::provide;
+use super::same_key::{check_first_call, check_inputs};
+use crate::error::{Error, Result, failure, plain_failure};
+use crate::keys::credentials::action::CredentialsAction;
+use crate::keys::credentials::{Credentials, helper_address};
+use crate::keys::key_provider::cache::lock;
+use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::keys::key_provider::output::Output;
+use crate::keys::key_provider::round_trip::Recovery;
+use crate::keys::storage;
+use crate::opentofu::agent::journal::Overridden;
+use crate::opentofu::agent::protocol::{Call, HexKey, Operation, Payload, Request, Response, Role};
+use crate::opentofu::agent::secrets::enclosing;
+use crate::opentofu::agent::{Agent, Client, Session};
+use crate::opentofu::paths::{identity, shown};
+use crate::opentofu::unit::UnitError;
+use crate::opentofu::unit::caller::Caller;
+use crate::opentofu::unit::command_check::check_command;
+use crate::opentofu::unit::loader::Loaded;
+use crate::opentofu::unit::lookup::Lookup;
+use crate::opentofu::unit::resolver::Unit;
+use crate::opentofu::unit::site::StateVariables;
+
+/// The error with which [`Role::Encrypt`] fails.
+const READ_ONLY: &str = "keyhost started this command with read-only access to the state";
+
+/// The agent withholds its secrets from files written after it started, and the running command's
+/// `TF_ENCRYPTION` cannot be updated.
+const RESTART: &str = "exit the shell, or end the command, and start `keyhost exec` again";
+
+/// A call from `tofu`, and the unit that it concerns.
+pub(super) struct Resolved<'a> {
+    pub(super) call: &'a Call,
+    pub(super) caller: &'a Caller,
+    pub(super) lookup: &'a Lookup,
+    pub(super) unit: Unit,
+}
+
+pub(super) fn handle(agent: &Agent, request: Request, payload: &mut Payload) -> Result<Response> {
+    if let Operation::Warning(text) = &request.operation {
+        agent.warn_once(text);
+        return Ok(Response::Text(Zeroizing::default()));
+    }
+    if let Operation::Tofu(call, _) = &request.operation
+        && let Some(response) = check_expected(agent, call, &request.caller)?
+    {
+        return Ok(response);
+    }
+    let loaded = served_config(agent, &request);
+    if !matches!(
+        (&loaded, &request.operation),
+        (Ok(Some(_)), Operation::Presence)
+    ) {
+        agent.was_used.store(true, Ordering::Relaxed);
+    }
+    let Some(loaded) = loaded? else {
+        report_change(agent, &request.config);
+        return Ok(Response::Declined);
+    };
+    let session = agent.session(&loaded);
+    let (caller, providers) = (&request.caller, session.providers());
+    let parse = |address: String| address.parse::<Address>().map_err(plain_failure);
+    let new = |output: Output| (output.keys.encryption_key, output.metadata);
+    let (key, metadata) = match request.operation {
+        Operation::Presence | Operation::Warning(_) => {
+            return Ok(Response::Text(Zeroizing::default()));
+        }
+        Operation::Tofu(call, stored) => {
+            let lookup = agent
+                .resolver
+                .lookup
+                .starting_with(&loaded.path, call.lookup);
+            let unit = match agent.resolver.resolve(&lookup, caller) {
+                Ok(unit) if !is_overridden(agent, &unit.loaded, caller) => unit,
+                Err(error @ Error::Unit(_)) => return Err(error),
+                Ok(_) => return Ok(Response::Declined),
+                Err(_) => {
+                    let configs = agent.resolver.configs_for(&lookup, caller);
+                    return Ok(
+                        match configs.iter().find_map(|it| report_change(agent, it)) {
+                            Some(file) => Response::Outdated(file.into()),
+                            None => Response::Declined,
+                        },
+                    );
+                }
+            };
+            lock(&agent.outdated).remove(&unit.loaded.variant.identity);
+            let resolved = Resolved {
+                call: &call,
+                caller,
+                lookup: &lookup,
+                unit,
+            };
+            let response = respond_to_tofu(agent, &resolved, stored, payload);
+            if let Err(Error::Unit(_)) = response {
+                agent
+                    .journal
+                    .record(caller, |activity| activity.was_refused = true);
+            }
+            if let (Err(error), true) = (&response, call.is_rekey) {
+                agent.journal.record(caller, |activity| {
+                    let message = || error.explain().or_help(error.help());
+                    activity.refusals.rekey.get_or_insert_with(message);
+                });
+            }
+            return response;
+        }
+        Operation::Credentials { helper, action } => {
+            return credentials(agent, &session, caller, helper.as_deref(), &action);
+        }
+        Operation::SkippedRecipients(address) => {
+            let reasons = providers.skipped_recipients(&parse(address)?)?;
+            return Ok(Response::Text(reasons.join("\n").into()));
+        }
+        Operation::SharedKey(address, _) => {
+            let address = parse(address)?;
+            if caller.is_tofu && caller.environment.is_some() {
+                let site = agent.resolver.site(&agent.resolver.lookup, caller)?;
+                let unit = Unit {
+                    workspace: site.workspace(caller).to_owned(),
+                    site,
+                    loaded,
+                };
+                check_inputs(agent, &unit, caller, slice::from_ref(&address), None)?;
+            }
+            new(agent.encryption_key(&session, &address)?)
+        }
+        Operation::NewKey(address) => {
+            let address = parse(address)?;
+            agent.check_given_secrets(&session, &address)?;
+            let (output, recovery) =
+                providers.confirmed(&address, |address| providers.generate(address))?;
+            // Decline if the key is encrypt-only. The caller then generates a key itself,
+            // decides whether to accept it, and warns about it.
+            if !matches!(recovery, Recovery::Verified) {
+                return Ok(Response::Declined);
+            }
+            new(output)
+        }
+        // This provider serves only as a member of a team key. A caller could send the member's
+        // metadata from the key file, and the returned key would reveal the team's secret.
+        Operation::StoredKey(address, _) | Operation::LastingKey(address, _)
+            if providers.is_only_member(&parse(address.clone())?) =>
+        {
+            return Ok(Response::Declined);
+        }
+        Operation::StoredKey(address, stored) => providers
+            .shared_decryption_key(&parse(address)?, &stored)?
+            .with_used_metadata(stored),
+        Operation::LastingKey(address, stored) => providers
+            .lasting_key(&parse(address)?, &stored)?
+            .with_used_metadata(stored),
+    };
+    Ok(Response::Key(HexKey::new(&key), metadata))
+}
+
+/// Refuses a caller that differs from [`Call::expected`], and responds to [`Role::Check`].
+fn check_expected(agent: &Agent, call: &Call, caller: &Caller) -> Result<Option<Response>> {
+    if let Some(expected) = &call.expected
+        && let Some(setting) = expected.difference(caller)
+    {
+        let key = ((&expected.directory).into(), expected.workspace.clone());
+        let mut activity = lock(&agent.journal.activity);
+        activity.entry(key).or_default().refusals.overridden = Some(Overridden {
+            setting,
+            data_directory: caller.data_directory(),
+        });
+        return Err(failure(format!("a wrapper of tofu overrides {setting}")));
+    }
+    if !matches!(call.role, Role::Check) {
+        return Ok(None);
+    }
+    Ok(Some(Response::KeyPair {
+        encryption: HexKey::new(&Secret::new(random::bytes(32).map_err(failure)?)),
+        decryption: None,
+        metadata: StoredMetadata::new(),
+    }))
+}
+
+/// Returns the configuration that a request names, or `None` if the caller has to load it
+/// itself. A configuration that fails to load also gives `None`, so that the caller reports the
+/// error.
+fn served_config(agent: &Agent, request: &Request) -> Result<Option<Arc<Loaded>>> {
+    let Request {
+        config,
+        caller,
+        operation,
+        ..
+    } = request;
+    let (resolver, is_root) = (&agent.resolver, *config == agent.root().identity());
+    if is_root && matches!(operation, Operation::Tofu(..)) {
+        return Ok(Some(Arc::clone(&resolver.loader.root)));
+    }
+    let is_helper = matches!(operation, Operation::Credentials { .. });
+    if !(is_root || config.is_file() && (is_helper || is_in_repository(agent, config))) {
+        return Ok(None);
+    }
+    let site = caller
+        .has_module()
+        .then(|| resolver.site(&resolver.lookup, caller));
+    let Ok(site) = site.transpose() else {
+        return Ok(None);
+    };
+    let loaded = match &site {
+        Some(site) => resolver
+            .loader
+            .load(config, site.workspace(caller), &site.variables),
+        None => resolver
+            .loader
+            .load(config, caller.workspace(), &StateVariables::default()),
+    };
+    let Ok(loaded) = loaded else {
+        return Ok(None);
+    };
+    if is_overridden(agent, &loaded, caller)
+        || !is_helper && selects_other_keys(agent, &loaded, caller)
+        || !(is_root || needs_agent_inputs(agent, &loaded, is_helper))
+    {
+        return Ok(None);
+    }
+    if let Some(site) = &site {
+        check_command(&resolver.lookup, &loaded.config, site, caller)?;
+    }
+    Ok(Some(loaded))
+}
+
+fn is_in_repository(agent: &Agent, config: &Path) -> bool {
+    let lookup = &agent.resolver.lookup;
+    lookup.is_enabled
+        && config.ends_with(keyhost_config::lookup::FILE_NAME)
+        && config.starts_with(lookup.top())
+}
+
+/// Whether the caller has its own value for a variable of the configuration.
+fn is_overridden(agent: &Agent, loaded: &Loaded, caller: &Caller) -> bool {
+    let is_inherited = |name: &str, value: &str| {
+        let mut own = agent.resolver.loader.inputs.environment.iter();
+        agent.options.shares_environment && own.any(|own| own.0 == name && own.1 == value)
+    };
+    let mut variables = caller.variables.iter();
+    variables.any(|(name, value)| loaded.config.has_variable(name) && !is_inherited(name, value))
+}
+
+/// Whether the caller is a keyhost command whose own environment selects other keys.
+fn selects_other_keys(agent: &Agent, loaded: &Arc<Loaded>, caller: &Caller) -> bool {
+    let environment = caller.environment.as_ref().filter(|_| !caller.is_tofu);
+    environment.is_some_and(|environment| {
+        let session = agent.session(loaded);
+        let all = loaded.config.addresses(PluginKind::KeyProvider);
+        let used = all.filter(|it| !session.providers().is_only_member(it));
+        let comparison = agent.comparison(session.providers(), environment);
+        let differs = !comparison.differences(None, &Vec::from_iter(used.cloned())).is_empty();
+        if differs && needs_agent_inputs(agent, loaded, false) {
+            agent.warn_once(&message!(
+                "an inner keyhost command selects another key, so it does not get the variables of this `exec`",
+                help = "give it those variables too, or run the outer `exec` with --keep-env"
+            ).to_string());
+        }
+        differs
+    })
+}
+
+/// Whether a configuration needs a variable that the agent has and its clients did not inherit.
+/// For a credentials helper, a variable counts even if the client could read it from the
+/// variable's `command` or `file`.
+fn needs_agent_inputs(agent: &Agent, loaded: &Loaded, is_helper: bool) -> bool {
+    let (config, names) = (&loaded.config, enclosing(agent).variables);
+    names.iter().any(|name| {
+        config.has_variable(name) && (is_helper || config.variable_source(name).is_none())
+    })
+}
+
+/// Returns the changed file that keeps the agent from serving a configuration, if there is one,
+/// and warns about it. The warning is not repeated until the configuration has been served
+/// again.
+fn report_change(agent: &Agent, config: &Path) -> Option<PathBuf> {
+    let file = identity(&agent.resolver.loader.changed_file(config)?);
+    if lock(&agent.outdated).insert(identity(config)) {
+        agent.options.callbacks.warn(
+            &message!(
+                "{} changed after `keyhost exec` started, so keyhost may prompt for each key",
+                shown(&file),
+                help = "{RESTART}"
+            )
+            .to_string(),
+        );
+    }
+    Some(file)
+}
+
+/// Adds the changed `file` to the causes of `error`, and replaces the error's help, which assumes
+/// that `TF_ENCRYPTION` is current. If the failure has another cause, it recurs after the restart
+/// and shows its own help then.
+pub(crate) fn explain_outdated(error: &Error, file: &Path) -> Error {
+    let cause = format!("{} changed after `keyhost exec` started", shown(file));
+    let message = error.explain().without_help().cause(&cause).help(RESTART);
+    Error::Other {
+        message,
+        blame: error.blame(),
+    }
+}
+
+/// Handles a call locally, in the keyhost process that `tofu` started, when no agent server has
+/// handled it.
+pub(super) fn call_directly(
+    agent: &Agent,
+    call: &Call,
+    stored: Option<StoredMetadata>,
+    payload: &mut Payload,
+) -> Result<Response> {
+    let is_overridden = agent
+        .resolver
+        .loader
+        .enclosing
+        .as_ref()
+        .is_some_and(|it| it.is_overridden);
+    if is_overridden && matches!(call.role, Role::Write { .. }) {
+        return Err(UnitError::LostEncryption.into());
+    }
+    let caller = Caller::started_by_tofu(agent.environment()).with_environment(agent.environment());
+    let resolved = Resolved {
+        call,
+        caller: &caller,
+        lookup: &agent.resolver.lookup,
+        unit: agent.resolve(&caller)?,
+    };
+    respond_to_tofu(agent, &resolved, stored, payload)
+}
+
+fn respond_to_tofu(
+    agent: &Agent,
+    resolved: &Resolved<'_>,
+    stored: Option<StoredMetadata>,
+    payload: &mut Payload,
+) -> Result<Response> {
+    let Resolved { call, unit, .. } = resolved;
+    for warning in unit.loaded.config.warnings() {
+        agent.warn_once(warning);
+    }
+    let has_own_block = || {
+        let outline = Outline::read(&unit.site.working, &Inputs::default());
+        // The module's own `encryption` block encrypts the state only if `TF_ENCRYPTION` has no
+        // `state` target, which would replace the block's target.
+        outline.state_provider.is_some() && !agent.root().config().has_target(&TargetName::State)
+    };
+    if !(matches!(call.role, Role::Probe) && has_own_block()) {
+        check_plaintext(agent, unit, resolved.caller, call)?;
+    }
+    check_dependency(agent, unit)?;
+    if call.is_first(stored.as_ref()) {
+        check_first_call(agent, unit, resolved.caller, call)?;
+    }
+    match call.role {
+        Role::Encrypt => {
+            agent
+                .journal
+                .record(resolved.caller, |activity| activity.refusals.write = true);
+            Err(failure(READ_ONLY))
+        }
+        Role::Decrypt => {
+            let plaintext = decrypt(agent, resolved, payload)?;
+            agent.journal.apply_watch(resolved.caller, &plaintext)?;
+            *payload = plaintext.into_bytes();
+            Ok(Response::Plaintext)
+        }
+        _ => provide(agent, resolved, stored),
+    }
+}
+
+fn credentials(
+    agent: &Agent,
+    session: &Session,
+    caller: &Caller,
+    helper: Option<&str>,
+    action: &CredentialsAction,
+) -> Result<Response> {
+    let config = session.config();
+    let Some(address) = helper_address(config, helper)? else {
+        return Ok(Response::Declined);
+    };
+    // `Credentials` takes ownership of its key providers, so it cannot borrow the session's. It
+    // reaches the session's cached keys through the socket instead.
+    let client = agent.socket.get().map(|socket| {
+        let mut caller = caller.clone();
+        caller.environment = None;
+        Client::new(socket.clone(), session.identity()).calling_as(caller)
+    });
+    let providers = agent.options.key_providers(config).with_agent(client);
+    let helper = Credentials::new(&address, providers, storage::configured(config)?)?;
+    helper.perform(action).map(Response::Text)
+}

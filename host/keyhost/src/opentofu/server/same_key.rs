@@ -1,0 +1,351 @@
+//! keyhost encrypts with the key that OpenTofu would select from the same block, or refuses.
+//!
+//! If the two have different inputs, switching keys would strand the existing states. So a state
+//! that already has keyhost's key keeps it, and no other state gets it.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::slice;
+use std::time::Duration;
+
+use keyhost_config::reference::Address;
+use keyhost_config::target::TargetName;
+use keyhost_secrets::message::{Explain, Message, message};
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+
+use super::Server;
+use crate::error::Result;
+use crate::keys::key_provider::KeyProviders;
+use crate::keys::key_provider::cache::lock;
+use crate::keys::key_provider::key_version::CurrentVersions;
+use crate::keys::key_provider::selection::BAO_NAMESPACE;
+use crate::keys::migration::Migration;
+use crate::opentofu::agent::difference::{Comparison, effective};
+use crate::opentofu::agent::protocol::{Call, Role};
+use crate::opentofu::agent::{Agent, Options};
+use crate::opentofu::encryption::Encryption;
+use crate::opentofu::paths::{module_name, shown};
+use crate::opentofu::runner::module::Module;
+use crate::opentofu::runner::{Launch, Runner};
+use crate::opentofu::unit::backend::Backend;
+use crate::opentofu::unit::caller::Caller;
+use crate::opentofu::unit::command_line::CommandLine;
+use crate::opentofu::unit::environment::Environment;
+use crate::opentofu::unit::loader::Variant;
+use crate::opentofu::unit::resolver::Unit;
+use crate::opentofu::unit::site::Location;
+use crate::opentofu::unit::{UnitError, program};
+
+const KEY_IS_KEPT: &str =
+    "an existing state keeps keyhost's key; to change that, make it a fallback first";
+
+/// The parts of a state that an apply fills.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Contents {
+    resources: Vec<IgnoredAny>,
+    outputs: BTreeMap<String, IgnoredAny>,
+}
+
+/// Checks a call that `tofu` makes when it starts, before it has changed anything.
+pub(super) fn check_first_call(
+    agent: &Agent,
+    unit: &Unit,
+    caller: &Caller,
+    call: &Call,
+) -> Result<()> {
+    let session = agent.session(&unit.loaded);
+    let state = writer(session.providers(), &TargetName::State);
+    let plan = writer(session.providers(), &TargetName::Plan).filter(|_| caller.command.has("out"));
+    let exported = match (&call.role, &call.target) {
+        (Role::Write { .. }, TargetName::State) => None,
+        (Role::Write { .. }, _) if state.is_none() => None,
+        (Role::Export(variant), _) => Some(variant),
+        _ => return Ok(()),
+    };
+    let mut addresses = Vec::from_iter(state.into_iter().chain(plan));
+    addresses.dedup();
+    check_inputs(agent, unit, caller, &addresses, exported)
+}
+
+/// Refuses or warns if the calling `tofu` would select other keys from these providers.
+/// `exported` is the configuration whose blocks it has copies of, if the state leaves keyhost.
+pub(super) fn check_inputs(
+    agent: &Agent,
+    unit: &Unit,
+    caller: &Caller,
+    addresses: &[Address],
+    exported: Option<&Variant>,
+) -> Result<()> {
+    let Some(theirs) = &caller.environment else {
+        return Ok(());
+    };
+    let is_own = lock(&agent.resolver.scratch).contains_key(caller.directory());
+    // That only saves or restores a spare copy. The rewrite itself is checked.
+    if is_own && caller.command.words().starts_with(&["state", "push"]) {
+        return Ok(());
+    }
+    let session = agent.session(&unit.loaded);
+    let providers = session.providers();
+    log_selection(agent, unit, providers, addresses);
+    let (comparison, module) = (agent.comparison(providers, theirs), &unit.site.working);
+    let mut causes = match is_own {
+        true => comparison.with_usual_commands(module, addresses),
+        false => comparison.differences(Some((module, &caller.command)), addresses),
+    };
+    if let Some(exported) = exported {
+        causes.extend((*exported != unit.loaded.variant).then(|| {
+            message!(
+                "tofu has the key of the module and workspace in which `keyhost exec` started",
+                help = "run `keyhost rekey --migrate-to opentofu` instead"
+            )
+        }));
+        causes.extend(lost_namespace(providers, addresses, theirs));
+    }
+    if causes.is_empty() {
+        return Ok(());
+    }
+    let message = different_keys(unit.site.source(), causes);
+    let obstacle = match written_backend(unit, caller) {
+        None => None,
+        Some(_) if exported.is_some() => Some(message!("the migration could use the wrong key")),
+        Some(backend) => match read_with_own_key(agent, unit, &backend, theirs) {
+            Ok(state) => obstacle(state, &unit.workspace, &caller.command),
+            Err(error) => Some(error.explain()),
+        },
+    };
+    if let Some(obstacle) = obstacle {
+        return Err(UnitError::DifferentInputs(message.cause(&obstacle)).into());
+    }
+    // Commands such as `init` and `output` rarely get the variables, even in a correct setup.
+    if plans_or_writes(&caller.command) {
+        agent.warn_once(&message.help(KEY_IS_KEPT).to_string());
+    }
+    Ok(())
+}
+
+/// The state, if the method that encrypts also decrypts it. It is read with the `environment` of
+/// the calling `tofu`, which has the backend's credentials.
+fn read_with_own_key(
+    agent: &Agent,
+    unit: &Unit,
+    backend: &Backend,
+    environment: &Environment,
+) -> Result<Option<Contents>> {
+    if backend.is_local() && !backend.has_local_state(&unit.workspace) {
+        return Ok(None);
+    }
+    if agent.socket.get().is_none() {
+        let server = Server::start(Agent::new(agent.options.clone())?)?;
+        return read_with_own_key(server.agent(), unit, backend, environment);
+    }
+    let program = agent.callback_program.get().cloned().map(Encryption::new);
+    let runner = Runner {
+        agent,
+        encryption: program.map_or_else(Encryption::with_current_exe, Ok)?,
+        migration: Migration::None,
+        program: None,
+        key_versions: CurrentVersions::default(),
+    };
+    let mut launch = Launch::direct(&runner);
+    launch.program = program::chosen(None, environment);
+    launch.environment = environment.clone();
+    let mut site = unit.site.clone();
+    (site.backend, site.next_backend) = (backend.clone(), None);
+    let module = Module::at(runner, Location::new(site), launch)?;
+    let read = module.observe(
+        &unit.workspace,
+        &module.read_only(),
+        &["state", "pull"],
+        Duration::ZERO,
+    )?;
+    let is_answered = read.process.succeeded || read.reached_agent();
+    match read.method {
+        Some((_, true)) => Ok(serde_json::from_slice(&read.process.stdout).ok()),
+        _ if is_answered || read.has_no_state() || read.has_unencrypted_state() => Ok(None),
+        _ => Err(read.error("tofu failed to read the state").into()),
+    }
+}
+
+fn log_selection(agent: &Agent, unit: &Unit, providers: &KeyProviders<'_>, addresses: &[Address]) {
+    let log = &providers.blocks.components.log;
+    if !log.shows_decisions() {
+        return;
+    }
+    let note = |text: String| log.decision(&shown(unit.site.source()), &text);
+    let (config, workspace) = (shown(&unit.loaded.path), &unit.workspace);
+    note(format!("configuration {config}, workspace {workspace}"));
+    let selection = providers.selection(addresses);
+    for name in selection.variables {
+        if let Some(origin) = providers.config.variable_origin(name) {
+            note(format!("var.{name} is from {origin}"));
+        }
+    }
+    for (address, setting) in selection.settings {
+        if let Some((name, _)) = effective(setting, |name| agent.environment().value(name)) {
+            note(format!("{address} uses {name} from keyhost's environment"));
+        }
+    }
+    for address in addresses {
+        note(format!("the key is from {}", providers.describe(address)));
+    }
+}
+
+/// Warns if the user's own commands in this module would select another key.
+pub(crate) fn warn_about_inputs(module: &Module<'_>, providers: &KeyProviders<'_>) {
+    let (agent, site) = (module.runner.agent(), &module.location.site);
+    let comparison = agent.comparison(providers, &module.launch.environment);
+    let address = writer(providers, &TargetName::State);
+    let causes = comparison.with_usual_commands(&site.working, address.as_slice());
+    if !causes.is_empty() {
+        agent.warn_once(
+            &different_keys(site.source(), causes)
+                .help(KEY_IS_KEPT)
+                .to_string(),
+        );
+    }
+}
+
+impl KeyProviders<'_> {
+    /// Checks that these providers may encrypt a state file of `module`.
+    ///
+    /// # Errors
+    /// [`UnitError::DifferentInputs`] if `tofu` would select another key there.
+    #[doc(hidden)]
+    pub fn check_inputs_in(&self, module: &Path) -> Result<()> {
+        let (address, environment) = (writer(self, &TargetName::State), Environment::current());
+        match Comparison::within(self, &environment).with_usual_commands(module, address.as_slice())
+        {
+            causes if causes.is_empty() => Ok(()),
+            causes => Err(UnitError::DifferentInputs(different_keys(module, causes)).into()),
+        }
+    }
+
+    /// Applies the agent's comparison of inputs to the `tofu` that started this process. `options`
+    /// describe this configuration.
+    ///
+    /// # Errors
+    /// [`UnitError::DifferentInputs`] if `tofu` would select another key.
+    #[doc(hidden)]
+    pub fn check_inputs_for_tofu(
+        &self,
+        address: &Address,
+        options: impl FnOnce() -> Result<Options>,
+    ) -> Result<()> {
+        let (addresses, environment) = (slice::from_ref(address), Environment::current());
+        let caller = Caller::started_by_tofu(&environment).with_environment(&environment);
+        let tofu = Some((caller.directory(), &caller.command));
+        if Comparison::within(self, &environment)
+            .differences(tofu, addresses)
+            .is_empty()
+        {
+            return Ok(());
+        }
+        let agent = Agent::new(options()?.context(self.config.context().clone()))?;
+        check_inputs(&agent, &agent.resolve(&caller)?, &caller, addresses, None)
+    }
+}
+
+fn writer(providers: &KeyProviders<'_>, target: &TargetName) -> Option<Address> {
+    providers
+        .decide(target)
+        .ok()?
+        .writer()
+        .own_provider()
+        .cloned()
+}
+
+fn different_keys(module: &Path, causes: Vec<Message>) -> Message {
+    let module = module_name(module);
+    message!(
+        "keyhost and tofu may select different keys in {module}",
+        causes = causes
+    )
+}
+
+fn plans_or_writes(command: &CommandLine) -> bool {
+    !command.only_reads_state() || command.words() == ["plan"]
+}
+
+/// Why a command must not go on with keyhost's key. `state` is what that key decrypts.
+fn obstacle(state: Option<Contents>, workspace: &str, command: &CommandLine) -> Option<Message> {
+    let Some(state) = state else {
+        return Some(message!(
+            "the state of the workspace {workspace} does not have keyhost's key yet"
+        ));
+    };
+    // `init` and `workspace new` can create an empty state, and rarely get the variables.
+    let adds_nothing = matches!(
+        command.words()[..],
+        ["destroy" | "force-unlock", ..] | ["state", "rm", ..]
+    ) || !plans_or_writes(command);
+    (state.resources.is_empty() && state.outputs.is_empty() && !adds_nothing).then(|| {
+        message!(
+            "the state of the workspace {workspace} is empty, but already has keyhost's key",
+            help = "before you select another key, delete that state, for example with `tofu workspace delete`"
+        )
+    })
+}
+
+/// The backend whose state a command may encrypt, or plans to. `None` if it encrypts nothing.
+fn written_backend(unit: &Unit, caller: &Caller) -> Option<Backend> {
+    let (site, command) = (&unit.site, &caller.command);
+    let next = site.next_backend.as_ref().unwrap_or(&site.backend);
+    let is_default = unit.workspace == keyhost_config::workspace::DEFAULT;
+    let writes = match command.words()[..] {
+        ["init", ..] => {
+            let copies =
+                !next.covers(&site.backend) && site.backend.has_local_state(&unit.workspace);
+            let saved = Backend::saved(&site.working, &caller.data_directory());
+            copies || site.next_backend.is_none() && saved.is_none()
+        }
+        ["workspace", ..] => command.has("state"),
+        _ => false,
+    };
+    if writes || plans_or_writes(command) {
+        let file = [command.values("state"), command.values("state-out")]
+            .concat()
+            .pop();
+        let Some(file) = file.filter(|_| site.backend.is_local()) else {
+            return Some(site.backend.clone());
+        };
+        // Only the default workspace has a `path`. In another one, no state is found.
+        let name = if is_default { "path" } else { "workspace_dir" };
+        let settings = [(name.to_owned(), file.into())];
+        return Some(Backend::new(
+            "local",
+            settings.into_iter().collect(),
+            &site.working,
+        ));
+    }
+    // Most backends write an empty state when they open a missing one.
+    match next.kind.as_str() {
+        "http" | "local" => None,
+        "consul" | "s3" if is_default => None,
+        _ => Some(next.clone()),
+    }
+}
+
+/// OpenTofu's `openbao` has no `namespace`, so its environment has to name the same one.
+fn lost_namespace(
+    providers: &KeyProviders<'_>,
+    addresses: &[Address],
+    environment: &Environment,
+) -> Option<Message> {
+    let (_, theirs) = effective(&BAO_NAMESPACE, |name| environment.value(name)).unwrap_or_default();
+    let chains = addresses
+        .iter()
+        .flat_map(|it| providers.config.providers_behind(it));
+    chains
+        .filter(|it| it.kind() == "openbao")
+        .find_map(|address| {
+            let own = providers.plain_value(&address, "namespace")?;
+            (own.as_str()?.trim_end_matches('/') != theirs).then(|| {
+                message!(
+                    "OpenTofu's openbao provider has no `namespace`",
+                    help = "set BAO_NAMESPACE to the namespace of {address}"
+                )
+            })
+        })
+}

@@ -1,0 +1,88 @@
+//! Detects fields that someone added to a state's envelope, which takes no key.
+//!
+//! `tofu` ignores such fields, and neither `state pull` nor its log shows them. But Terragrunt
+//! accepts an `outputs` field if it reads a dependency straight from the bucket. So keyhost reads a
+//! local state itself, and asks Terragrunt what it finds in a bucket.
+
+use std::fs;
+use std::process::{Command, Stdio};
+
+use keyhost_config::{template, workspace};
+use keyhost_secrets::file;
+use keyhost_secrets::message::message;
+use keyhost_secrets::shown_text::sanitize;
+use serde_json::{Value, json};
+use zeroize::Zeroizing;
+
+use crate::error::Result;
+use crate::keys::envelope;
+use crate::opentofu::agent::protocol::MAXIMUM_SIZE;
+use crate::opentofu::runner::error::TofuError;
+use crate::opentofu::runner::module::Module;
+use crate::opentofu::runner::scratch::private_directory;
+use crate::opentofu::runner::{process, terragrunt};
+use crate::opentofu::unit::UnitError;
+
+/// A Terragrunt unit that counts the outputs of the unit in its subdirectory.
+const READER: &str = r#"
+dependency "unit" { config_path = "unit" }
+inputs = { count = length(keys(dependency.unit.outputs)) }
+"#;
+
+/// Whether an encrypted state is known to have fields that OpenTofu does not write.
+pub(super) fn has_added_fields(module: &Module<'_>, workspace: &str) -> Result<bool> {
+    if let Some(path) = module.location.site.backend.state_path(workspace) {
+        let bytes = file::read(&path, MAXIMUM_SIZE);
+        let bytes = bytes.map_err(|error| UnitError::unreadable(&path, &error))?;
+        return Ok(envelope::has_added_fields(&bytes));
+    }
+    match &module.launch.bucket {
+        Some(bucket) if workspace == workspace::DEFAULT => has_plain_outputs(module, bucket),
+        _ => Ok(false),
+    }
+}
+
+/// Whether Terragrunt finds outputs without `tofu`. It gets a copy of the unit's
+/// `remote_state`, so that none of the unit's hooks run. A failure is only a warning, because
+/// `tofu` has backend settings that Terragrunt does not understand.
+fn has_plain_outputs(module: &Module<'_>, bucket: &Value) -> Result<bool> {
+    let config = template::escape_value(bucket);
+    let unit = json!({ "remote_state": { "backend": "s3", "config": config } });
+    let unit = Zeroizing::new(unit.to_string());
+    let directory = private_directory().map_err(TofuError::temporary)?;
+    let path = directory.path();
+    fs::create_dir(path.join("unit"))
+        .and_then(|()| fs::write(path.join("unit/terragrunt.hcl.json"), unit.as_bytes()))
+        .and_then(|()| fs::write(path.join("terragrunt.hcl"), READER))
+        .map_err(TofuError::temporary)?;
+    // This environment already has the credentials that Terragrunt's settings select. Variables
+    // such as `TG_DEFAULT_VERSION` belong to a version manager.
+    let environment = module.launch.environment.iter().filter(|(name, _)| {
+        let name = name.to_string_lossy();
+        let mut prefixes = ["TF_", "TG_", "TERRAGRUNT_"].iter();
+        name.ends_with("_VERSION") || !prefixes.any(|it| name.starts_with(it))
+    });
+    let mut command = Command::new("terragrunt");
+    command
+        // Start in the real unit, where a version manager looks for its settings.
+        .current_dir(module.location.site.source())
+        .env_clear()
+        .envs(environment)
+        .env("TG_DEPENDENCY_FETCH_OUTPUT_FROM_STATE", "true")
+        .args(["render", "--json", "--non-interactive", "--no-color"])
+        // A wrapper may set the variable that the manual recommends.
+        .arg("--no-dependency-fetch-output-from-state=false")
+        .args(["--log-level=warn", "--tf-path=false", "--working-dir"])
+        .arg(path);
+    let finished = process::run(&mut command, Stdio::piped())?;
+    let count = terragrunt::json(&finished).and_then(|it| it["inputs"]["count"].as_u64());
+    if count.is_none() || finished.printed("Failed to read outputs") {
+        let location = sanitize(&module.location(workspace::DEFAULT));
+        let warning = message!(
+            "cannot check {location} for forged outputs, because Terragrunt failed to read it from the bucket",
+            help = "wherever Terragrunt runs outside `keyhost exec`, set TG_NO_DEPENDENCY_FETCH_OUTPUT_FROM_STATE=true"
+        );
+        module.runner.agent().warn_once(&warning.to_string());
+    }
+    Ok(count.is_some_and(|count| count > 0))
+}

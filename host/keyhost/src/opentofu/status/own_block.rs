@@ -1,0 +1,123 @@
+//! Compares a module's own `encryption` block with the keys of its configuration.
+//!
+//! Plain `tofu` follows the committed block, so a stale one keeps accepting what the configuration
+//! no longer does.
+
+use keyhost_config::inputs::Inputs;
+use keyhost_config::outline::{Outline, OwnMethod};
+use keyhost_config::reference::Address;
+use keyhost_config::target::TargetName;
+use keyhost_secrets::message::{Message, message};
+
+use crate::keys::decision::{Circumstances, Key, decide};
+use crate::keys::key_provider::KeyProviders;
+use crate::keys::migration::Migration;
+use crate::keys::state::fallbacks;
+use crate::opentofu::agent::Agent;
+use crate::opentofu::unit::resolver::Unit;
+use crate::opentofu::unit::survey::Survey;
+
+/// Describes how a module's own block undermines the team key of its state, if it does.
+pub(crate) fn problem(agent: &Agent, unit: &Unit) -> Option<Message> {
+    let session = agent.session(&unit.loaded);
+    if !session.has_team() {
+        return None;
+    }
+    let outline = Outline::read(&unit.site.working, &Inputs::default());
+    let mut targets = outline.targets.clone();
+    let state = methods_of(&outline, &TargetName::State);
+    if state.is_some_and(|methods| methods.first() != Some(&OwnMethod::Undeclared)) {
+        let module = Survey::of_module(&unit.site.working, agent.environment());
+        targets.extend(missing_targets(&outline, &module, unit));
+    } else {
+        // The module runs under `exec`, so its block is not a generated one. As in the
+        // configuration, the first method of a remote state is then the user's choice.
+        for (name, methods) in &mut targets {
+            if matches!(name, TargetName::Remote(_)) && !methods.is_empty() {
+                methods.remove(0);
+            }
+        }
+    }
+    let is_stale = |(name, methods): &&(TargetName, Vec<OwnMethod>)| {
+        let is_accepted = |method| match is_accepted(session.providers(), name, method) {
+            Some(is_accepted) => is_accepted,
+            // keyhost cannot judge a key that the configuration lacks. Another module's state may
+            // need one, but not as a fallback.
+            None => matches!(name, TargetName::Remote(_)) && Some(method) == methods.first(),
+        };
+        !methods.iter().all(is_accepted)
+    };
+    let (name, _) = targets.iter().find(is_stale)?;
+    Some(message!(
+        "the module's own `encryption` block accepts {} from outside the team",
+        fallbacks::data_of(name),
+        help = "delete that block, or regenerate it with `keyhost init --print hcl`"
+    ))
+}
+
+fn methods_of<'a>(outline: &'a Outline, name: &TargetName) -> Option<&'a [OwnMethod]> {
+    let found = outline.targets.iter().find(|(other, _)| other == name);
+    found.map(|(_, methods)| &methods[..])
+}
+
+/// The data for which the block has no target, with the methods that `tofu` uses instead.
+fn missing_targets(
+    outline: &Outline,
+    module: &Survey,
+    unit: &Unit,
+) -> Vec<(TargetName, Vec<OwnMethod>)> {
+    let (default, unencrypted) = (TargetName::Remote(String::new()), [OwnMethod::Unencrypted]);
+    let remote = methods_of(outline, &default).unwrap_or(&unencrypted);
+    // A named target does not cover the instances of its data source, so any data source needs the
+    // default.
+    let needs_default = module.has_children || !module.sources.is_empty();
+    let names = unit.loaded.config.targets().chain([default]);
+    let missing = names.filter(|name| methods_of(outline, name).is_none());
+    missing
+        .filter_map(|name| {
+            let methods = match &name {
+                TargetName::Plan => &unencrypted,
+                TargetName::Remote(label) if label.is_empty() && needs_default => remote,
+                TargetName::Remote(label) if module.may_have_source(label) => remote,
+                _ => return None,
+            };
+            Some((name, methods.to_vec()))
+        })
+        .collect()
+}
+
+/// Whether a method of the block reads only what the configuration is meant to read, or `None` if
+/// its key is not in the configuration. Forgeable fallbacks do not count, because they are about to
+/// be removed.
+fn is_accepted(
+    providers: &KeyProviders<'_>,
+    name: &TargetName,
+    method: &OwnMethod,
+) -> Option<bool> {
+    let provider = match method {
+        OwnMethod::Undeclared => return Some(true),
+        OwnMethod::Unencrypted => None,
+        OwnMethod::Keyhost(text) => {
+            let address: Address = text.parse().ok()?;
+            Some(
+                providers
+                    .config
+                    .addresses(address.plugin())
+                    .find(|it| **it == address)?,
+            )
+        }
+        _ => return None,
+    };
+    let unit = Circumstances {
+        needs_key: provider.is_some(),
+        ..Circumstances::default()
+    };
+    let readers = decide(providers, name, &unit, &Migration::None)
+        .ok()?
+        .readers;
+    let forgeable = fallbacks::forgeable_in(providers, name);
+    Some(readers.iter().any(|key| {
+        let is_forgeable = matches!(key, Key::Own(it) if forgeable.contains(&it.address));
+        !is_forgeable && provider.map_or(key.is_plaintext(), |it| key.own_provider() == Some(it))
+    }))
+}

@@ -1,0 +1,98 @@
+//! Finds the real `tofu` program, which may be renamed or hidden behind keyhost's shim.
+
+use std::env;
+use std::ffi::{OsStr, OsString};
+use std::path::{self, Path, PathBuf};
+
+use rustix::fs::{Access, access};
+
+use super::environment::Environment;
+
+/// The environment variable that names the program.
+pub const VARIABLE: &str = "KEYHOST_TOFU";
+
+/// Whether a file is named like OpenTofu: `tofu`, perhaps with a version as in `tofu1.11.5`.
+pub fn is_named_tofu(path: &Path) -> bool {
+    let name = path.file_name().and_then(OsStr::to_str).unwrap_or_default();
+    let Some(suffix) = name.strip_prefix("tofu") else {
+        return false;
+    };
+    let version = suffix
+        .trim_start_matches(['-', '_'])
+        .trim_start_matches('v');
+    suffix.is_empty() || version.starts_with(|first: char| first.is_ascii_digit())
+}
+
+/// The program to run in place of `name`: [`VARIABLE`] if it is set, and never a shim. Returns
+/// `None` if there is only a shim.
+pub fn real(name: &OsStr) -> Option<OsString> {
+    let environment = Environment::current();
+    skip_shims(environment.get(VARIABLE).unwrap_or(name), &environment)
+}
+
+/// The `tofu` program for the commands that keyhost runs itself. If only a shim is found, its name
+/// is returned, and the shim reports the problem when it runs.
+pub(crate) fn chosen(chosen: Option<&OsStr>, environment: &Environment) -> OsString {
+    let name = chosen.or(environment.get(VARIABLE));
+    let name = name.unwrap_or("tofu".as_ref());
+    skip_shims(name, environment).unwrap_or_else(|| name.to_owned())
+}
+
+/// Whether `program` is OpenTofu, according to its name or to [`VARIABLE`].
+pub(crate) fn is_tofu(program: &OsStr, environment: &Environment) -> bool {
+    let is_same =
+        |named: &OsStr| named == program || path::absolute(named).is_ok_and(|path| path == program);
+    is_named_tofu(program.as_ref()) || environment.get(VARIABLE).is_some_and(is_same)
+}
+
+/// Returns a name unchanged unless it resolves to a shim. In that case, returns the first program
+/// of that name in `PATH` that is not a shim, if there is one. A path becomes absolute, because
+/// commands run in other directories.
+fn skip_shims(program: &OsStr, environment: &Environment) -> Option<OsString> {
+    let path = Path::new(program);
+    let is_path = path.components().count() > 1;
+    if is_path && !is_shim(path) {
+        return Some(path::absolute(path).map_or_else(|_| program.into(), Into::into));
+    }
+    let name = path.file_name().unwrap_or(program);
+    let directories = env::split_paths(environment.get("PATH").unwrap_or_default());
+    let found: Vec<PathBuf> = directories
+        .filter_map(|directory| path::absolute(directory.join(name)).ok())
+        .filter(|path| path.is_file() && access(path, Access::EXEC_OK).is_ok())
+        .collect();
+    match is_path || found.first().is_some_and(|first| is_shim(first)) {
+        true => found
+            .into_iter()
+            .find(|path| !is_shim(path))
+            .map(Into::into),
+        false => Some(program.to_owned()),
+    }
+}
+
+/// Whether `path` resolves to any installation of keyhost.
+pub(crate) fn is_shim(path: &Path) -> bool {
+    let own = env::current_exe().and_then(|own| own.canonicalize()).ok();
+    let target = path.canonicalize();
+    target.is_ok_and(|target| target.ends_with("keyhost") || Some(target) == own)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_named_tofu;
+
+    #[test]
+    fn a_version_may_follow_tofu_in_the_program_name() {
+        for name in ["tofu", "bin/tofu1.11.5", "tofu-1.12.0-rc1", "tofu_v1.11"] {
+            assert!(is_named_tofu(name.as_ref()), "{name}");
+        }
+        for name in [
+            "tofuenv",
+            "tofu-ls",
+            "tofu-validate",
+            "tofu/run",
+            "terraform",
+        ] {
+            assert!(!is_named_tofu(name.as_ref()), "{name}");
+        }
+    }
+}
