@@ -81,6 +81,13 @@ pub(super) fn is_reverting(file: &Path) -> bool {
     run(&directory_of(file), &arguments).is_some()
 }
 
+/// Whether `git ls-files` with `options` lists `path`. Returns `false` if Git fails.
+pub fn is_listed_by_git(path: &Path, options: &[&str]) -> bool {
+    let words = [&["ls-files"], options, &["--"]].concat();
+    let arguments = Vec::from_iter(words.iter().map(OsStr::new).chain(path.file_name()));
+    run(&canonical(path.parent().unwrap_or(path)), &arguments).is_some_and(|it| !it.is_empty())
+}
+
 /// Git is not installed, or refuses the repository.
 #[derive(Clone, Copy)]
 pub(super) struct Unavailable;

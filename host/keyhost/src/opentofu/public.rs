@@ -53,6 +53,8 @@ pub mod tofu {
 /// started. Any ambiguity is a [`UnitError`](unit::UnitError).
 pub mod unit {
     #[doc(hidden)]
+    pub use crate::opentofu::git::is_listed_by_git;
+    #[doc(hidden)]
     pub use crate::opentofu::inventory::environments::{Evaluated, environments};
     pub use crate::opentofu::unit::UnitError;
     #[doc(hidden)]

@@ -4,10 +4,10 @@ use std::path::{Path, PathBuf};
 
 use keyhost::tofu::diagnosis::Finding;
 use keyhost::tofu::{find_root_modules, guard};
+use keyhost::unit::is_listed_by_git;
 use keyhost_config::inputs::Inputs;
 use keyhost_config::outline::Outline;
 
-use super::passphrase;
 use crate::cli::Guards;
 use crate::files;
 
@@ -113,7 +113,7 @@ fn install(config: &Path) -> anyhow::Result<String> {
 /// Returns a line that tells the user to force-add `path` if Git ignores it, or else an empty
 /// string.
 pub(crate) fn report_ignored(path: &Path) -> String {
-    match passphrase::is_listed(path, &["--others", "--ignored", "--exclude-standard"]) {
+    match is_listed_by_git(path, &["--others", "--ignored", "--exclude-standard"]) {
         true => format!(
             "git ignores it: run `git add --force {}`\n",
             files::in_shell(path)

@@ -1,10 +1,10 @@
 //! The generated passphrase: a file beside the configuration, which must stay out of Git.
 
 use std::path::Path;
-use std::process::Command;
 use std::{fs, io};
 
 use anyhow::{Context, ensure};
+use keyhost::unit::is_listed_by_git;
 use keyhost_secrets::crypto::random;
 use keyhost_secrets::file;
 use keyhost_secrets::message::message;
@@ -111,7 +111,7 @@ pub(in crate::commands) fn check(secret: &Path) -> anyhow::Result<()> {
         )
     );
     ensure!(
-        !is_listed(secret, &["--others", "--exclude-standard"]),
+        !is_listed_by_git(secret, &["--others", "--exclude-standard"]),
         message!(
             "{name} is not ignored by git",
             help = "add it to .gitignore"
@@ -122,20 +122,5 @@ pub(in crate::commands) fn check(secret: &Path) -> anyhow::Result<()> {
 
 /// Whether git tracks a file, in which case `.gitignore` has no effect on it.
 fn is_tracked(path: &Path) -> bool {
-    is_listed(path, &["--cached"])
-}
-
-/// Whether `git ls-files` with `options` lists `path`. Returns `false` if Git fails.
-pub(super) fn is_listed(path: &Path, options: &[&str]) -> bool {
-    let listed = Command::new("git")
-        // Turn off the file system monitor and fetching, because both can run programs that the
-        // repository's configuration names.
-        .args(["-c", "core.fsmonitor=false", "ls-files"])
-        .envs([("GIT_ALLOW_PROTOCOL", "none"), ("GIT_NO_LAZY_FETCH", "1")])
-        .args(options)
-        .arg("--")
-        .args(path.file_name())
-        .current_dir(files::parent(path))
-        .output();
-    listed.is_ok_and(|listed| !listed.stdout.is_empty())
+    is_listed_by_git(path, &["--cached"])
 }
