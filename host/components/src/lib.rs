@@ -1,5 +1,8 @@
 //! The components bundled with keyhost. `make components` builds them from `guest-providers`, and
 //! CI checks that the committed files match.
+//!
+//! **This crate is internal to keyhost.** Use `keyhost` to embed the host, `keyhost-compliance` to
+//! test a component, and `keyhost-guest` to write one. Items that were released keep working.
 
 use keyhost_policy::grants::Grants;
 

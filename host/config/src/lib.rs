@@ -1,5 +1,8 @@
 //! Loads keyhost's configuration: parses and merges files, evaluates variables, and decodes blocks
 //! according to components' descriptors. Errors point to a file, line and column.
+//!
+//! **This crate is internal to keyhost.** Use `keyhost` to embed the host, `keyhost-compliance` to
+//! test a component, and `keyhost-guest` to write one. Items that were released keep working.
 
 #[doc(hidden)]
 pub mod backend;

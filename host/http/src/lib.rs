@@ -1,5 +1,8 @@
 //! The HTTP client of keyhost.
 //!
+//! **This crate is internal to keyhost.** Use `keyhost` to embed the host, `keyhost-compliance` to
+//! test a component, and `keyhost-guest` to write one. Items that were released keep working.
+//!
 //! The client is blocking, selects proxies much as Go programs do, retries transient failures
 //! within a deadline, limits the size of responses and follows no redirects by default. A
 //! [`Request`] records which of its values are secret, so that the client can drop the body of an

@@ -1,5 +1,8 @@
 //! Native key providers, which need access that components do not get: credentials, files or the
 //! network. Each has its own module and Cargo feature.
+//!
+//! **This crate is internal to keyhost.** Use `keyhost` to embed the host, `keyhost-compliance` to
+//! test a component, and `keyhost-guest` to write one. Items that were released keep working.
 
 // Each feature uses only some of the shared helpers.
 #![cfg_attr(

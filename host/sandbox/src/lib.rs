@@ -1,5 +1,8 @@
 //! Verifies, compiles and runs components. A component may import only its kind's part of the
 //! plugin API, a restricted WASI and its granted interfaces. Each call gets a fresh Wasmtime store.
+//!
+//! **This crate is internal to keyhost.** Use `keyhost` to embed the host, `keyhost-compliance` to
+//! test a component, and `keyhost-guest` to write one. Items that were released keep working.
 
 mod bindings;
 pub mod call_state;

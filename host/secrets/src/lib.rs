@@ -1,4 +1,7 @@
 //! Secret handling: memory that is wiped, redaction of output, and cryptography on secrets.
+//!
+//! **This crate is internal to keyhost.** Use `keyhost` to embed the host, `keyhost-compliance` to
+//! test a component, and `keyhost-guest` to write one. Items that were released keep working.
 
 pub mod crypto;
 #[doc(hidden)]

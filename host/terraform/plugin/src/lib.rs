@@ -1,5 +1,8 @@
 //! Serves ephemeral resources to Terraform and OpenTofu, over plugin protocol 6.10.
 //!
+//! **This crate is internal to keyhost.** Use `keyhost` to embed the host, `keyhost-compliance` to
+//! test a component, and `keyhost-guest` to write one. Items that were released keep working.
+//!
 //! A program implements [`EphemeralResources`], and calls [`serve`] if [`is_plugin_start`] returns
 //! true. The crate adds a guarantee that the client (Terraform or OpenTofu) does not give: every
 //! lease is closed exactly once, whether the client succeeds, fails, is interrupted or is killed.
