@@ -1,41 +1,43 @@
 //! Loads and queries a configuration.
 
+mod attributes;
+mod dependencies;
+
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::shown_text;
-use serde_json::{Map, Value};
 
-use super::assemble;
-use super::blocks::{ComponentBlocks, component_blocks, only_plugins};
-use super::components::{ComponentConfig, components};
-use super::context::Context;
-use super::decode::Decoder;
-use super::document::{Block, Body};
-use super::encryption::{Encryption, encryption};
-use super::evaluate::{Evaluator, Scope};
-use super::inputs::Inputs;
-use super::locals::locals;
-use super::module::ModuleFiles;
-use super::names::Symbols;
-use super::source::{ConfigError, Source};
-use super::sources::Sources;
-use super::states::States;
-use super::storage::{ClientCertificate, StorageConfig, storage};
-use super::syntax::Syntax;
-use super::target::TargetName;
-use super::uses::Uses;
-use super::variables::variables;
+use crate::blocks::assemble;
+use crate::blocks::components::{ComponentConfig, components};
+use crate::blocks::decode::Decoder;
+use crate::blocks::method::Method;
+use crate::blocks::plugins::{ComponentBlocks, component_blocks, only_plugins};
+use crate::blocks::recovery::RecoveryConfig;
+use crate::blocks::states::States;
+use crate::blocks::storage::{ClientCertificate, StorageConfig, storage};
+use crate::blocks::target::{Encryption, NamedMethod, Target, TargetName, encryption};
+use crate::language::evaluate::{Evaluator, Scope};
+use crate::language::names::{Symbols, Uses, locals};
+use crate::language::variable::variables;
+use crate::load::context::Context;
+use crate::load::inputs::Inputs;
+use crate::load::module::ModuleFiles;
+use crate::load::source_map::Sources;
+use crate::parse::document::{Block, Body};
+use crate::parse::reference;
+use crate::parse::syntax::Syntax;
+use crate::source::{ConfigError, Source};
 
 /// An operator's configuration.
 pub struct Config {
-    pub(super) sources: Sources,
-    pub(super) scope: Scope,
-    pub(super) components: BTreeMap<String, ComponentConfig>,
-    pub(super) blocks: ComponentBlocks,
-    pub(super) encryption: Encryption,
-    pub(super) recovery: Option<Block>,
+    sources: Sources,
+    scope: Scope,
+    components: BTreeMap<String, ComponentConfig>,
+    blocks: ComponentBlocks,
+    encryption: Encryption,
+    recovery: Option<Block>,
     storage: (StorageConfig, Option<ClientCertificate>),
     directory: PathBuf,
     is_overridden: bool,
@@ -163,30 +165,6 @@ impl Config {
         self.without_override.as_deref()
     }
 
-    /// Whether the configuration refers to the `terraform` object, and so might use
-    /// `terraform.workspace` or `tofu.workspace`.
-    pub fn depends_on_workspace(&self) -> bool {
-        self.depends_on_workspace
-    }
-
-    /// Whether the `var_files` of the backend location set a variable of the configuration.
-    #[doc(hidden)]
-    pub fn depends_on_location(&self) -> bool {
-        let (context, files) = (self.context(), &self.context().state_files);
-        let mut names = files
-            .iter()
-            .flat_map(|it| context.variables_in(it))
-            .flatten();
-        names.any(|name| self.has_variable(&name))
-    }
-
-    /// Whether the variable `name` has a value here, which may differ from its value in `other`.
-    #[doc(hidden)]
-    pub fn has_other_value(&self, name: &str, other: &Self) -> bool {
-        let both = self.scope.variable(name).zip(other.scope.variable(name));
-        both.is_some_and(|(own, other)| own.has_value() && own.value != other.value)
-    }
-
     /// Whether a data file has changed since it was read: a variable's `file`, a file that an
     /// expression read, or a file passed to [`Config::watch`], such as a list of recipients.
     pub fn is_stale(&self) -> bool {
@@ -204,11 +182,6 @@ impl Config {
             .keys()
             .map(String::as_str)
             .filter(|name| name.starts_with("method."))
-    }
-
-    /// Whether the configuration declares the variable `name`.
-    pub fn has_variable(&self, name: &str) -> bool {
-        self.scope.has_variable(name)
     }
 
     /// The base directory for relative paths.
@@ -300,30 +273,113 @@ impl Config {
         self.storage.1.as_ref()
     }
 
-    /// Resolves the variables, including those with a `command` or `file`, so that another process
-    /// can use them as [`Inputs::read`]. A `command` or `file` is skipped if its variable is used
-    /// only by `key_provider` blocks that serve only as members of a team key.
+    /// Every configured target. The remote `default` block has an empty name.
+    pub fn targets(&self) -> impl Iterator<Item = TargetName> {
+        self.encryption.keys().filter_map(|name| {
+            let remote = name.strip_prefix("remote_state_data_source \"");
+            let remote = remote.and_then(|name| name.strip_suffix('"'));
+            match name.as_str() {
+                "state" => Some(TargetName::State),
+                "plan" => Some(TargetName::Plan),
+                "storage" => Some(TargetName::Storage),
+                "default" => Some(TargetName::Remote(String::new())),
+                _ => remote.map(|name| TargetName::Remote(name.to_owned())),
+            }
+        })
+    }
+
+    /// Whether a target is configured.
+    pub fn has_target(&self, name: &TargetName) -> bool {
+        self.target_block(name).is_some()
+    }
+
+    /// The methods of a target.
     ///
     /// # Errors
-    /// [`ConfigError`] if a variable's `command` or `file` fails.
-    pub fn read_variables(&self) -> Result<Map<String, Value>, ConfigError> {
-        let skipped = self.member_only_variables();
-        let variables = self.evaluator().variables(|name| !skipped.contains(name))?;
-        let json = |(name, value)| Some((name, serde_json::to_value(&value).ok()?));
-        Ok(variables.into_iter().filter_map(json).collect())
+    /// [`ConfigError`] if the target is not configured, or a method is missing or invalid.
+    pub fn target(&self, name: &TargetName) -> Result<Target, ConfigError> {
+        let Some((first, enforced)) = self.target_block(name) else {
+            let file = self.sources.name();
+            return Err(ConfigError::from(match name {
+                TargetName::Storage => message!(
+                    "{file} has no storage block with an encryption method",
+                    help = "add `storage \"file\" {{ method = method.TYPE.NAME }}`"
+                ),
+                _ => message!("{file} has no {name} block in an encryption block"),
+            }));
+        };
+        let mut methods = Vec::new();
+        let mut next = Some(first);
+        while let Some(block) = next {
+            let Some(value) = block.body.attribute("method").map(|method| &method.value) else {
+                return Err(self.sources.error(&block.span, "the method is missing"));
+            };
+            let error = |message: Message| self.sources.error(&value.span, message);
+            let path = reference::path(value).filter(|path| path.len() == 3 && path[0] == "method");
+            let address = path.map(|path| path.join(".")).ok_or_else(|| {
+                error(message!(
+                    "expected a reference of the form method.TYPE.NAME"
+                ))
+            })?;
+            let Some((method_block, _)) = self.encryption.get(&address) else {
+                return Err(error(message!("{address} is not declared")));
+            };
+            let method = Method::decode(&self.decoder(address.clone(), method_block))?;
+            match &method {
+                Method::Unknown(kind) if methods.is_empty() => {
+                    let known = Method::TYPES;
+                    let message = message!(
+                        "unknown method type \"{kind}\"",
+                        help = "the types are {known}"
+                    );
+                    return Err(self.sources.error(&method_block.span, message));
+                }
+                Method::Unencrypted if *enforced => {
+                    return Err(error(match name {
+                        TargetName::Storage => {
+                            message!("the store is always encrypted, so it cannot use {address}")
+                        }
+                        _ => message!(
+                            "the {name} target is enforced, so it cannot use {address}",
+                            help = "remove `enforced` or the unencrypted method"
+                        ),
+                    }));
+                }
+                _ => methods.push(NamedMethod { address, method }),
+            }
+            next = block.body.blocks("fallback").next();
+        }
+        Ok(Target {
+            name: name.clone(),
+            methods,
+            enforced: *enforced,
+        })
     }
 
-    /// The `sensitive` or `ephemeral` variables that have no `command` or `file`, and can therefore
-    /// be set through `TF_VAR_*`.
-    pub fn sensitive_variables(&self) -> impl Iterator<Item = &str> {
-        self.scope.sensitive_variables()
+    fn target_block(&self, name: &TargetName) -> Option<&(Block, bool)> {
+        let default = match name {
+            TargetName::Remote(_) => self.encryption.get("default"),
+            _ => None,
+        };
+        self.encryption.get(&name.to_string()).or(default)
     }
 
-    pub(super) fn evaluator(&self) -> Evaluator<'_> {
+    /// The `recovery` block, if there is one.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if an attribute is invalid.
+    pub fn recovery(&self) -> Result<Option<RecoveryConfig>, ConfigError> {
+        let Some(block) = &self.recovery else {
+            return Ok(None);
+        };
+        RecoveryConfig::decode(&self.sources, self.evaluator(), block, &self.directory).map(Some)
+    }
+
+    fn evaluator(&self) -> Evaluator<'_> {
         Evaluator::new(&self.sources, &self.scope)
     }
 
-    pub(super) fn decoder<'a>(&'a self, name: String, block: &'a Block) -> Decoder<'a> {
+    fn decoder<'a>(&'a self, name: String, block: &'a Block) -> Decoder<'a> {
         Decoder {
             evaluator: self.evaluator(),
             block,

@@ -4,79 +4,46 @@
 //! **This crate is internal to keyhost.** Use `keyhost` to embed the host, `keyhost-compliance` to
 //! test a component, and `keyhost-guest` to write one. Items that were released keep working.
 
-#[doc(hidden)]
-pub mod backend;
-pub mod components;
-pub mod decode;
-#[doc(hidden)]
-pub mod encryption_editor;
-pub mod inputs;
-pub mod lookup;
-pub mod method;
-pub mod module;
-#[doc(hidden)]
-pub mod module_values;
-#[doc(hidden)]
-pub mod origin;
-pub mod outline;
-pub mod pin;
-pub mod program;
-pub mod recovery;
-pub mod reference;
-#[doc(hidden)]
-pub mod requirements;
 pub mod source;
-#[doc(hidden)]
-pub mod states;
-pub mod storage;
-pub mod syntax;
-pub mod target;
-#[doc(hidden)]
-pub mod template;
-pub mod workspace;
 
-mod assemble;
 mod blocks;
 mod config;
-mod context;
-mod convert;
-mod document;
-mod encryption;
-mod environment;
-mod evaluate;
-mod functions;
-mod graph;
-mod hcl;
-mod heredoc;
-mod json;
-mod key_graph;
-mod key_secrets;
+mod edit;
 mod language;
-mod layout;
-mod locals;
-mod member;
-mod merge;
-mod module_hcl;
-mod names;
-mod nfc;
-mod overrides;
-mod parser;
-mod plugins;
-mod read;
-mod scanner;
-mod secret_source;
-mod sources;
-mod spans;
-mod unreadable;
-mod uses;
-mod variable;
-mod variable_type;
-mod variables;
-mod visible;
-mod watch;
+mod load;
+mod parse;
+mod tofu_module;
 
+pub use blocks::{decode, method, recovery, storage, target};
 pub use config::Config;
-pub use context::Context;
-pub use secret_source::KeySecret;
+pub use edit::pin;
+pub use load::context::Context;
+pub use load::secret_source::KeySecret;
+pub use load::{inputs, module, program, workspace};
+pub use parse::{reference, syntax};
+pub use tofu_module::outline;
 #[doc(hidden)]
-pub use secret_source::run_secret_command;
+pub use {
+    blocks::states,
+    edit::encryption_editor,
+    language::origin,
+    load::secret_source::run_secret_command,
+    parse::template,
+    tofu_module::{backend, module_values, requirements},
+};
+
+/// Bundled components and `component` blocks: their files, pins, grants and limits.
+pub mod components {
+    pub use crate::blocks::components::{
+        ComponentConfig, ComponentSource, Signer, run_token_command, store_directory, stored_path,
+    };
+    pub use crate::edit::component_editor::ComponentEditor;
+}
+
+/// Finds the configuration for a directory: the nearest `keyhost.hcl` in that directory or a
+/// parent, up to the root of the Git repository.
+pub mod lookup {
+    #[doc(hidden)]
+    pub use crate::blocks::assemble::encryption_blocks;
+    pub use crate::load::lookup::*;
+}

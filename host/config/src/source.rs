@@ -1,8 +1,7 @@
 //! Configuration source text, and errors that point into it.
 
-use std::fmt;
-use std::io;
 use std::ops::Range;
+use std::{fmt, io};
 
 use keyhost_secrets::message::{Explain, Message, message};
 use zeroize::Zeroizing;
@@ -20,8 +19,8 @@ pub struct Source {
     text: Zeroizing<String>,
     /// The byte offset at which this source starts. All sources of a configuration share one range
     /// of offsets.
-    pub(super) start: usize,
-    pub(super) secret: bool,
+    pub(crate) start: usize,
+    pub(crate) secret: bool,
 }
 
 impl fmt::Debug for Source {
@@ -146,7 +145,7 @@ impl Source {
 
     /// The byte offset at which this source ends. All sources of a configuration share one range of
     /// offsets.
-    pub(super) fn end(&self) -> usize {
+    pub(crate) fn end(&self) -> usize {
         self.start + self.text.len()
     }
 

@@ -1,13 +1,14 @@
 use std::path::Path;
 
-use crate::Config;
-use crate::inputs::Inputs;
-use crate::method::Method;
-use crate::source::{ConfigError, Source};
-use crate::syntax::Syntax;
-use crate::target::{Target, TargetName};
 use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::secret::Secret;
+
+use crate::Config;
+use crate::blocks::method::Method;
+use crate::blocks::target::{Target, TargetName};
+use crate::load::inputs::Inputs;
+use crate::parse::syntax::Syntax;
+use crate::source::{ConfigError, Source};
 
 const FILE: &str = r#"encryption {
   key_provider "static" "k" {

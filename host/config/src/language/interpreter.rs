@@ -8,8 +8,7 @@ use super::limit::{STEP, spend};
 use super::number::Number;
 use super::types::{Collection, Fields, Type, sorted};
 use super::value::Value;
-use super::{operators, templates, traversals};
-use crate::{functions, names, nfc};
+use super::{functions, interpolation, names, nfc, operators, traversals};
 
 /// The names that are in scope at one place in an expression.
 #[derive(Clone, Copy, Default)]
@@ -44,8 +43,8 @@ impl<'a> Interpreter<'a> {
                 tuple(elements.iter().map(|it| self.evaluate(it)).collect())
             }
             Expression::Object(object) => self.object(object),
-            Expression::StringTemplate(template) => templates::string(self, template),
-            Expression::HeredocTemplate(heredoc) => templates::heredoc(self, heredoc),
+            Expression::StringTemplate(template) => interpolation::string(self, template),
+            Expression::HeredocTemplate(heredoc) => interpolation::heredoc(self, heredoc),
             Expression::Parenthesis(inner) => self.evaluate(inner.inner()),
             Expression::Variable(name) => self.name(name),
             Expression::Conditional(conditional) => operators::conditional(self, conditional),

@@ -5,10 +5,9 @@ use hcl_edit::expr::{BinaryOp, BinaryOperator, Conditional, Expression, UnaryOp,
 use super::failure::{Failure, Result, all, unsupported};
 use super::interpreter::{Interpreter, kind_of};
 use super::limit::spend;
-use super::templates;
 use super::types::{Type, unify};
 use super::value::Value;
-use crate::functions;
+use super::{functions, interpolation};
 
 pub(super) fn unary(scope: &Interpreter<'_>, operation: &UnaryOp) -> Result<Value> {
     let operand = scope.evaluate(&operation.expr);
@@ -150,7 +149,7 @@ fn evident_type(expression: &Expression) -> Option<Type> {
     match expression {
         Expression::Parenthesis(inner) => evident_type(inner.inner()),
         Expression::StringTemplate(template) => {
-            templates::only_interpolation(template).map_or(Some(Type::String), evident_type)
+            interpolation::only_interpolation(template).map_or(Some(Type::String), evident_type)
         }
         Expression::UnaryOp(it) if *it.operator.value() == UnaryOperator::Not => Some(Type::Bool),
         Expression::Number(_) | Expression::UnaryOp(_) => Some(Type::Number),

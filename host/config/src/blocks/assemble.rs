@@ -1,0 +1,206 @@
+//! Merges a configuration's files into one normalized body, and warns about overrides with a
+//! surprising effect on keys.
+
+use std::path::Path;
+
+use keyhost_policy::descriptor::METADATA_ALIAS_ATTRIBUTE;
+use keyhost_secrets::message::message;
+use keyhost_secrets::shown_text;
+
+use super::plugins::component_blocks;
+use super::target::encryption;
+use crate::load::inputs::Inputs;
+use crate::load::module::{ModuleFiles, refuse_own_pipe};
+use crate::load::source_map::Sources;
+use crate::load::tf_encryption;
+use crate::parse::document::{Attribute, Block, Body};
+use crate::parse::layout::{FILE, Layout, MODULE_FILE, is_module_file};
+use crate::parse::merge::{join, normalise, override_with};
+use crate::parse::syntax::Syntax;
+use crate::source::{ConfigError, Source, Span};
+
+/// Reads a keyhost configuration file.
+pub(crate) fn file(sources: &mut Sources, path: &Path) -> Result<Body, ConfigError> {
+    refuse_own_pipe(path)?;
+    let source = sources.context.read(path)?;
+    text(sources, source, Syntax::of(path))
+}
+
+/// Parses the contents of a keyhost configuration file.
+pub(crate) fn text(
+    sources: &mut Sources,
+    source: Source,
+    syntax: Syntax,
+) -> Result<Body, ConfigError> {
+    let mut body = syntax.parse(sources.add(source), &FILE)?;
+    normalise(&mut body);
+    Ok(body)
+}
+
+/// Reads an OpenTofu module, and merges its `keyhost.hcl` or `keyhost.json` over it.
+pub(crate) fn module(sources: &mut Sources, files: &ModuleFiles) -> Result<Body, ConfigError> {
+    let mut base = Body::default();
+    for path in &files.primary {
+        join(&mut base, parse(sources, path, &MODULE_FILE)?);
+    }
+    normalise(&mut base);
+    check(sources, &base)?;
+    for path in &files.overrides {
+        let mut over = parse(sources, path, &MODULE_FILE)?;
+        normalise(&mut over);
+        check(sources, &over)?;
+        check_override_targets(sources, &base, &over)?;
+        drop_aliases(sources, &base, &mut over);
+        override_with(&mut base, over);
+    }
+    if let Some(path) = &files.own {
+        let over = file(sources, path)?;
+        check(sources, &over)?;
+        override_with(&mut base, over);
+    }
+    Ok(base)
+}
+
+/// Merges `TF_ENCRYPTION` over `base`. Returns whether the variable replaced a setting in the
+/// keyhost configuration file. Replacing a setting in a module file does not count.
+pub(crate) fn environment(
+    sources: &mut Sources,
+    base: &mut Body,
+    inputs: &Inputs,
+) -> Result<bool, ConfigError> {
+    let Some(source) = tf_encryption::source(inputs.encryption.as_ref()) else {
+        return Ok(false);
+    };
+    let mut over = tf_encryption::parse(sources.add(source))?;
+    if tf_encryption::delegates_to_keyhost(&over) {
+        return Ok(false);
+    }
+    check(sources, base)?;
+    check(sources, &over)?;
+    drop_aliases(sources, base, &mut over);
+    let replaced = replaced(sources, base, &over);
+    if !replaced.is_empty() {
+        let (settings, file) = (replaced.join(", "), sources.name());
+        let warning = message!(
+            "TF_ENCRYPTION overrides {settings} in {file}",
+            help = "unset TF_ENCRYPTION to use the configured key"
+        );
+        sources.warnings.push(warning.to_string());
+    }
+    override_with(base, over);
+    Ok(!replaced.is_empty())
+}
+
+fn parse(sources: &mut Sources, path: &Path, layout: &Layout) -> Result<Body, ConfigError> {
+    Syntax::of(path).parse(sources.read(path)?, layout)
+}
+
+/// Validates a body before merging, which would otherwise hide duplicate blocks.
+fn check(sources: &Sources, body: &Body) -> Result<(), ConfigError> {
+    encryption(sources, body)?;
+    component_blocks(sources, body).map(drop)
+}
+
+/// Rejects overrides of local values and variables that no primary file declares, as OpenTofu does.
+fn check_override_targets(sources: &Sources, base: &Body, over: &Body) -> Result<(), ConfigError> {
+    let missing = |span, what: &str, name: &str| {
+        let message = format!("there is no {what} \"{name}\" in another file to override");
+        Err(sources.error(span, message))
+    };
+    let locals = over.blocks("locals");
+    for local in locals.flat_map(|block| &block.body.attributes) {
+        let mut locals = base.blocks("locals");
+        if !locals.any(|block| block.body.attribute(&local.name).is_some()) {
+            return missing(&local.span, "local value", &local.name);
+        }
+    }
+    for variable in over.blocks("variable") {
+        let mut variables = base.blocks("variable");
+        if !variables.any(|base| base.labels == variable.labels) {
+            return missing(&variable.span, "variable", &variable.labels.concat());
+        }
+    }
+    Ok(())
+}
+
+/// The blocks in a configuration's `encryption` block, such as `state` and
+/// `key_provider.team.main`. Nothing is evaluated, and of the `inputs` only `TF_ENCRYPTION` counts.
+///
+/// # Errors
+/// [`ConfigError`] if the file cannot be parsed.
+#[doc(hidden)]
+pub fn encryption_blocks(config: &Path, inputs: &Inputs) -> Result<Vec<String>, ConfigError> {
+    let mut sources = Sources::new(shown_text::path(config));
+    let mut body = file(&mut sources, config)?;
+    environment(&mut sources, &mut body, inputs)?;
+    let address = |block: &Block| {
+        let labels = block.labels.iter();
+        labels.fold(block.name.clone(), |address, label| address + "." + label)
+    };
+    let blocks = body.blocks("encryption").flat_map(|it| &it.body.blocks);
+    Ok(blocks.map(address).collect())
+}
+
+/// Removes `encrypted_metadata_alias` from overrides of a module's key providers. OpenTofu ignores
+/// it there, and keyhost and OpenTofu have to agree on where metadata is stored.
+fn drop_aliases(sources: &mut Sources, base: &Body, over: &mut Body) {
+    for block in &mut over.blocks {
+        let Some(original) = counterpart(base, block) else {
+            continue;
+        };
+        drop_aliases(sources, &original.body, &mut block.body);
+        if block.name != "key_provider" || !is_in_module(sources, &original.span) {
+            continue;
+        }
+        let is_alias = |attribute: &mut Attribute| attribute.name == METADATA_ALIAS_ATTRIBUTE;
+        for alias in block.body.attributes.extract_if(.., is_alias) {
+            let message = message!(
+                "{METADATA_ALIAS_ATTRIBUTE} is ignored in an override, as in OpenTofu",
+                help = "set it in the block at {}",
+                sources.of(&original.span).place(&original.span)
+            );
+            let warning = sources.error(&alias.span, message).to_string();
+            sources.warnings.push(warning);
+        }
+    }
+}
+
+/// The settings in the keyhost configuration file to which `over` gives another value, such as
+/// `state.method`.
+fn replaced(sources: &Sources, base: &Body, over: &Body) -> Vec<String> {
+    let value = |attribute: &Attribute| hcl::Expression::from(attribute.value.expression.clone());
+    let is_replacement = |new: &&Attribute| {
+        let old = base
+            .attribute(&new.name)
+            .filter(|old| old.name != "enforced");
+        old.is_some_and(|old| !is_in_module(sources, &old.span) && value(old) != value(new))
+    };
+    let attributes = over.attributes.iter().filter(is_replacement);
+    let mut names: Vec<_> = attributes.map(|attribute| attribute.name.clone()).collect();
+    for block in &over.blocks {
+        if let Some(original) = counterpart(base, block) {
+            let name = Some(&block.name).filter(|name| *name != "encryption");
+            let parts = name.into_iter().chain(&block.labels);
+            let prefix = parts.fold(String::new(), |prefix, part| prefix + part + ".");
+            let mut inner = replaced(sources, &original.body, &block.body);
+            // A missing `aad` means empty associated data. Adding one therefore counts as a
+            // replacement, because existing data would no longer decrypt.
+            let has_aad = |block: &Block| block.body.attribute("aad").is_some();
+            if has_aad(block) && !has_aad(original) && !is_in_module(sources, &original.span) {
+                inner.push("aad".to_owned());
+            }
+            names.extend(inner.iter().map(|name| format!("{prefix}{name}")));
+        }
+    }
+    names
+}
+
+fn counterpart<'a>(base: &'a Body, block: &Block) -> Option<&'a Block> {
+    base.blocks
+        .iter()
+        .find(|other| other.name == block.name && other.labels == block.labels)
+}
+
+fn is_in_module(sources: &Sources, span: &Span) -> bool {
+    is_module_file(sources.of(span).name())
+}

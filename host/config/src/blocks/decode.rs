@@ -1,0 +1,221 @@
+//! Decodes a block's attributes according to the component's descriptor.
+
+use keyhost_policy::descriptor::{Attribute, AttributeType, Descriptor};
+use keyhost_policy::duration;
+use keyhost_secrets::message::message;
+use keyhost_secrets::secret::{KeyPair, Secret};
+use serde_json::{Map, Value as Json};
+
+use super::plugins::ComponentBlocks;
+use crate::language::convert::{bytes, convert, type_of};
+use crate::language::evaluate::Evaluator;
+use crate::parse::document::{Attribute as BlockAttribute, Block, Expression};
+use crate::parse::reference::{self, Address};
+use crate::source::ConfigError;
+
+/// The source of the keys for an attribute that takes a key provider, such as a method's `keys`.
+#[derive(Clone, Debug)]
+pub enum KeySource {
+    /// Another key provider.
+    Provider(Address),
+    /// Literal keys: `{ encryption_key = [1, 2, …] }`.
+    Literal(KeyPair),
+}
+
+/// A decoded block whose references are not resolved yet.
+#[derive(Clone, Debug, Default)]
+pub struct Decoded {
+    /// The non-secret attributes, including the defaults of those that are not set.
+    pub attributes: Map<String, Json>,
+    /// The secret attributes.
+    pub secrets: Vec<(String, Secret)>,
+    /// The attributes of type [`AttributeType::KeyProvider`].
+    pub keys: Vec<(String, KeySource)>,
+}
+
+/// Decodes one block.
+pub(crate) struct Decoder<'a> {
+    pub(crate) evaluator: Evaluator<'a>,
+    pub(crate) block: &'a Block,
+    /// The block's name in errors.
+    pub(crate) name: String,
+    /// The declared blocks, against which references are checked. `None` skips the check.
+    pub(crate) declared: Option<&'a ComponentBlocks>,
+}
+
+impl Decoder<'_> {
+    /// Decodes the attributes that a component declares.
+    pub(crate) fn decode(&self, descriptor: &Descriptor) -> Result<Decoded, ConfigError> {
+        self.decode_only(descriptor, |_| true)
+    }
+
+    /// Decodes only the attributes whose type is selected. The others are not evaluated.
+    pub(crate) fn decode_only(
+        &self,
+        descriptor: &Descriptor,
+        is_selected: fn(AttributeType) -> bool,
+    ) -> Result<Decoded, ConfigError> {
+        let known = descriptor.attributes.iter();
+        let known: Vec<_> = known.map(|known| known.name.as_str()).collect();
+        self.refuse_unknown(&known)?;
+        let mut decoded = Decoded::default();
+        let attributes = descriptor.attributes.iter();
+        for attribute in attributes.filter(|attribute| is_selected(attribute.kind)) {
+            let name = &attribute.name;
+            let Some(written) = self.block.body.attribute(name) else {
+                if attribute.required {
+                    let description = attribute.description.trim_end_matches('.');
+                    return Err(self.missing(name, &format!(" ({description})")));
+                }
+                if let Some(default) = &attribute.default {
+                    decoded.attributes.insert(name.clone(), default.clone());
+                }
+                continue;
+            };
+            if attribute.kind == AttributeType::KeyProvider {
+                decoded.keys.push((name.clone(), self.key(&written.value)?));
+                continue;
+            }
+            match self.convert_attribute(descriptor, attribute, written)? {
+                Json::String(text) if attribute.kind.is_hidden() => {
+                    let secret = self.evaluator.to_secret(&written.value, text)?;
+                    decoded.secrets.push((name.clone(), secret));
+                }
+                value => {
+                    decoded.attributes.insert(name.clone(), value);
+                }
+            }
+        }
+        Ok(decoded)
+    }
+
+    pub(super) fn refuse_unknown(&self, known: &[&str]) -> Result<(), ConfigError> {
+        let mut written = self.block.body.attributes.iter();
+        let Some(unknown) = written.find(|written| !known.contains(&written.name.as_str())) else {
+            return Ok(());
+        };
+        let (block, name) = (&self.name, &unknown.name);
+        let known = match known {
+            [] => "this block has no attributes".to_owned(),
+            known => format!("the attributes are {}", known.join(", ")),
+        };
+        let message = message!("{block} has no attribute \"{name}\"", help = "{known}");
+        Err(self.evaluator.error(&unknown.span, message))
+    }
+
+    pub(crate) fn required(&self, name: &str) -> Result<&BlockAttribute, ConfigError> {
+        let written = self.block.body.attribute(name);
+        written.ok_or_else(|| self.missing(name, ""))
+    }
+
+    fn missing(&self, name: &str, description: &str) -> ConfigError {
+        let message = format!(
+            "{} requires the attribute \"{name}\"{description}",
+            self.name
+        );
+        self.evaluator.error(&self.block.span, message)
+    }
+
+    fn convert_attribute(
+        &self,
+        descriptor: &Descriptor,
+        attribute: &Attribute,
+        written: &BlockAttribute,
+    ) -> Result<Json, ConfigError> {
+        let (block, name, kind) = (&self.name, &attribute.name, attribute.kind);
+        if !kind.is_hidden()
+            && let Some(secret) = self.evaluator.secret_in(&written.value)
+        {
+            let message = message!(
+                "the attribute \"{name}\" of {block} is not secret, but refers to {secret}",
+                help = "if the component may see this value, wrap it in nonsensitive(…)"
+            );
+            return Err(self.evaluator.error(&written.value.span, message));
+        }
+        // Nothing converts the members of an object, so a number in one must stay a number.
+        let value = self
+            .evaluator
+            .value(&written.value)?
+            .plain(kind == AttributeType::Object);
+        let converted = convert(&value, kind);
+        if converted.is_err() && counts_seconds(descriptor, attribute) {
+            let seconds = value.as_str().and_then(duration::parse_whole_seconds);
+            return seconds.map(Json::from).ok_or_else(|| {
+                let form = duration::FORM;
+                let message =
+                    format!("the attribute \"{name}\" of {block} must be {form}, in whole seconds");
+                self.evaluator.error_showing(written, true, message)
+            });
+        }
+        converted.map_err(|found| {
+            let message =
+                format!("the attribute \"{name}\" of {block} must be {kind}, not {found}");
+            match kind.is_hidden() {
+                true => self.evaluator.error(&written.value.span, message),
+                false => self.evaluator.error_showing(written, true, message),
+            }
+        })
+    }
+
+    /// Decodes a key provider reference or literal keys.
+    pub(crate) fn key(&self, value: &Expression) -> Result<KeySource, ConfigError> {
+        let error = |message: &str| self.evaluator.error(&value.span, message);
+        if let Some(address) = reference::address(value) {
+            return match self.declared {
+                Some(declared) if !declared.contains_key(&address) => {
+                    Err(error(&format!("{address} is not declared")))
+                }
+                _ => Ok(KeySource::Provider(address)),
+            };
+        }
+        if let hcl_edit::expr::Expression::Conditional(conditional) = &value.expression {
+            let part = |expression: &hcl_edit::expr::Expression| Expression {
+                expression: expression.clone(),
+                ..value.clone()
+            };
+            let condition = self.evaluator.evaluate(&part(&conditional.cond_expr))?;
+            let chosen = match convert(&condition, AttributeType::Bool) {
+                Ok(Json::Bool(true)) => &conditional.true_expr,
+                Ok(Json::Bool(false)) => &conditional.false_expr,
+                _ => return Err(error("the condition must be true or false")),
+            };
+            return self.key(&part(chosen));
+        }
+        let wanted = "expected a reference of the form key_provider.TYPE.NAME";
+        if reference::path(value).is_some_and(|path| path[0] == "key_provider") {
+            return Err(error(wanted));
+        }
+        let evaluated = self.evaluator.evaluate(value)?;
+        let Some(fields) = evaluated.as_object() else {
+            let found = type_of(&evaluated);
+            return Err(error(&format!("{wanted}, not {found}")));
+        };
+        let names = ["encryption_key", "decryption_key"];
+        if fields.keys().any(|name| !names.contains(&name.as_str())) {
+            let message = "literal keys can have only the fields encryption_key and decryption_key";
+            return Err(error(message));
+        }
+        let key = |name: &str| {
+            let field = fields.get(name).filter(|field| !field.is_null());
+            let Some(field) = field else {
+                return Ok(None);
+            };
+            let message = format!("{name} must be a list of integers from 0 to 255");
+            let key = bytes(field).map(Secret::new);
+            key.map(Some).ok_or_else(|| error(&message))
+        };
+        Ok(KeySource::Literal(KeyPair {
+            encryption_key: key(names[0])?
+                .ok_or_else(|| error("literal keys require an encryption_key"))?,
+            decryption_key: key(names[1])?,
+        }))
+    }
+}
+
+/// Whether an attribute is a number of seconds, which can also be written as a duration. The plugin
+/// API has no type for that, so the name must say it. The bundled `session` predates this rule.
+fn counts_seconds(descriptor: &Descriptor, attribute: &Attribute) -> bool {
+    let name = attribute.name.as_str();
+    let is_session = descriptor.id == "session" && matches!(name, "lifetime" | "maximum_lifetime");
+    attribute.kind == AttributeType::Number && (name.ends_with("_seconds") || is_session)
+}

@@ -1,0 +1,394 @@
+//! What a configuration's keys depend on: secrets, variables and other key providers. If such a
+//! secret changes, the data encrypted with its key can no longer be decrypted.
+
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::path::Path;
+
+use keyhost_policy::kind::PluginKind;
+use keyhost_secrets::secret::Secret;
+use serde_json::{Map, Value};
+
+use super::Config;
+use crate::blocks::decode::KeySource;
+use crate::language::graph;
+use crate::language::origin::{self, Origin};
+use crate::load::secret_source::{KeySecret, SecretSource};
+use crate::parse::document::{Attribute, Block};
+use crate::parse::reference::{self, Address};
+use crate::source::ConfigError;
+
+/// The attributes of key providers that name a key. Messages and metadata show their values.
+const KEY_NAMES: [(&str, &[&str]); 6] = [
+    ("age", &["recipients_file"]),
+    ("aws_kms", &["kms_key_id", "region"]),
+    ("azure_vault", &["vault_key_name"]),
+    ("gcp_kms", &["kms_encryption_key"]),
+    ("openbao", &["key_name", "namespace", "transit_engine_path"]),
+    ("team", &["file"]),
+];
+
+impl Config {
+    /// The secrets that a component key provider or a method gets from variables with a `command`
+    /// or `file`, sorted by variable name. Includes only secrets that were already read or that an
+    /// input overrode.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if the variables cannot be evaluated.
+    pub fn key_secrets(&self) -> Result<Vec<KeySecret>, ConfigError> {
+        let mut secrets =
+            self.key_secrets_of(|address| self.components.contains_key(address.kind()))?;
+        secrets.extend(self.method_secrets()?);
+        secrets.sort_by(|one, other| one.variable.cmp(&other.variable));
+        secrets.dedup_by(|one, other| one.variable == other.variable);
+        Ok(secrets)
+    }
+
+    /// Like [`Config::key_secrets`], for the selected key providers only.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if the variables cannot be evaluated.
+    pub fn key_secrets_of(
+        &self,
+        is_selected: impl Fn(&Address) -> bool,
+    ) -> Result<Vec<KeySecret>, ConfigError> {
+        let mut secrets = self.evaluator().read_secrets()?;
+        secrets.retain(|secret| {
+            let mut providers = self
+                .blocks
+                .iter()
+                .filter(|(address, _)| address.plugin() == PluginKind::KeyProvider);
+            providers.any(|(address, provider)| {
+                self.uses(&provider.block, secret) && is_selected(address)
+            })
+        });
+        Ok(secrets)
+    }
+
+    /// Like [`Config::key_secrets`], for the secrets that methods use directly.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if the variables cannot be evaluated.
+    pub fn method_secrets(&self) -> Result<Vec<KeySecret>, ConfigError> {
+        let mut secrets = self.evaluator().read_secrets()?;
+        secrets.retain(|secret| {
+            self.encryption
+                .values()
+                .any(|(block, _)| block.name == "method" && self.uses(block, secret))
+        });
+        Ok(secrets)
+    }
+
+    fn uses(&self, block: &Block, secret: &KeySecret) -> bool {
+        let mut attributes = block.body.attributes.iter();
+        attributes.any(|attribute| {
+            self.evaluator()
+                .has_variable(&attribute.value, &secret.variable)
+        })
+    }
+
+    /// The files from which variables read their secrets.
+    pub fn secret_files(&self) -> impl Iterator<Item = &Path> {
+        self.scope.secret_files()
+    }
+
+    /// Identifies a variable's `command` or `file`. If the result is equal for two configurations,
+    /// they are assumed to read the same secret.
+    #[doc(hidden)]
+    pub fn variable_source(&self, variable: &str) -> Option<Vec<OsString>> {
+        self.scope.source(variable).map(SecretSource::identity)
+    }
+
+    /// Whether any variable has a `command`, which may prompt.
+    #[doc(hidden)]
+    pub fn has_secret_command(&self) -> bool {
+        self.scope.has_command()
+    }
+
+    /// Reads the variable's `command` or `file`, and returns whether it yields this secret. `None`
+    /// if the variable has no such source or it cannot be read.
+    #[doc(hidden)]
+    pub fn matches_source(&self, secret: &KeySecret) -> Option<bool> {
+        let text = Secret::from(self.scope.source(&secret.variable)?.read().ok()?);
+        Some(text == secret.value)
+    }
+
+    /// Reads a secret from its source again, and compares the values. If the secret was overridden,
+    /// an unreadable source is not an error.
+    ///
+    /// # Errors
+    /// [`ConfigError`] at the variable if the source fails or returns a different value.
+    pub fn confirm(&self, secret: &KeySecret) -> Result<(), ConfigError> {
+        self.evaluator().read_again(secret)
+    }
+
+    /// Where the value of a variable came from. `None` if it has no value.
+    #[doc(hidden)]
+    pub fn variable_origin(&self, name: &str) -> Option<&Origin> {
+        let variable = self.scope.variable(name)?;
+        variable.has_value().then_some(&variable.origin)
+    }
+
+    /// Where `tofu` gets a variable from, unless its value is known to be this configuration's.
+    /// `tofu` runs in `module` with `options`, and `environment` is its `TF_VAR_` value.
+    #[doc(hidden)]
+    pub fn conflicting_origin(
+        &self,
+        name: &str,
+        module: Option<&Path>,
+        environment: Option<&str>,
+        options: &[(&str, &str)],
+    ) -> Option<Origin> {
+        let own = self.scope.variable(name)?;
+        origin::conflicting(own, name, module, environment, options)
+    }
+
+    /// Whether the configuration declares the variable `name`.
+    pub fn has_variable(&self, name: &str) -> bool {
+        self.scope.has_variable(name)
+    }
+
+    /// Whether the variable `name` has a value here, which may differ from its value in `other`.
+    #[doc(hidden)]
+    pub fn has_other_value(&self, name: &str, other: &Self) -> bool {
+        let both = self.scope.variable(name).zip(other.scope.variable(name));
+        both.is_some_and(|(own, other)| own.has_value() && own.value != other.value)
+    }
+
+    /// Resolves the variables, including those with a `command` or `file`, so that another process
+    /// can use them as [`Inputs::read`](crate::inputs::Inputs::read). A `command` or `file` is
+    /// skipped if its variable is used only by `key_provider` blocks that serve only as members of
+    /// a team key.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if a variable's `command` or `file` fails.
+    pub fn read_variables(&self) -> Result<Map<String, Value>, ConfigError> {
+        let skipped = self.member_only_variables();
+        let variables = self.evaluator().variables(|name| !skipped.contains(name))?;
+        let json = |(name, value)| Some((name, serde_json::to_value(&value).ok()?));
+        Ok(variables.into_iter().filter_map(json).collect())
+    }
+
+    /// The `sensitive` or `ephemeral` variables that have no `command` or `file`, and can therefore
+    /// be set through `TF_VAR_*`.
+    pub fn sensitive_variables(&self) -> impl Iterator<Item = &str> {
+        self.scope.sensitive_variables()
+    }
+
+    /// Whether the configuration refers to the `terraform` object, and so might use
+    /// `terraform.workspace` or `tofu.workspace`.
+    pub fn depends_on_workspace(&self) -> bool {
+        self.depends_on_workspace
+    }
+
+    /// Whether the `var_files` of the backend location set a variable of the configuration.
+    #[doc(hidden)]
+    pub fn depends_on_location(&self) -> bool {
+        let (context, files) = (self.context(), &self.context().state_files);
+        let mut names = files
+            .iter()
+            .flat_map(|it| context.variables_in(it))
+            .flatten();
+        names.any(|name| self.has_variable(&name))
+    }
+
+    /// The variables that the `recovery` block depends on. `None` if it may depend on the workspace.
+    #[doc(hidden)]
+    pub fn recovery_variables(&self) -> Option<BTreeSet<String>> {
+        let mut attributes = self.recovery.iter().flat_map(|it| &it.body.attributes);
+        attributes.try_fold(BTreeSet::new(), |all, it| {
+            Some(&all | &self.evaluator().only_variables(&it.value)?)
+        })
+    }
+
+    /// A key provider and its transitive dependencies, each after its own dependencies.
+    ///
+    /// # Errors
+    /// An error from `references`, or a cycle with its full path.
+    pub fn order<E: From<ConfigError>>(
+        &self,
+        start: &Address,
+        references: impl FnMut(&Address) -> Result<Vec<Address>, E>,
+    ) -> Result<Vec<Address>, E> {
+        graph::order(start, references, |last, cycle| {
+            let path: Vec<_> = cycle.iter().map(Address::to_string).collect();
+            let path = path.join(" → ");
+            let message = format!("key providers refer to each other in a cycle: {path}");
+            self.attribute_error(last, "", message).into()
+        })
+    }
+}
+
+#[doc(hidden)]
+impl Config {
+    /// A block's address, and those of all key providers that it takes keys from, directly or
+    /// indirectly.
+    pub fn providers_behind(&self, address: &Address) -> BTreeSet<Address> {
+        let (mut found, mut pending) = (BTreeSet::new(), vec![address.clone()]);
+        while let Some(address) = pending.pop() {
+            if found.insert(address.clone()) {
+                let attributes = self.attributes(&address);
+                pending.extend(attributes.flat_map(|it| self.chosen_providers(&address, it)));
+            }
+        }
+        found
+    }
+
+    /// The key providers that a target, a credentials helper or an ephemeral resource uses,
+    /// directly or indirectly. The set also includes those helpers and resources.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if a target is invalid.
+    pub fn providers_in_use(&self) -> Result<BTreeSet<Address>, ConfigError> {
+        let plugins = self.blocks.keys();
+        let plugins = plugins.filter(|address| address.plugin() != PluginKind::KeyProvider);
+        let mut users: Vec<_> = plugins.cloned().collect();
+        for name in self.targets() {
+            let methods = self.target(&name)?.methods.into_iter();
+            users.extend(methods.filter_map(|named| named.method.key_provider().cloned()));
+        }
+        let providers = users.iter().flat_map(|user| self.providers_behind(user));
+        Ok(providers.collect())
+    }
+
+    /// Whether evaluating a block runs a variable's `command`, which may prompt.
+    pub fn runs_command(&self, address: &Address) -> bool {
+        let mut attributes = self.attributes(address);
+        attributes.any(|attribute| self.evaluator().runs_command(&attribute.value))
+    }
+
+    /// Whether a block sets an attribute.
+    pub fn has_attribute(&self, address: &Address, name: &str) -> bool {
+        self.attributes(address).any(|it| it.name == name)
+    }
+
+    /// Whether an attribute evaluates to something other than null or the empty string.
+    pub fn has_value(&self, address: &Address, name: &str) -> bool {
+        let attribute = self.attributes(address).find(|it| it.name == name);
+        let value = attribute.and_then(|it| self.evaluator().evaluate(&it.value).ok());
+        value.is_some_and(|it| !it.is_null() && it.as_str() != Some(""))
+    }
+
+    /// The variables on which the selected attributes of a block depend, and those of the methods
+    /// that use its keys.
+    pub fn variables_of(&self, address: &Address, is_selected: impl Fn(&str) -> bool) -> Vec<&str> {
+        let users = self.users_of(address);
+        let methods = users.iter().filter_map(|name| self.encryption.get(name));
+        let own = self.attributes(address).filter(|it| is_selected(&it.name));
+        let all = Vec::from_iter(own.chain(methods.flat_map(|(it, _)| &it.body.attributes)));
+        let is_used =
+            |name: &&str| (all.iter()).any(|it| self.evaluator().has_variable(&it.value, name));
+        self.scope.variable_names().filter(is_used).collect()
+    }
+
+    /// The attributes of a block that depend on a variable or on the workspace.
+    pub fn varying_attributes(&self, address: &Address) -> Vec<&str> {
+        let attributes = self.attributes(address);
+        let varying = attributes.filter(|attribute| self.evaluator().varies(&attribute.value));
+        varying.map(|attribute| attribute.name.as_str()).collect()
+    }
+
+    /// Whether a variable or the workspace chooses a method's keys.
+    #[doc(hidden)]
+    pub fn has_varying_keys(&self, method: &str) -> bool {
+        let keys = self
+            .encryption
+            .get(method)
+            .and_then(|(it, _)| it.body.attribute("keys"));
+        keys.is_some_and(|it| self.evaluator().varies(&it.value))
+    }
+
+    /// The variables that an attribute depends on. `None` if it may depend on the workspace too.
+    #[doc(hidden)]
+    pub fn attribute_variables(&self, address: &Address, name: &str) -> Option<BTreeSet<String>> {
+        let attribute = self.attributes(address).find(|it| it.name == name)?;
+        self.evaluator().only_variables(&attribute.value)
+    }
+
+    /// Whether an attribute of a block refers to a variable.
+    pub fn attribute_uses(&self, address: &Address, name: &str, variable: &str) -> bool {
+        let mut attributes = self.attributes(address);
+        attributes.any(|it| it.name == name && self.evaluator().has_variable(&it.value, variable))
+    }
+
+    /// Whether a value of a variable is known not to be secret: it is part of a key's name, or the
+    /// blocks use it only to choose such a name. Not everyone marks a passphrase as sensitive.
+    pub fn is_public(&self, variable: &str, value: &str) -> bool {
+        // A structured value can hold a secret beside the name.
+        if self
+            .scope
+            .variable(variable)
+            .is_none_or(|it| it.is_sensitive)
+            || value.contains(['{', '['])
+        {
+            return false;
+        }
+        let (evaluator, mut names, mut has_other_use) = (self.evaluator(), Vec::new(), false);
+        for address in self.blocks.keys() {
+            let known = KEY_NAMES.iter().filter(|it| it.0 == address.kind());
+            for attribute in self.attributes(address) {
+                if !evaluator.has_variable(&attribute.value, variable) {
+                    continue;
+                }
+                match known.clone().any(|it| it.1.contains(&&*attribute.name))
+                    && !evaluator.runs_command(&attribute.value)
+                    && evaluator.secret_in(&attribute.value).is_none()
+                {
+                    true => names.extend(evaluator.evaluate(&attribute.value)),
+                    false => has_other_use = true,
+                }
+            }
+        }
+        let mut names = names.iter().filter_map(|name| name.as_str());
+        names.any(|name| !has_other_use || name.contains(value))
+    }
+
+    /// The addresses of the blocks that may take their keys directly from a provider.
+    pub fn users_of(&self, provider: &Address) -> Vec<String> {
+        let plugins = (self.blocks.iter()).map(|(address, it)| (address.to_string(), &it.block));
+        let methods = (self.encryption.iter()).map(|(name, (block, _))| (name.clone(), block));
+        let users = plugins.chain(methods).filter(|(_, block)| {
+            let mut attributes = block.body.attributes.iter();
+            attributes
+                .any(|it| reference::possible_addresses(&it.value.expression).contains(provider))
+        });
+        users.map(|(name, _)| name).collect()
+    }
+
+    /// The variables that only the members of a team key use, or none if there is no team key. A
+    /// key provider counts as a member if nothing else in the configuration uses it.
+    fn member_only_variables(&self) -> BTreeSet<&str> {
+        let has_team = self.blocks.keys().any(|address| address.kind() == "team");
+        let Some(Ok(used)) = has_team.then(|| self.providers_in_use()) else {
+            return BTreeSet::new();
+        };
+        let is_only_for_members = |variable: &&str| {
+            let uses = |address: &&Address| {
+                let mut attributes = self.attributes(address);
+                attributes.any(|it| self.evaluator().has_variable(&it.value, variable))
+            };
+            let mut users = self.blocks.keys().filter(uses).peekable();
+            users.peek().is_some() && users.all(|address| !used.contains(address))
+        };
+        (self.scope.variable_names().filter(is_only_for_members)).collect()
+    }
+
+    /// The provider that an attribute refers to, or all candidates if its condition has no value.
+    fn chosen_providers(&self, user: &Address, attribute: &Attribute) -> Vec<Address> {
+        let possible = reference::possible_addresses(&attribute.value.expression);
+        let block = self.blocks.get(user).filter(|_| !possible.is_empty());
+        match block.map(|it| {
+            self.decoder(user.to_string(), &it.block)
+                .key(&attribute.value)
+        }) {
+            Some(Ok(KeySource::Provider(address))) => vec![address],
+            Some(Ok(KeySource::Literal(_))) => Vec::new(),
+            _ => possible,
+        }
+    }
+
+    fn attributes(&self, address: &Address) -> impl Iterator<Item = &Attribute> + use<'_> {
+        let block = self.blocks.get(address).into_iter();
+        block.flat_map(|it| &it.block.body.attributes)
+    }
+}

@@ -1,0 +1,7 @@
+//! Edits configuration files, and preserves the text around each change.
+
+pub(crate) mod component_editor;
+#[doc(hidden)]
+pub mod encryption_editor;
+pub mod pin;
+mod spans;

@@ -1,0 +1,397 @@
+//! Evaluates expressions. Errors never show a value, because it may be secret.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::sync::{Mutex, PoisonError};
+
+use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::secret::Secret;
+
+use super::convert::command;
+use super::functions::files;
+use super::interpreter::Interpreter;
+use super::names::{Symbols, Uses};
+use super::value::Value;
+use super::variable::Variable;
+use super::{graph, limit};
+use crate::load::inputs::OWN_PREFIX;
+use crate::load::secret_source::{KeySecret, SecretSource};
+use crate::load::source_map::Sources;
+use crate::load::workspace;
+use crate::parse::document::{Attribute, Expression};
+use crate::parse::reference;
+use crate::source::{ConfigError, Span};
+
+/// The names that expressions can refer to, and the values computed so far.
+pub(crate) struct Scope {
+    paths: Value,
+    workspace: String,
+    /// What each expression has cost, by its span. Evaluating one again costs nothing more, so a
+    /// configuration that stays loaded does not run out.
+    costs: Mutex<Costs>,
+    symbols: Symbols,
+    /// The local values evaluated so far.
+    locals: Mutex<BTreeMap<String, Value>>,
+    /// The variables that have a value.
+    variables: Mutex<BTreeMap<String, Value>>,
+}
+
+#[derive(Default)]
+struct Costs {
+    total: usize,
+    each: BTreeMap<(usize, usize), usize>,
+}
+
+impl Scope {
+    /// A scope for expressions that are evaluated before variables. It has functions, `path` and
+    /// `terraform`, but no variables or local values.
+    pub(crate) fn early(directory: &Path) -> Self {
+        let symbols = Symbols {
+            is_early: true,
+            ..Symbols::default()
+        };
+        Self::new(directory, symbols)
+    }
+
+    /// A scope for variable values from files, the environment or `-var`. As in OpenTofu, these
+    /// values cannot call functions, which could expose a file's contents.
+    pub(crate) fn of_values() -> Self {
+        let symbols = Symbols {
+            is_early: true,
+            is_restricted: true,
+            ..Symbols::default()
+        };
+        Self::new(Path::new(""), symbols)
+    }
+
+    pub(crate) fn new(directory: &Path, symbols: Symbols) -> Self {
+        let variables = symbols.variables.iter();
+        let given = variables.filter_map(|(name, it)| Some((name.clone(), it.value.clone()?)));
+        Self {
+            paths: paths(directory, &std::env::current_dir().unwrap_or_default()),
+            workspace: workspace::chosen(directory),
+            costs: Mutex::default(),
+            variables: Mutex::new(given.collect()),
+            locals: Mutex::default(),
+            symbols,
+        }
+    }
+
+    pub(crate) fn has_variable(&self, name: &str) -> bool {
+        self.symbols.variables.contains_key(name)
+    }
+
+    pub(crate) fn variable(&self, name: &str) -> Option<&Variable> {
+        self.symbols.variables.get(name)
+    }
+
+    pub(crate) fn variable_names(&self) -> impl Iterator<Item = &str> {
+        self.symbols.variables.keys().map(String::as_str)
+    }
+
+    pub(crate) fn has_command(&self) -> bool {
+        let mut variables = self.symbols.variables.values();
+        variables.any(|variable| matches!(variable.source, Some((SecretSource::Command(..), _))))
+    }
+
+    pub(crate) fn source(&self, variable: &str) -> Option<&SecretSource> {
+        let (source, _) = self.symbols.variables.get(variable)?.source.as_ref()?;
+        Some(source)
+    }
+
+    pub(crate) fn secret_files(&self) -> impl Iterator<Item = &Path> {
+        let variables = self.symbols.variables.values();
+        variables.filter_map(|variable| match &variable.source {
+            Some((SecretSource::File(path, _), _)) => Some(&**path),
+            _ => None,
+        })
+    }
+
+    pub(crate) fn sensitive_variables(&self) -> impl Iterator<Item = &str> {
+        let variables = self.symbols.variables.iter();
+        let read = variables.filter(|(_, it)| it.is_sensitive && it.source.is_none());
+        read.map(|(name, _)| name.as_str())
+    }
+}
+
+/// Evaluates the expressions of a configuration.
+#[derive(Clone, Copy)]
+pub(crate) struct Evaluator<'a> {
+    sources: &'a Sources,
+    scope: &'a Scope,
+}
+
+impl<'a> Evaluator<'a> {
+    pub(crate) fn new(sources: &'a Sources, scope: &'a Scope) -> Self {
+        Self { sources, scope }
+    }
+
+    /// As [`Source::error`](crate::source::Source::error).
+    pub(crate) fn error(self, span: &Span, message: impl Explain) -> ConfigError {
+        self.sources.error(span, message)
+    }
+
+    /// As [`Source::error_showing`](crate::source::Source::error_showing).
+    pub(crate) fn error_showing(
+        self,
+        attribute: &Attribute,
+        mask_strings: bool,
+        message: impl Explain,
+    ) -> ConfigError {
+        let (span, value) = (&attribute.span, &attribute.value.span);
+        let source = self.sources.of(value);
+        source.error_showing(span, value, mask_strings, message)
+    }
+
+    /// Evaluates an expression to plain data.
+    pub(crate) fn evaluate(self, value: &Expression) -> Result<hcl::Value, ConfigError> {
+        Ok(self.value(value)?.plain(false))
+    }
+
+    /// Evaluates an expression. First evaluates and caches the local values that it depends on.
+    pub(crate) fn value(self, value: &Expression) -> Result<Value, ConfigError> {
+        let locals = &self.scope.locals;
+        let mut locals = locals.lock().unwrap_or_else(PoisonError::into_inner);
+        // No local value has an empty name, so that name denotes the expression itself.
+        let named = |name: &str| self.scope.symbols.locals.get(name).unwrap_or(value);
+        let order = graph::order(
+            &String::new(),
+            |name| {
+                let used = self.locals_in(named(name))?.into_iter();
+                Ok(used.filter(|name| !locals.contains_key(name)).collect())
+            },
+            |last, cycle| {
+                let path = cycle.join(" → local.");
+                let message = format!("local values refer to each other in a cycle: local.{path}");
+                self.error(&named(last).span, message)
+            },
+        )?;
+        for name in order.iter().filter(|name| !name.is_empty()) {
+            let value = self.evaluate_with(named(name), &locals)?;
+            locals.insert(name.clone(), value);
+        }
+        self.evaluate_with(value, &locals)
+    }
+
+    /// Evaluates an attribute to a program and its arguments.
+    pub(crate) fn command(self, attribute: &Attribute) -> Result<Vec<String>, ConfigError> {
+        command(&self.evaluate(&attribute.value)?).ok_or_else(|| {
+            let name = &attribute.name;
+            let message = format!("{name} must be a list of strings: a program and its arguments");
+            self.error(&attribute.value.span, message)
+        })
+    }
+
+    /// The expression of a local value.
+    pub(crate) fn local(self, name: &str) -> Option<&'a Expression> {
+        self.scope.symbols.locals.get(name)
+    }
+
+    /// Describes the first secret that an expression refers to.
+    pub(crate) fn secret_in(self, value: &Expression) -> Option<String> {
+        self.scope.symbols.secret_in(&value.expression)
+    }
+
+    /// Wraps an evaluated string as a secret. Rejects a quoted reference such as
+    /// `"var.passphrase"`, which would be a secret that anyone can read.
+    pub(crate) fn to_secret(
+        self,
+        written: &Expression,
+        text: String,
+    ) -> Result<Secret, ConfigError> {
+        if reference::is_quoted_reference(&text) {
+            let message = message!(
+                "this secret is a quoted variable name",
+                help = "remove the quotes or, in JSON, write \"${{…}}\""
+            );
+            return Err(self.error(&written.span, message));
+        }
+        Ok(Secret::from(text))
+    }
+
+    /// As [`Evaluator::values`], as plain data.
+    pub(crate) fn variables(
+        self,
+        is_used: impl Fn(&str) -> bool,
+    ) -> Result<BTreeMap<String, hcl::Value>, ConfigError> {
+        Ok(self
+            .values(is_used)?
+            .into_iter()
+            .map(|(name, it)| (name, it.plain(false)))
+            .collect())
+    }
+
+    /// The values of the variables. First reads the `command` or `file` of each variable that
+    /// `is_used` selects, unless it already has a value.
+    fn values(
+        self,
+        is_used: impl Fn(&str) -> bool,
+    ) -> Result<BTreeMap<String, Value>, ConfigError> {
+        let values = &self.scope.variables;
+        let mut values = values.lock().unwrap_or_else(PoisonError::into_inner);
+        for (name, variable) in &self.scope.symbols.variables {
+            if let Some((source, span)) = &variable.source
+                && !values.contains_key(name)
+                && is_used(name)
+            {
+                let secret = match source {
+                    SecretSource::Command(..) => self.sources.context.command_output(source),
+                    SecretSource::File(path, _) => {
+                        self.sources.data_files.add(path);
+                        source.read()
+                    }
+                };
+                let secret = secret.map_err(|cause| self.no_value_error(name, span, &cause))?;
+                // Normalized only on use, because it is compared with its source again.
+                values.insert(name.clone(), Value::String(secret.into()));
+            }
+        }
+        Ok(values.clone())
+    }
+
+    fn no_value_error(self, name: &str, span: &Span, cause: &Message) -> ConfigError {
+        let message = message!("the variable {name} has no value", cause = cause);
+        let help = format!("check its `command` or `file`, or set {OWN_PREFIX}{name}");
+        self.error(span, message.or_help(Some(&help)))
+    }
+
+    /// Whether an expression refers to a variable.
+    pub(crate) fn has_variable(self, value: &Expression, name: &str) -> bool {
+        self.scope.symbols.has_variable(&value.expression, name)
+    }
+
+    /// Whether evaluating an expression runs a variable's `command`.
+    pub(crate) fn runs_command(self, value: &Expression) -> bool {
+        self.scope.symbols.variables.iter().any(|(name, variable)| {
+            variable.value.is_none()
+                && matches!(variable.source, Some((SecretSource::Command(..), _)))
+                && self.has_variable(value, name)
+        })
+    }
+
+    /// Whether an expression depends on a variable or on the workspace.
+    pub(crate) fn varies(self, value: &Expression) -> bool {
+        self.scope.symbols.varies(&value.expression)
+    }
+
+    /// The variables that an expression refers to, unless it may depend on anything else.
+    pub(crate) fn only_variables(self, value: &Expression) -> Option<BTreeSet<String>> {
+        self.scope.symbols.only_variables(&value.expression)
+    }
+
+    /// The values of the variables that have a `command` or `file`. Includes only those whose
+    /// source was already read or whose value an input overrode, and reads no source itself.
+    pub(crate) fn read_secrets(self) -> Result<Vec<KeySecret>, ConfigError> {
+        let read = self.values(|_| false)?;
+        let variables = self.scope.symbols.variables.iter();
+        let secrets = variables.filter_map(|(name, variable)| {
+            let (source, _) = variable.source.as_ref()?;
+            Some(KeySecret {
+                variable: name.clone(),
+                value: read.get(name)?.as_str()?.as_bytes().into(),
+                is_asked: matches!(source, SecretSource::Command(..)),
+                is_given: variable.value.is_some(),
+            })
+        });
+        Ok(secrets.collect())
+    }
+
+    /// Reads a secret from its source again, and checks that the value is the same. If an input
+    /// overrode the source, a source that cannot be read is not an error.
+    pub(crate) fn read_again(self, secret: &KeySecret) -> Result<(), ConfigError> {
+        let name = &secret.variable;
+        let variable = self.scope.symbols.variables.get(name);
+        let Some((source, span)) = variable.and_then(|variable| variable.source.as_ref()) else {
+            return Ok(());
+        };
+        let message = match (source.read(), secret.is_given) {
+            (Ok(text), _) if text.as_bytes() == secret.value.expose() => return Ok(()),
+            (Err(_), true) => return Ok(()),
+            (Err(cause), false) => return Err(self.no_value_error(name, span, &cause)),
+            (Ok(_), true) => message!(
+                "the value given for the variable {name} differs from its `file` or `command`",
+                help = "unset {OWN_PREFIX}{name}, or update the source"
+            ),
+            (Ok(_), false) => message!(
+                "the variable {name} had a different value when it was read again",
+                help =
+                    "if you typed it, try again; a command must print the same secret every time"
+            ),
+        };
+        Err(self.error(span, message))
+    }
+
+    /// The local values that an expression refers to. Fails if it uses an unknown name.
+    fn locals_in(self, value: &Expression) -> Result<BTreeSet<String>, ConfigError> {
+        let locals = self.scope.symbols.locals_in(&value.expression);
+        locals.map_err(|problem| self.error(&value.span, problem))
+    }
+
+    /// Evaluates an expression whose local values are already in `locals`.
+    fn evaluate_with(
+        self,
+        value: &Expression,
+        locals: &BTreeMap<String, Value>,
+    ) -> Result<Value, ConfigError> {
+        let used = self.locals_in(value)?.into_iter();
+        let used = used.filter_map(|name| Some((name.as_str().into(), locals.get(&name)?.clone())));
+        let uses = Uses::of(&value.expression);
+        let is_used = |name: &str| uses.any_variable || uses.variables.contains(name);
+        // Only these are in scope, so no value can depend on a variable that `Uses` does not report.
+        let variables = self
+            .values(is_used)?
+            .into_iter()
+            .filter(|(name, _)| is_used(name));
+        let variables =
+            variables.map(|(name, it)| (name.into(), it.as_str().map(Value::from).unwrap_or(it)));
+        let context = &self.sources.context;
+        let workspace = context.workspace.as_ref().unwrap_or(&self.scope.workspace);
+        let directory = context.working_directory.as_deref();
+        let paths =
+            directory.map_or_else(|| self.scope.paths.clone(), |it| paths(Path::new(""), it));
+        let mut names = vec![
+            ("local", Some(Value::object(used.collect()))),
+            ("var", Some(Value::object(variables.collect()))),
+            ("path", Some(paths)),
+        ];
+        names.extend(
+            workspace::OBJECTS.map(|name| (name, Some(strings([("workspace", workspace)])))),
+        );
+
+        let _access = files::Access::enter(directory, &self.sources.data_files);
+        let Costs { total, each } = &mut *self
+            .scope
+            .costs
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        let cost = each.entry((value.span.start, value.span.end)).or_default();
+        let others = *total - *cost;
+        let (result, spent) = limit::within(limit::BUDGET - others, || {
+            let result = Interpreter::new(&names).evaluate(&value.expression)?;
+            limit::spend(result.size().bytes).map(|()| result)
+        });
+        (*cost, *total) = (spent, others + spent);
+        result.map_err(|failure| self.error(&value.span, failure))
+    }
+}
+
+fn strings<const N: usize>(fields: [(&str, &str); N]) -> Value {
+    Value::object(fields.map(|(name, text)| (name.into(), text.into())).into())
+}
+
+/// The `path` object: `module` and `root` are `directory`, and `cwd` is `working`.
+fn paths(directory: &Path, working: &Path) -> Value {
+    let directory = if directory.as_os_str().is_empty() {
+        ".".to_owned()
+    } else {
+        directory.to_string_lossy().into_owned()
+    };
+    strings([
+        ("module", &directory),
+        ("root", &directory),
+        ("cwd", &working.to_string_lossy()),
+    ])
+}
+
+#[cfg(test)]
+mod tests;

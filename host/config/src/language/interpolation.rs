@@ -1,0 +1,142 @@
+//! Interpolations, directives and strip markers.
+
+use std::borrow::Cow;
+
+use hcl_edit::Span as _;
+use hcl_edit::expr::Expression;
+use hcl_edit::template::{Directive, Element, HeredocTemplate, StringTemplate, Strip, Template};
+
+use super::failure::{Result, unsupported};
+use super::interpreter::Interpreter;
+use super::limit::{STEP, spend};
+use super::types::Type;
+use super::value::Value;
+use crate::parse::template::escape;
+
+/// A template that is a single interpolation keeps the type of the value.
+pub(super) fn only_interpolation(template: &StringTemplate) -> Option<&Expression> {
+    Some(&template.as_single_element()?.as_interpolation()?.expr)
+}
+
+pub(super) fn string(scope: &Interpreter<'_>, template: &StringTemplate) -> Result<Value> {
+    match only_interpolation(template) {
+        Some(only) => scope.evaluate(only),
+        // A template that was built from a JSON string has no span.
+        None => render(scope, template.iter().collect(), template.span().is_some()),
+    }
+}
+
+pub(super) fn heredoc(scope: &Interpreter<'_>, heredoc: &HeredocTemplate) -> Result<Value> {
+    render(scope, heredoc.template.iter().collect(), false)
+}
+
+fn render(scope: &Interpreter<'_>, elements: Vec<&Element>, is_quoted: bool) -> Result<Value> {
+    let mut output = Output {
+        text: String::new(),
+        is_quoted,
+    };
+    output
+        .write(scope, &elements, None)
+        .map_err(|it| it.with_type(Type::String))?;
+    Ok(output.text.into())
+}
+
+struct Output {
+    text: String,
+    is_quoted: bool,
+}
+
+/// The strip markers of an element's first and last pair of braces.
+fn markers(element: &Element) -> [Strip; 2] {
+    match element {
+        Element::Literal(_) => [Strip::None; 2],
+        Element::Interpolation(it) => [it.strip; 2],
+        Element::Directive(directive) => match &**directive {
+            Directive::If(it) => [it.if_expr.strip, it.endif_expr.strip],
+            Directive::For(it) => [it.for_expr.strip, it.endfor_expr.strip],
+        },
+    }
+}
+
+impl Output {
+    /// `around` has the strip markers of the enclosing directive.
+    fn write(
+        &mut self,
+        scope: &Interpreter<'_>,
+        elements: &[&Element],
+        around: Option<[Strip; 2]>,
+    ) -> Result<()> {
+        let [mut before, last] = around.unwrap_or_default();
+        for (index, element) in elements.iter().enumerate() {
+            match element {
+                Element::Literal(text) => {
+                    spend(STEP + text.len())?;
+                    let after = elements.get(index + 1).map_or(last, |it| markers(it)[0]);
+                    let text = match self.is_quoted && around.is_some() && text.contains('\\') {
+                        true => Cow::Owned(unescape(text)?),
+                        false => Cow::Borrowed(text.as_str()),
+                    };
+                    self.literal(&text, before.strip_end(), after.strip_start());
+                }
+                Element::Interpolation(it) => self.text += &scope.evaluate(&it.expr)?.text()?,
+                Element::Directive(directive) => self.directive(scope, directive)?,
+            }
+            before = markers(element)[1];
+        }
+        Ok(())
+    }
+
+    /// Outside quotes, a strip marker affects only the adjacent line.
+    fn literal(&mut self, text: &str, mut strips_start: bool, strips_end: bool) {
+        let mut lines = text
+            .split_inclusive(|it| it == '\n' && !self.is_quoted)
+            .peekable();
+        while let Some(line) = lines.next() {
+            let line = if std::mem::take(&mut strips_start) {
+                line.trim_start()
+            } else {
+                line
+            };
+            self.text += if strips_end && lines.peek().is_none() {
+                line.trim_end()
+            } else {
+                line
+            };
+        }
+    }
+
+    fn directive(&mut self, scope: &Interpreter<'_>, directive: &Directive) -> Result<()> {
+        let mut write = |scope: &Interpreter<'_>, body: &Template, around| {
+            self.write(scope, &Vec::from_iter(body.iter()), Some(around))
+        };
+        match directive {
+            Directive::If(it) => {
+                let (head, other, end) = (&it.if_expr, it.else_expr.as_ref(), it.endif_expr.strip);
+                match scope.evaluate(&head.cond_expr)?.flag()? {
+                    true => write(
+                        scope,
+                        &head.template,
+                        [head.strip, other.map_or(end, |it| it.strip)],
+                    ),
+                    false => other.map_or(Ok(()), |it| write(scope, &it.template, [it.strip, end])),
+                }
+            }
+            Directive::For(it) => {
+                let (head, end) = (&it.for_expr, it.endfor_expr.strip);
+                let collection = scope.evaluate(&head.collection_expr)?;
+                scope.for_each((&head.key_var, &head.value_var), &collection, |scope| {
+                    write(scope, &head.template, [head.strip, end])
+                })
+            }
+        }
+    }
+}
+
+/// The parser leaves the backslash escapes inside a directive as they were written.
+fn unescape(text: &str) -> Result<String> {
+    spend(STEP * text.len())?;
+    match crate::parse::timeout::parse(&format!("\"{}\"", escape(text))) {
+        Ok(Expression::String(text)) => Ok(text.into_value()),
+        _ => Err(unsupported("an invalid escape sequence")),
+    }
+}

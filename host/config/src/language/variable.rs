@@ -1,0 +1,393 @@
+//! `variable` blocks, and the precedence of their values.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::shown_text;
+
+use super::constraint::Type;
+use super::evaluate::{Evaluator, Scope};
+use super::functions::files::expanded;
+use super::functions::json;
+use super::limit;
+use super::names::Uses;
+use super::origin::Origin;
+use super::value::Value;
+use crate::load::context::Context;
+use crate::load::inputs::{Inputs, OWN_PREFIX, Rank};
+use crate::load::secret_source::SecretSource;
+use crate::load::source_map::Sources;
+use crate::parse::document::{self, Block, Body};
+use crate::parse::layout::{VARIABLES_FILE, is_module_file};
+use crate::parse::native;
+use crate::parse::syntax::Syntax;
+use crate::source::{ConfigError, Span};
+
+/// A declared variable.
+#[derive(Clone)]
+pub(crate) struct Variable {
+    /// The declared type. Without one, a value from the environment or `-var` is a string.
+    pub(super) kind: Option<Type>,
+    pub(crate) value: Option<Value>,
+    pub(crate) origin: Origin,
+    pub(super) default: Option<Value>,
+    /// Whether a null value overrides the default.
+    pub(super) is_nullable: bool,
+    /// The source that is read on first reference, unless an input set the value. The span is for
+    /// errors.
+    pub(super) source: Option<(SecretSource, Span)>,
+    /// Whether the declaration refers to the workspace, for example in its `file`.
+    pub(super) depends_on_workspace: bool,
+    pub(crate) is_sensitive: bool,
+    /// If the variable's default must not be used, the reason.
+    pub(super) withheld: Option<Message>,
+    /// Whether a module file declares the variable, so that it may have nothing to do with keys.
+    pub(super) is_in_module: bool,
+    /// The first error in the type or a value of such a variable. It counts only if the variable is
+    /// used.
+    pub(crate) fault: Option<ConfigError>,
+}
+
+impl Variable {
+    /// Sets the value, converted to the declared type. Null is ignored unless the variable is
+    /// nullable.
+    pub(super) fn set(&mut self, name: &str, value: Value, origin: Origin) -> Result<(), String> {
+        self.origin = origin;
+        if self.is_nullable || !value.is_null() {
+            self.value = Some(coerce_to_type(self.kind.as_ref(), name, value)?);
+        }
+        Ok(())
+    }
+
+    /// Sets the value that another process passed on as JSON, which has lost its type.
+    pub(super) fn restore(&mut self, name: &str, passed: &serde_json::Value) {
+        let default = self
+            .value
+            .as_ref()
+            .and_then(|it| serde_json::to_value(it.plain(false)).ok());
+        if default.as_ref() != Some(passed) {
+            let (value, _) = limit::within(limit::BUDGET, || json::decode(&passed.to_string(), 0));
+            // The output of a `command` or `file` is a string, whatever the declared type is.
+            let kind = self
+                .kind
+                .as_ref()
+                .filter(|_| self.source.is_none() || !passed.is_string());
+            self.value = value
+                .ok()
+                .and_then(|it| coerce_to_type(kind, name, it).ok());
+        }
+    }
+
+    /// Keeps an error as the variable's `fault` if it can wait, and otherwise returns it.
+    pub(super) fn defer(&mut self, result: Result<(), ConfigError>) -> Result<(), ConfigError> {
+        match result {
+            Err(error) if self.is_in_module && self.source.is_none() => {
+                self.fault.get_or_insert(error);
+                self.value = None;
+                Ok(())
+            }
+            result => result,
+        }
+    }
+
+    pub(crate) fn has_value(&self) -> bool {
+        self.value.is_some() || self.source.is_some()
+    }
+}
+
+/// Converts a variable's value to its declared type.
+fn coerce_to_type(kind: Option<&Type>, name: &str, value: Value) -> Result<Value, String> {
+    match kind {
+        None => Ok(value),
+        Some(kind) => kind
+            .apply(&value)
+            .map_err(|problem| format!("the variable {name} {problem}")),
+    }
+}
+
+type Variables = BTreeMap<String, Variable>;
+
+/// Reads the `variable` blocks and assigns their values. From lowest to highest precedence, a value
+/// comes from the default, the environment, the module's variables files, `-var-file`, `-var`, and
+/// the `var_files` of the `states` block.
+pub(crate) fn variables(
+    sources: &Sources,
+    body: &Body,
+    directory: &Path,
+    files: &[PathBuf],
+    inputs: &Inputs,
+) -> Result<Variables, ConfigError> {
+    let scope = Scope::early(directory);
+    let evaluator = Evaluator::new(sources, &scope);
+    let mut variables = Variables::new();
+    for block in body.blocks("variable") {
+        let name = block.labels.concat();
+        let duplicate_message = format!("the variable \"{name}\" is declared twice");
+        let is_in_module = is_module_file(sources.of(&block.span).name());
+        let mut variable = decode_declaration(evaluator, directory, is_in_module, block)?;
+        let decoded = decode_type_and_default(evaluator, &name, block, &mut variable);
+        variable.defer(decoded)?;
+        if variables.insert(name, variable).is_some() {
+            return Err(sources.error(&block.span, duplicate_message));
+        }
+    }
+    if let Some(read) = &inputs.read {
+        for (name, variable) in &mut variables {
+            if let Some(value) = read.get(name) {
+                variable.restore(name, value);
+            }
+            variable.source = None;
+        }
+        return Ok(variables);
+    }
+    for (name, reason) in &sources.context.withheld {
+        let variable = variables.get_mut(name);
+        if let Some(variable) = variable.filter(|variable| variable.source.is_none()) {
+            (variable.value, variable.withheld) = (None, Some(reason.clone()));
+        }
+    }
+    let (context, scope) = (&sources.context, Scope::of_values());
+    let counts = |name: &str, rank: Rank| context.outranked.get(name).is_none_or(|it| *it < rank);
+    for (name, text) in &inputs.module_environment {
+        let variable = variables.get_mut(name);
+        let variable = variable.filter(|_| counts(name, Rank::ModuleEnvironment));
+        if let Some(variable) = variable.filter(|variable| variable.source.is_none()) {
+            let origin = Origin::Named(format!("TF_VAR_{name}"));
+            set_from_string(variable, name, text, &scope, origin)?;
+        }
+    }
+    for (name, text) in &inputs.environment {
+        let variable = variables.get_mut(name);
+        if let Some(variable) = variable.filter(|_| counts(name, Rank::Environment)) {
+            if text.is_empty() && variable.source.is_some() {
+                let message = message!(
+                    "{OWN_PREFIX}{name} is empty",
+                    help = "set it, or unset it to use the variable's `command` or `file`"
+                );
+                return Err(ConfigError::from(message));
+            }
+            let origin = Origin::Given(format!("{OWN_PREFIX}{name}"));
+            set_from_string(variable, name, text, &scope, origin)?;
+        }
+    }
+    for path in files {
+        let origin = Origin::File(path.clone());
+        read_file(
+            context,
+            path,
+            &scope,
+            without_source(&mut variables),
+            &origin,
+        )?;
+    }
+    for path in &inputs.files {
+        let settable = variables.iter_mut().filter(|it| counts(it.0, Rank::File));
+        read_file(
+            context,
+            path,
+            &scope,
+            settable,
+            &given_file("--var-file", path),
+        )?;
+    }
+    for (name, text) in &inputs.values {
+        match variables.get_mut(name) {
+            Some(variable) => set_from_string(
+                variable,
+                name,
+                text,
+                &scope,
+                Origin::Given("--var".to_owned()),
+            )?,
+            None if context.optional_values.contains(name) => {}
+            None => {
+                return Err(ConfigError::new(format!(
+                    "-var {name}: {} declares no variable \"{name}\"",
+                    sources.name()
+                )));
+            }
+        }
+    }
+    for path in &context.state_files {
+        let origin = given_file("var_files", path);
+        read_file(
+            context,
+            path,
+            &scope,
+            without_source(&mut variables),
+            &origin,
+        )?;
+    }
+    Ok(variables)
+}
+
+/// The module's variables files cannot set a variable with a `command` or `file`, because their
+/// values may be meant for an unrelated module variable of the same name.
+fn without_source(variables: &mut Variables) -> impl Iterator<Item = (&String, &mut Variable)> {
+    variables.iter_mut().filter(|(_, it)| it.source.is_none())
+}
+
+fn given_file(setting: &str, path: &Path) -> Origin {
+    Origin::Given(format!("{} ({setting})", shown_text::path(path)))
+}
+
+fn decode_declaration(
+    evaluator: Evaluator<'_>,
+    directory: &Path,
+    is_in_module: bool,
+    block: &Block,
+) -> Result<Variable, ConfigError> {
+    let source = secret_source(evaluator, directory, block)?;
+    let nullable = block.body.attribute("nullable");
+    let marks = ["sensitive", "ephemeral"].map(|mark| block.body.attribute(mark));
+    let mut marks = marks.into_iter().flatten();
+    let is_marked = marks.any(|mark| mark.value.expression.as_bool() != Some(false));
+    Ok(Variable {
+        kind: None,
+        is_nullable: nullable.is_none_or(|it| it.value.expression.as_bool() != Some(false)),
+        value: None,
+        origin: match source {
+            Some(_) => Origin::Given("its `command` or `file`".to_owned()),
+            None => Origin::Default,
+        },
+        default: None,
+        is_sensitive: is_marked || source.is_some(),
+        depends_on_workspace: (block.body.attributes.iter())
+            .any(|it| Uses::of(&it.value.expression).workspace),
+        source,
+        withheld: None,
+        is_in_module,
+        fault: None,
+    })
+}
+
+fn decode_type_and_default(
+    evaluator: Evaluator<'_>,
+    name: &str,
+    block: &Block,
+    variable: &mut Variable,
+) -> Result<(), ConfigError> {
+    if let Some(kind) = block.body.attribute("type") {
+        variable.kind = Some(Type::of(&kind.value.expression).ok_or_else(|| {
+            let message = message!(
+                "unknown type",
+                help =
+                    "use string, number, bool, any, list(…), set(…), map(…), object(…) or tuple(…)"
+            );
+            evaluator.error(&kind.value.span, message)
+        })?);
+    }
+    if let Some(default) = block.body.attribute("default") {
+        let value = evaluator.value(&default.value)?;
+        let value = coerce_to_type(variable.kind.as_ref(), name, value);
+        let value = value.map_err(|message| evaluator.error(&default.span, message))?;
+        // With a `command` or `file`, the default can only be null, and is dropped.
+        variable.value = variable.source.is_none().then_some(value);
+        variable.default.clone_from(&variable.value);
+    }
+    Ok(())
+}
+
+/// Decodes the `command` or `file` of a `variable` block.
+fn secret_source(
+    evaluator: Evaluator<'_>,
+    directory: &Path,
+    block: &Block,
+) -> Result<Option<(SecretSource, Span)>, ConfigError> {
+    let [command, file] = ["command", "file"].map(|name| block.body.attribute(name));
+    // Treat `default = null` as no default, because modules often declare it for a value that is
+    // supplied elsewhere.
+    let default = block.body.attribute("default");
+    let default = default.filter(|default| !default.value.expression.is_null());
+    let (attribute, source) = match (command, file, default) {
+        (None, None, _) => return Ok(None),
+        (Some(command), None, None) => {
+            let words = evaluator.command(command)?;
+            (command, SecretSource::Command(words, directory.to_owned()))
+        }
+        (None, Some(file), None) => {
+            let path = evaluator.value(&file.value)?;
+            let path = path.as_str().filter(|path| !path.is_empty());
+            let path =
+                path.ok_or_else(|| evaluator.error(&file.value.span, "file must be a path"))?;
+            let path = expanded(path);
+            let path = path.map_err(|problem| evaluator.error(&file.value.span, problem))?;
+            let is_relative = path.is_relative();
+            (file, SecretSource::File(directory.join(path), is_relative))
+        }
+        _ => {
+            let message = "a variable can have only one of command, file and default";
+            return Err(evaluator.error(&block.span, message));
+        }
+    };
+    Ok(Some((source, attribute.value.span.clone())))
+}
+
+/// Sets those of `variables` that a file has a value for.
+pub(super) fn read_file<'a>(
+    context: &Context,
+    path: &Path,
+    scope: &Scope,
+    variables: impl IntoIterator<Item = (impl AsRef<str>, &'a mut Variable)>,
+    origin: &Origin,
+) -> Result<(), ConfigError> {
+    let mut sources = Sources::new(shown_text::path(path));
+    let body = Syntax::of(path).parse(sources.add(context.read(path)?), &VARIABLES_FILE)?;
+    let evaluator = Evaluator::new(&sources, scope);
+    // Ignore undeclared variables, because a file may serve several configurations.
+    let attributes = BTreeMap::from_iter(body.attributes.iter().map(|it| (it.name.as_str(), it)));
+    for (name, variable) in variables {
+        if let Some(attribute) = attributes.get(name.as_ref()) {
+            let result = evaluator.value(&attribute.value).and_then(|value| {
+                let set = variable.set(&attribute.name, value, origin.clone());
+                set.map_err(|message| evaluator.error(&attribute.span, message))
+            });
+            variable.defer(result)?;
+        }
+    }
+    Ok(())
+}
+
+/// Sets a variable from the environment or the command line.
+pub(super) fn set_from_string(
+    variable: &mut Variable,
+    name: &str,
+    text: &str,
+    scope: &Scope,
+    origin: Origin,
+) -> Result<(), ConfigError> {
+    let result = parse_and_set(variable, name, text, scope, origin);
+    variable.defer(result)
+}
+
+fn parse_and_set(
+    variable: &mut Variable,
+    name: &str,
+    text: &str,
+    scope: &Scope,
+    origin: Origin,
+) -> Result<(), ConfigError> {
+    if variable
+        .kind
+        .as_ref()
+        .is_none_or(Type::takes_literal_string)
+    {
+        let value = text.into();
+        return variable.set(name, value, origin).map_err(ConfigError::new);
+    }
+    let sources = Sources::new(format!("the value of variable {name}"));
+    let span = 0..0;
+    let expression = native::expression(text).map_err(|error| {
+        let message = message!("invalid expression: ", then = error.message);
+        let source = sources.of(&span);
+        source.error_at(error.line, error.column, message)
+    })?;
+    let value = document::Expression {
+        expression,
+        span: span.clone(),
+        from_json: false,
+    };
+    let value = Evaluator::new(&sources, scope).value(&value)?;
+    variable.set(name, value, origin).map_err(ConfigError::new)
+}

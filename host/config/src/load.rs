@@ -1,0 +1,13 @@
+//! What a configuration is loaded from: files, the environment and the output of programs.
+
+pub(crate) mod context;
+pub mod inputs;
+pub(crate) mod lookup;
+pub mod module;
+pub mod program;
+pub(crate) mod read;
+pub(crate) mod secret_source;
+pub(crate) mod source_map;
+pub(crate) mod tf_encryption;
+pub(crate) mod watch;
+pub mod workspace;

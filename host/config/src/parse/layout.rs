@@ -1,0 +1,392 @@
+//! The schema of blocks and attributes. Both syntaxes are validated against it, and the JSON parser
+//! needs it to distinguish a block from an object.
+
+use keyhost_policy::descriptor::is_name;
+use keyhost_secrets::message::{Message, message};
+
+use super::document::{Block, Body};
+use crate::source::{ConfigError, Source};
+
+/// The extensions of module files, each with the extension that takes precedence over it. For
+/// example, `a.tf` is ignored if `a.tofu` exists.
+const EXTENSIONS: [(&str, Option<&str>); 4] = [
+    (".tf", Some(".tofu")),
+    (".tf.json", Some(".tofu.json")),
+    (".tofu", None),
+    (".tofu.json", None),
+];
+
+/// The attributes and blocks that a body may contain.
+pub(crate) struct Layout {
+    pub(crate) attributes: Attributes,
+    pub(crate) blocks: &'static [BlockLayout],
+}
+
+/// Which attributes a body has.
+pub(crate) enum Attributes {
+    /// Only these attributes are allowed.
+    Known(&'static [&'static str]),
+    /// Only these attributes are read. Other attributes and unknown blocks belong to OpenTofu, and
+    /// are neither read nor validated.
+    Only(&'static [&'static str]),
+    /// Any attribute is allowed. The attributes are validated later, for example against a
+    /// component's descriptor.
+    Any,
+}
+
+/// The layout of a block and its body.
+pub(crate) struct BlockLayout {
+    pub(crate) name: &'static str,
+    pub(crate) labels: &'static [&'static str],
+    pub(super) once: bool,
+    pub(crate) body: &'static Layout,
+}
+
+const fn block(
+    name: &'static str,
+    labels: &'static [&'static str],
+    once: bool,
+    body: &'static Layout,
+) -> BlockLayout {
+    BlockLayout {
+        name,
+        labels,
+        once,
+        body,
+    }
+}
+
+/// keyhost's configuration file.
+pub(crate) static FILE: Layout = Layout {
+    attributes: Attributes::Known(&[]),
+    blocks: &[
+        block("component", &["type"], false, &COMPONENT),
+        block("variable", &["name"], false, &VARIABLE),
+        block("locals", &[], false, &ATTRIBUTES),
+        block("storage", &["type"], true, &STORAGE),
+        block("credentials_helper", &["type"], false, &ATTRIBUTES),
+        block("ephemeral_resource", &["type", "name"], false, &ATTRIBUTES),
+        block("encryption", &[], true, &ENCRYPTION),
+        block("recovery", &[], true, &RECOVERY),
+        block("states", &[], false, &STATES),
+        block("terraform", &[], false, &TERRAFORM),
+    ],
+};
+
+/// A file of an OpenTofu module.
+pub(crate) static MODULE_FILE: Layout = Layout {
+    attributes: Attributes::Only(&[]),
+    blocks: &[
+        block("variable", &["name"], false, &MODULE_VARIABLE),
+        block("locals", &[], false, &MODULE_LOCALS),
+        block("terraform", &[], false, &TERRAFORM),
+    ],
+};
+
+/// A module file, of which only the backend is read.
+pub(crate) static BACKEND_FILE: Layout = Layout {
+    attributes: Attributes::Only(&[]),
+    blocks: &[block("terraform", &[], false, &TERRAFORM_BACKEND)],
+};
+
+/// A module file, of which only the arguments of `terraform_remote_state` are read.
+pub(crate) static DATA_FILE: Layout = Layout {
+    attributes: Attributes::Only(&[]),
+    blocks: &[block("data", &["type", "name"], false, &DATA)],
+};
+
+static DATA: Layout = Layout {
+    attributes: Attributes::Only(&["backend", "config", "count", "for_each", "workspace"]),
+    blocks: &[],
+};
+
+/// A module file, of which only the version constraints are read.
+pub(crate) static REQUIREMENTS_FILE: Layout = Layout {
+    attributes: Attributes::Only(&[]),
+    blocks: &[
+        block("terraform", &[], false, &TERRAFORM_REQUIREMENTS),
+        block("language", &[], false, &LANGUAGE),
+    ],
+};
+
+static LANGUAGE: Layout = Layout {
+    attributes: Attributes::Only(&[]),
+    blocks: &[block("compatible_with", &[], false, &COMPATIBLE_WITH)],
+};
+
+static COMPATIBLE_WITH: Layout = Layout {
+    attributes: Attributes::Only(&["opentofu"]),
+    blocks: &[],
+};
+
+static TERRAFORM_REQUIREMENTS: Layout = Layout {
+    attributes: Attributes::Only(&["required_version"]),
+    blocks: &[],
+};
+
+static TERRAFORM_BACKEND: Layout = Layout {
+    attributes: Attributes::Only(&[]),
+    blocks: &[
+        block("backend", &["type"], true, &BACKEND),
+        block("cloud", &[], true, &SKIPPED),
+    ],
+};
+
+/// A `backend` block, or a file for `-backend-config`.
+pub(crate) static BACKEND: Layout = Layout {
+    attributes: Attributes::Any,
+    blocks: &[
+        block("assume_role", &[], true, &ATTRIBUTES),
+        block("assume_role_with_web_identity", &[], true, &ATTRIBUTES),
+        block("endpoints", &[], true, &ATTRIBUTES),
+        block("exec", &[], true, &ATTRIBUTES),
+        block("workspaces", &[], true, &ATTRIBUTES),
+    ],
+};
+
+/// `TF_ENCRYPTION`: either a file with an `encryption` block, or the contents of that block.
+pub(crate) static ENVIRONMENT: Layout = Layout {
+    attributes: Attributes::Known(&[]),
+    blocks: &[
+        block("encryption", &[], true, &ENCRYPTION),
+        block("terraform", &[], false, &TERRAFORM),
+        KEY_PROVIDER,
+        METHOD,
+        STATE,
+        PLAN,
+        REMOTE,
+    ],
+};
+
+/// A variables file.
+pub(crate) static VARIABLES_FILE: Layout = ANY;
+
+const ANY: Layout = Layout {
+    attributes: Attributes::Any,
+    blocks: &[],
+};
+
+static ATTRIBUTES: Layout = ANY;
+
+static COMPONENT: Layout = Layout {
+    attributes: Attributes::Known(&["path", "sha256", "source"]),
+    blocks: &[
+        block("grants", &[], true, &ATTRIBUTES),
+        block("limits", &[], true, &ATTRIBUTES),
+        block("signer", &[], true, &SIGNER),
+    ],
+};
+
+static SIGNER: Layout = Layout {
+    attributes: Attributes::Known(&["public_key", "identity", "issuer", "trusted_root"]),
+    blocks: &[],
+};
+
+static RECOVERY: Layout = Layout {
+    attributes: Attributes::Known(&["recipients", "recipients_file"]),
+    blocks: &[],
+};
+
+static STATES: Layout = Layout {
+    attributes: Attributes::Known(&["exclude"]),
+    blocks: &[block("module", &["directory"], false, &DECLARED_MODULE)],
+};
+
+static DECLARED_MODULE: Layout = Layout {
+    attributes: Attributes::Known(&["backend", "backend_config", "var_files", "workspaces"]),
+    blocks: &[],
+};
+
+static STORAGE: Layout = Layout {
+    attributes: Attributes::Any,
+    blocks: &[block("fallback", &[], true, &TARGET)],
+};
+
+static VARIABLE: Layout = Layout {
+    attributes: Attributes::Known(&[
+        "type",
+        "default",
+        "command",
+        "file",
+        "sensitive",
+        "description",
+        "nullable",
+        "ephemeral",
+        "const",
+        "deprecated",
+    ]),
+    blocks: &[block("validation", &[], false, &SKIPPED)],
+};
+
+static MODULE_VARIABLE: Layout = Layout {
+    attributes: Attributes::Only(&["type", "default", "nullable", "sensitive", "ephemeral"]),
+    blocks: &[],
+};
+
+static MODULE_LOCALS: Layout = ANY;
+
+/// The body of a key provider or method.
+static SETTINGS: Layout = ANY;
+
+static SKIPPED: Layout = Layout {
+    attributes: Attributes::Only(&[]),
+    blocks: &[],
+};
+
+static TERRAFORM: Layout = Layout {
+    attributes: Attributes::Only(&[]),
+    blocks: &[block("encryption", &[], true, &ENCRYPTION)],
+};
+
+static ENCRYPTION: Layout = Layout {
+    attributes: Attributes::Known(&[]),
+    blocks: &[KEY_PROVIDER, METHOD, STATE, PLAN, REMOTE],
+};
+
+const KEY_PROVIDER: BlockLayout = block("key_provider", &["type", "name"], false, &SETTINGS);
+const METHOD: BlockLayout = block("method", &["type", "name"], false, &SETTINGS);
+const STATE: BlockLayout = block("state", &[], true, &ENFORCED_TARGET);
+const PLAN: BlockLayout = block("plan", &[], true, &ENFORCED_TARGET);
+const REMOTE: BlockLayout = block("remote_state_data_sources", &[], true, &REMOTE_STATES);
+
+static ENFORCED_TARGET: Layout = Layout {
+    attributes: Attributes::Known(&["method", "enforced"]),
+    blocks: &[block("fallback", &[], true, &TARGET)],
+};
+
+static TARGET: Layout = Layout {
+    attributes: Attributes::Known(&["method"]),
+    blocks: &[block("fallback", &[], true, &TARGET)],
+};
+
+static REMOTE_STATES: Layout = Layout {
+    attributes: Attributes::Known(&[]),
+    blocks: &[
+        block("default", &[], true, &TARGET),
+        block("remote_state_data_source", &["name"], false, &TARGET),
+    ],
+};
+
+impl Layout {
+    pub(crate) fn block(&self, name: &str) -> Option<&'static BlockLayout> {
+        self.blocks.iter().find(|block| block.name == name)
+    }
+
+    /// Whether an attribute, or a block that is not in this layout, is ignored.
+    pub(super) fn skips(&self, name: &str) -> bool {
+        match self.attributes {
+            Attributes::Only(names) => !names.contains(&name),
+            Attributes::Known(_) | Attributes::Any => false,
+        }
+    }
+
+    /// Whether an attribute's JSON strings are literals instead of templates. This is the case for
+    /// the values of variables.
+    pub(crate) fn is_literal(&self, name: &str) -> bool {
+        let is = |layout| std::ptr::eq(self, layout);
+        is(&VARIABLES_FILE) || name == "default" && (is(&VARIABLE) || is(&MODULE_VARIABLE))
+    }
+
+    /// Whether this is the layout of a file that is written for OpenTofu, and so may use syntax
+    /// that keyhost does not know.
+    pub(super) fn is_opentofus(&self) -> bool {
+        let is = |layout| std::ptr::eq(self, layout);
+        matches!(self.attributes, Attributes::Only(_)) || is(&VARIABLES_FILE) || is(&BACKEND)
+    }
+
+    /// Whether an attribute of a module may never be needed, so that a syntax error in it can wait until it is
+    /// evaluated.
+    pub(super) fn is_lazy(&self, name: &str) -> bool {
+        let is = |layout| std::ptr::eq(self, layout);
+        is(&MODULE_LOCALS)
+            || is(&SETTINGS)
+            || is(&VARIABLES_FILE)
+            || is(&MODULE_VARIABLE) && ["default", "type"].contains(&name)
+    }
+
+    /// The layout with which to parse the body of an unexpected block. It accepts any attribute.
+    /// [`Layout::check`] reports the block itself later.
+    pub(crate) fn unknown() -> &'static Self {
+        &ATTRIBUTES
+    }
+
+    /// Checks a body and everything in it.
+    pub(crate) fn check(&self, source: &Source, body: &Body) -> Result<(), ConfigError> {
+        for (position, attribute) in body.attributes.iter().enumerate() {
+            let (name, earlier) = (&attribute.name, &body.attributes[..position]);
+            if earlier.iter().any(|other| other.name == *name) {
+                let message = format!("the argument \"{name}\" is set twice");
+                return Err(source.error(&attribute.span, message));
+            }
+            if let Attributes::Known(names) = self.attributes
+                && !names.contains(&name.as_str())
+            {
+                let blocks = self.blocks.iter().map(|block| block.name);
+                let known: Vec<_> = names.iter().copied().chain(blocks).collect();
+                let message = message!(
+                    "unexpected argument \"{name}\"",
+                    help = "the arguments here are {}",
+                    known.join(", ")
+                );
+                return Err(source.explain_at(&attribute.span, message));
+            }
+        }
+        for (position, block) in body.blocks.iter().enumerate() {
+            let layout = self.check_block(block);
+            let layout = layout.map_err(|message| source.explain_at(&block.span, message))?;
+            layout.body.check(source, &block.body)?;
+            let mut earlier = body.blocks[..position].iter();
+            if layout.once && earlier.any(|other| other.name == block.name) {
+                let message = format!("only one {} block is allowed here", block.name);
+                return Err(source.error(&block.span, message));
+            }
+        }
+        Ok(())
+    }
+
+    /// Validates a block's name and labels, and returns its layout.
+    fn check_block(&self, Block { name, labels, .. }: &Block) -> Result<&BlockLayout, Message> {
+        let Some(layout) = self.block(name) else {
+            if self.blocks.is_empty() {
+                return Err(message!("blocks are not allowed here"));
+            }
+            let known: Vec<_> = self.blocks.iter().map(|block| block.name).collect();
+            let known = known.join(", ");
+            return Err(message!(
+                "unexpected block type \"{name}\"",
+                help = "the block types here are {known}"
+            ));
+        };
+        if labels.len() != layout.labels.len() {
+            return Err(message!(
+                "a {name} block must have {} labels ({}), not {}",
+                layout.labels.len(),
+                layout.labels.join(", "),
+                labels.len()
+            ));
+        }
+        let mut parts = layout.labels.iter().zip(labels);
+        match parts.find(|(_, label)| !is_name(label)) {
+            // The labels of a block with a type become part of its address, so they must be valid
+            // names.
+            Some((part, label)) if layout.labels[0] == "type" => Err(message!(
+                "invalid {part} \"{label}\" for a {name} block",
+                help = "use only letters, digits, _ and -"
+            )),
+            _ => Ok(layout),
+        }
+    }
+}
+
+/// Whether a file name has one of the extensions of OpenTofu's language.
+pub fn is_module_file(name: &str) -> bool {
+    split_module_file(name).is_some()
+}
+
+/// Returns a module file's stem, and the extension of the file that would replace it, if any. For
+/// `a.tf`, these are `a` and `.tofu`.
+pub(crate) fn split_module_file(name: &str) -> Option<(&str, Option<&'static str>)> {
+    EXTENSIONS
+        .iter()
+        .find_map(|(ending, replacement)| Some((name.strip_suffix(ending)?, *replacement)))
+}

@@ -1,0 +1,252 @@
+//! Parses HCL's native syntax. Each attribute that the layout names is parsed on its own, and the
+//! rest is only scanned.
+
+use hcl_edit::visit_mut::VisitMut;
+use hcl_edit::{Span as _, structure};
+use keyhost_secrets::message::{Explain, Message, message};
+use zeroize::Zeroizing;
+
+use super::document::{Attribute, Block, Body, Expression};
+use super::heredoc::{Heredocs, mask_false_terminators};
+use super::layout::Layout;
+use super::scanner::{self, Item};
+use super::{timeout, unreadable};
+use crate::source::{ConfigError, Source, Span};
+
+/// Part of the parser's message for a key that an object already has.
+const REPEATED_KEY: &str = "redefined object key";
+
+/// How often one attribute may be parsed again because of a repeated key.
+const MAXIMUM_REPEATS: usize = 64;
+
+pub(super) fn parse(source: &Source, layout: &Layout) -> Result<Body, ConfigError> {
+    let scanned = scanner::scan(source.text().as_bytes());
+    match scanned.as_ref().map(|it| (str::from_utf8(&it.plain), it)) {
+        Some((Ok(plain), scanned)) => File {
+            source,
+            plain,
+            is_lazy: layout.is_opentofus(),
+        }
+        .body(&scanned.items, layout),
+        // The full parser says what is wrong.
+        _ => parse_whole(source, layout),
+    }
+}
+
+/// Parses an expression that is not in a file, such as the value of a variable.
+pub(crate) fn expression(text: &str) -> Result<hcl_edit::expr::Expression, timeout::ParseError> {
+    let source = Source::secret(String::new(), format!("a = ({text}\n)"));
+    let parsed = parse(&source, Layout::unknown())
+        .ok()
+        .filter(|it| it.attributes.len() == 1);
+    match parsed
+        .and_then(|mut it| it.attributes.pop())
+        .map(|it| it.value.expression)
+    {
+        Some(parsed @ hcl_edit::expr::Expression::Parenthesis(_)) => Ok(parsed),
+        _ => timeout::parse(text),
+    }
+}
+
+/// Parses a whole file, for an editor that needs only the spans of its parts.
+pub(crate) fn structure(text: &str) -> Option<structure::Body> {
+    let scanned = scanner::scan(text.as_bytes());
+    let plain = scanned
+        .as_ref()
+        .and_then(|it| str::from_utf8(&it.plain).ok());
+    timeout::parse(&mask_false_terminators(plain.unwrap_or(text))).ok()
+}
+
+struct File<'a> {
+    source: &'a Source,
+    /// As [`scanner::Scanned::plain`].
+    plain: &'a str,
+    /// Whether a syntax error may wait until its attribute is needed.
+    is_lazy: bool,
+}
+
+/// A syntax error, with its offset in the file.
+struct Problem(usize, Message);
+
+impl File<'_> {
+    fn body(&self, items: &[Item], layout: &Layout) -> Result<Body, ConfigError> {
+        let mut body = Body::default();
+        for item in items {
+            let name = self.plain.get(item.name.clone()).unwrap_or_default();
+            let inner = item.body.as_ref().and_then(|_| layout.block(name));
+            if inner.is_none() && layout.skips(name) {
+                continue;
+            }
+            let span = self.span(item.name.start, item.end);
+            let Some(items) = &item.body else {
+                let value = match self.value(item) {
+                    Ok(value) => value,
+                    Err(Problem(at, message)) if self.is_lazy && layout.is_lazy(name) => {
+                        unreadable::placeholder(self.span(at, item.end), &message)
+                    }
+                    Err(problem) => return Err(self.error(problem)),
+                };
+                let name = name.to_owned();
+                body.attributes.push(Attribute { name, span, value });
+                continue;
+            };
+            body.blocks.push(Block {
+                name: name.to_owned(),
+                labels: self.labels(item).map_err(|problem| self.error(problem))?,
+                span: self.span(item.name.start, item.name.end),
+                body: self.body(items, inner.map_or(Layout::unknown(), |block| block.body))?,
+            });
+        }
+        Ok(body)
+    }
+
+    fn labels(&self, block: &Item) -> Result<Vec<String>, Problem> {
+        let parsed = timeout::parse::<structure::Body>(&self.text(block, "}"));
+        let parsed = parsed.map_err(|error| problem(block, error.offset, &error.message))?;
+        let labels = parsed.blocks().flat_map(|block| &block.labels);
+        Ok(labels.map(|label| label.as_str().to_owned()).collect())
+    }
+
+    fn value(&self, attribute: &Item) -> Result<Expression, Problem> {
+        let mut text = self.text(attribute, "\n");
+        let mut repeats = 0;
+        let parsed = loop {
+            let error = match timeout::parse::<structure::Body>(&mask_false_terminators(&text)) {
+                Ok(parsed) => break parsed,
+                Err(error) => error,
+            };
+            // In OpenTofu the last value of a key wins. Parentheses hide the repetition from the
+            // parser, and evaluation then gives the same result.
+            let is_repeated =
+                error.message.summary().contains(REPEATED_KEY) && repeats < MAXIMUM_REPEATS;
+            let key = text.get(error.offset..).filter(|_| is_repeated);
+            let Some((length, key)) = key.and_then(parenthesized_key) else {
+                // After a replacement, offsets no longer match the file.
+                let offset = if repeats == 0 { error.offset } else { 0 };
+                return Err(problem(attribute, offset, &error.message));
+            };
+            text.replace_range(error.offset..error.offset + length, &key);
+            repeats += 1;
+        };
+        let is_single = parsed.len() == 1;
+        let parsed = parsed.into_attributes().next().filter(|_| is_single);
+        let parsed = parsed.ok_or_else(|| problem(attribute, 0, "expected one argument"))?;
+        let mut expression = parsed.value;
+        let start = attribute.name.start + expression.span().unwrap_or_default().start;
+        Heredocs(&text).visit_expr_mut(&mut expression);
+        Ok(Expression {
+            expression,
+            span: self.span(start, attribute.end),
+            from_json: false,
+        })
+    }
+
+    fn text(&self, item: &Item, ending: &str) -> Zeroizing<String> {
+        let text = self.plain.get(item.name.start..item.end);
+        [text.unwrap_or_default(), ending].concat().into()
+    }
+
+    fn span(&self, start: usize, end: usize) -> Span {
+        self.source.start + start..self.source.start + end
+    }
+
+    fn error(&self, Problem(at, message): Problem) -> ConfigError {
+        self.source.explain_at(&self.span(at, at), message)
+    }
+}
+
+fn problem(item: &Item, offset: usize, message: impl Explain) -> Problem {
+    let at = item.end.min(item.name.start + offset);
+    Problem(at, message!("invalid HCL: ", then = message))
+}
+
+/// The length of the object key that `text` starts with, and the same key in more parentheses.
+/// `None` unless the key is a name or a string without escapes and templates.
+fn parenthesized_key(text: &str) -> Option<(usize, String)> {
+    let inner = text.trim_start_matches('(');
+    let depth = text.len() - inner.len();
+    let (length, key) = match inner.strip_prefix('"') {
+        Some(quoted) => {
+            let (content, _) = quoted.split_once('"')?;
+            if content.contains(['\\', '{']) {
+                return None;
+            }
+            let key = text.get(..content.len() + 2 * (depth + 1))?;
+            (key.len(), format!("({key})"))
+        }
+        None if depth == 0 => {
+            let is_part = |character: char| character.is_alphanumeric() || "_-".contains(character);
+            let name = text.split(|character| !is_part(character)).next()?;
+            let is_name = name.starts_with(|first: char| first.is_alphabetic() || first == '_');
+            is_name.then(|| (name.len(), format!("(\"{name}\")")))?
+        }
+        None => return None,
+    };
+    let is_whole = text[length..].trim_start().starts_with(['=', ':']);
+    is_whole.then_some((length, key))
+}
+
+/// Parses a whole file at once.
+pub(super) fn parse_whole(source: &Source, layout: &Layout) -> Result<Body, ConfigError> {
+    let body = timeout::parse::<structure::Body>(&mask_false_terminators(source.text())).map_err(
+        |error| {
+            let message = message!("invalid HCL: ", then = error.message);
+            source.error_at(error.line, error.column, message)
+        },
+    )?;
+    lower(source, &body, layout)
+}
+
+fn lower(source: &Source, body: &structure::Body, layout: &Layout) -> Result<Body, ConfigError> {
+    let mut lowered = Body::default();
+    for structure in body {
+        match structure {
+            structure::Structure::Attribute(attribute) => {
+                if !layout.skips(attribute.key.as_str()) {
+                    lowered.attributes.push(lower_attribute(source, attribute));
+                }
+            }
+            structure::Structure::Block(block) => {
+                let name = block.ident.as_str();
+                let inner = match layout.block(name) {
+                    Some(block) => block.body,
+                    None if layout.skips(name) => continue,
+                    None => Layout::unknown(),
+                };
+                let labels = block.labels.iter();
+                lowered.blocks.push(Block {
+                    name: name.to_owned(),
+                    labels: labels.map(|label| label.as_str().to_owned()).collect(),
+                    span: span(source, &block.ident),
+                    body: lower(source, &block.body, inner)?,
+                });
+            }
+        }
+    }
+    Ok(lowered)
+}
+
+fn lower_attribute(source: &Source, attribute: &structure::Attribute) -> Attribute {
+    let value = span(source, &attribute.value);
+    let name = span(source, &attribute.key);
+    let mut expression = attribute.value.clone();
+    Heredocs(source.text()).visit_expr_mut(&mut expression);
+    Attribute {
+        name: attribute.key.as_str().to_owned(),
+        span: name.start..value.end,
+        value: Expression {
+            expression,
+            span: value,
+            from_json: false,
+        },
+    }
+}
+
+/// Converts a node's range in its file to a [`Span`] in the configuration.
+fn span(source: &Source, part: &impl hcl_edit::Span) -> Span {
+    let span = part.span().unwrap_or_default();
+    source.start + span.start..source.start + span.end
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,259 @@
+//! Finds the blocks and attributes of an HCL file without parsing their expressions.
+//!
+//! `hcl_edit` refuses some expressions that OpenTofu accepts. Where an expression ends depends only
+//! on brackets, strings and comments, so keyhost can skip the ones that it does not need.
+//! <https://github.com/hashicorp/hcl/blob/main/hclsyntax/spec.md#lexical-elements>
+
+use std::ops::Range;
+
+use zeroize::Zeroizing;
+
+/// The deepest nesting of blocks, brackets and templates. It bounds the recursion.
+const MAXIMUM_DEPTH: usize = 256;
+
+/// The structure of a file.
+pub(crate) struct Scanned {
+    pub(crate) items: Vec<Item>,
+    /// The text, with spaces in place of comments and of line breaks that have no meaning. Offsets
+    /// are unchanged.
+    pub(crate) plain: Zeroizing<Vec<u8>>,
+}
+
+/// An attribute or a block.
+pub(crate) struct Item {
+    pub(crate) name: Range<usize>,
+    /// The end of an attribute's value, or of a block's opening brace.
+    pub(crate) end: usize,
+    /// The contents, if this is a block.
+    pub(crate) body: Option<Vec<Item>>,
+}
+
+/// Scans a file. Returns `None` if its structure is invalid.
+pub(crate) fn scan(text: &[u8]) -> Option<Scanned> {
+    let mut scanner = Scanner {
+        text,
+        plain: text.to_vec().into(),
+        at: 0,
+        depth: 0,
+        heredoc_end: 0,
+    };
+    scanner.eat("\u{feff}".as_bytes());
+    let items = scanner.body()?;
+    scanner.peek().is_none().then_some(Scanned {
+        items,
+        plain: scanner.plain,
+    })
+}
+
+struct Scanner<'a> {
+    text: &'a [u8],
+    plain: Zeroizing<Vec<u8>>,
+    at: usize,
+    depth: usize,
+    /// The offset of the line break that ends the last heredoc, which the parser needs.
+    heredoc_end: usize,
+}
+
+impl<'a> Scanner<'a> {
+    /// Reads items up to a closing brace or the end of the file.
+    fn body(&mut self) -> Option<Vec<Item>> {
+        let mut items = Vec::new();
+        loop {
+            self.skip_lines()?;
+            if matches!(self.peek(), None | Some(b'}')) {
+                return Some(items);
+            }
+            items.push(self.item()?);
+            self.skip_spaces()?;
+            if !matches!(self.peek(), None | Some(b'\n')) {
+                return None;
+            }
+        }
+    }
+
+    fn item(&mut self) -> Option<Item> {
+        let start = self.at;
+        let name = start..start + self.word()?.len();
+        self.skip_spaces()?;
+        if self.eat(b"=") {
+            let (end, body) = (self.value()?, None);
+            return Some(Item { name, end, body });
+        }
+        while !self.eat(b"{") {
+            match self.eat(b"\"") {
+                true => self.string()?,
+                false => _ = self.word()?,
+            }
+            self.skip_spaces()?;
+        }
+        let (end, body) = (self.at, Some(self.nested(Self::block_body)?));
+        Some(Item { name, end, body })
+    }
+
+    fn block_body(&mut self) -> Option<Vec<Item>> {
+        self.skip_spaces()?;
+        let items = match self.peek()? {
+            b'\n' | b'}' => self.body()?,
+            // A block on one line holds a single attribute.
+            _ => vec![self.item().filter(|item| item.body.is_none())?],
+        };
+        self.eat(b"}").then_some(items)
+    }
+
+    /// Skips an attribute's value, and returns its end.
+    fn value(&mut self) -> Option<usize> {
+        let mut end = None;
+        loop {
+            self.skip_spaces()?;
+            match self.peek() {
+                None | Some(b'\n' | b'}') => return end,
+                _ if [b"==", b"!=", b"<=", b">="].iter().any(|it| self.eat(*it)) => {}
+                // A second attribute on this line must not pass for a part of the first.
+                Some(b'=' | b',') => return None,
+                _ => self.token()?,
+            }
+            end = Some(self.at);
+        }
+    }
+
+    /// Skips a string, a heredoc, a pair of brackets or a single byte.
+    fn token(&mut self) -> Option<()> {
+        match self.next()? {
+            b'"' => self.string(),
+            b'<' if self.eat(b"<") => self.heredoc(),
+            b'(' => self.brackets(b')', false),
+            b'[' => self.brackets(b']', false),
+            b'{' => {
+                self.skip_lines()?;
+                // Line breaks separate the items of an object, but mean nothing in a `for`.
+                let has_lines = !matches!(self.word(), Some(b"for"));
+                self.brackets(b'}', has_lines)
+            }
+            b')' | b']' | b'}' => None,
+            _ => Some(()),
+        }
+    }
+
+    fn brackets(&mut self, close: u8, has_lines: bool) -> Option<()> {
+        self.nested(|scanner| {
+            loop {
+                scanner.skip_spaces()?;
+                match scanner.peek()? {
+                    byte if byte == close => return scanner.next().map(drop),
+                    b'\n' if !has_lines && scanner.at != scanner.heredoc_end => scanner.blank(1),
+                    _ => scanner.token()?,
+                }
+            }
+        })
+    }
+
+    fn string(&mut self) -> Option<()> {
+        while !self.eat(b"\"") {
+            match self.peek()? {
+                b'\n' => return None,
+                b'\\' => self.at += 2,
+                _ => self.template_part()?,
+            }
+        }
+        Some(())
+    }
+
+    fn heredoc(&mut self) -> Option<()> {
+        self.eat(b"-");
+        let marker = self.word()?;
+        self.eat(b"\r");
+        while self.eat(b"\n") {
+            let line = self.line();
+            if str::from_utf8(line).is_ok_and(|line| line.trim().as_bytes() == marker) {
+                self.at += line.len();
+                self.heredoc_end = self.at;
+                return Some(());
+            }
+            while self.peek()? != b'\n' {
+                self.template_part()?;
+            }
+        }
+        None
+    }
+
+    /// Skips a byte of literal text, an escape, an interpolation or a directive.
+    fn template_part(&mut self) -> Option<()> {
+        if self.eat(b"${") || self.eat(b"%{") {
+            return self.brackets(b'}', false);
+        }
+        if !(self.eat(b"$${") || self.eat(b"%%{")) {
+            self.next()?;
+        }
+        Some(())
+    }
+
+    fn nested<T>(&mut self, scan: impl FnOnce(&mut Self) -> Option<T>) -> Option<T> {
+        self.depth += 1;
+        let result = (self.depth <= MAXIMUM_DEPTH).then(|| scan(self));
+        self.depth -= 1;
+        result.flatten()
+    }
+
+    fn skip_lines(&mut self) -> Option<()> {
+        self.skip_spaces()?;
+        while self.eat(b"\n") {
+            self.skip_spaces()?;
+        }
+        Some(())
+    }
+
+    /// Skips spaces and comments, up to a line break. Fails if a comment does not end.
+    fn skip_spaces(&mut self) -> Option<()> {
+        loop {
+            match self.rest() {
+                [b' ' | b'\t', ..] => self.at += 1,
+                [b'\r', b'\n', ..] => self.blank(1),
+                [b'#', ..] | [b'/', b'/', ..] => self.blank(self.line().len()),
+                [b'/', b'*', rest @ ..] => {
+                    let inside = rest.windows(2).position(|pair| pair == b"*/")?;
+                    self.blank(inside + "/**/".len());
+                }
+                _ => return Some(()),
+            }
+        }
+    }
+
+    fn blank(&mut self, length: usize) {
+        self.plain[self.at..self.at + length].fill(b' ');
+        self.at += length;
+    }
+
+    fn word(&mut self) -> Option<&'a [u8]> {
+        let is_part =
+            |byte: &u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-' | 128..);
+        let word = self.rest().split(|byte| !is_part(byte)).next()?;
+        self.at += word.len();
+        (!word.is_empty()).then_some(word)
+    }
+
+    fn line(&self) -> &'a [u8] {
+        let mut lines = self.rest().split(|byte| *byte == b'\n');
+        lines.next().unwrap_or_default()
+    }
+
+    fn eat(&mut self, expected: &[u8]) -> bool {
+        let is_next = self.rest().starts_with(expected);
+        self.at += if is_next { expected.len() } else { 0 };
+        is_next
+    }
+
+    fn next(&mut self) -> Option<u8> {
+        self.peek().inspect(|_| self.at += 1)
+    }
+
+    fn peek(&self) -> Option<u8> {
+        self.rest().first().copied()
+    }
+
+    fn rest(&self) -> &'a [u8] {
+        self.text.get(self.at..).unwrap_or_default()
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,37 @@
+//! Selects between HCL's native and JSON syntax.
+
+use std::path::Path;
+
+use super::document::Body;
+use super::layout::Layout;
+use super::{json, native};
+use crate::source::{ConfigError, Source};
+
+/// The syntax of a configuration file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Syntax {
+    /// HCL's native syntax.
+    Hcl,
+    /// HCL's JSON syntax.
+    Json,
+}
+
+impl Syntax {
+    /// JSON if the file name ends in `.json`, and otherwise HCL.
+    pub fn of(path: &Path) -> Self {
+        match path.extension() {
+            Some(extension) if extension == "json" => Self::Json,
+            _ => Self::Hcl,
+        }
+    }
+
+    /// Parses a source, and validates it against `layout`.
+    pub(crate) fn parse(self, source: &Source, layout: &Layout) -> Result<Body, ConfigError> {
+        let body = match self {
+            Self::Hcl => native::parse(source, layout)?,
+            Self::Json => json::parse(source, layout)?,
+        };
+        layout.check(source, &body)?;
+        Ok(body)
+    }
+}

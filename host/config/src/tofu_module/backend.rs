@@ -1,0 +1,260 @@
+//! A module's `backend` block, evaluated as `tofu init` evaluates it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use hcl_edit::expr::Expression;
+use keyhost_secrets::shown_text;
+use serde_json::{Map, Value};
+
+use crate::blocks::assemble;
+use crate::language::evaluate::{Evaluator, Scope};
+use crate::language::names::{Symbols, Uses, locals};
+use crate::language::variable::variables;
+use crate::load::context::Context;
+use crate::load::inputs::Inputs;
+use crate::load::module::ModuleFiles;
+use crate::load::source_map::Sources;
+use crate::parse::document::{self, Block, Body};
+use crate::parse::layout::{BACKEND, BACKEND_FILE, DATA_FILE};
+use crate::parse::native;
+use crate::parse::syntax::Syntax;
+use crate::source::{ConfigError, Source};
+
+/// The settings of a backend. They can include credentials.
+pub type Settings = Map<String, Value>;
+
+/// A `backend` or `cloud` block.
+pub struct BackendBlock {
+    sources: Sources,
+    block: Block,
+}
+
+/// The result of [`BackendBlock::evaluate`].
+#[non_exhaustive]
+pub struct Evaluated {
+    /// The block's attributes, after the `-backend-config` values have been applied.
+    pub settings: Settings,
+    /// The module's variables that the block depends on.
+    pub variables: BTreeSet<String>,
+}
+
+impl BackendBlock {
+    /// Finds the block among a module's files. A block in an override file replaces the earlier
+    /// block as a whole.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if a module file cannot be read, or may contain the block but cannot be
+    /// parsed.
+    pub fn read(directory: &Path) -> Result<Option<Self>, ConfigError> {
+        let files = ModuleFiles::list(directory)?;
+        for path in files.primary.iter().chain(&files.overrides).rev() {
+            let found = Self::parse(Context::default().read(path)?, Syntax::of(path))?;
+            if found.is_some() {
+                return Ok(found);
+            }
+        }
+        Ok(None)
+    }
+
+    /// Finds the block in one file.
+    ///
+    /// # Errors
+    /// As for [`BackendBlock::read`].
+    pub fn parse(source: Source, syntax: Syntax) -> Result<Option<Self>, ConfigError> {
+        // Skip files that cannot contain the block. This saves time, and leaves their syntax errors
+        // for `tofu` to report.
+        let mentions = |word: &str| {
+            let is_name = |character: char| character.is_alphanumeric() || character == '_';
+            let mut words = source.text().split(|character| !is_name(character));
+            words.any(|other| other == word)
+        };
+        if !(mentions("terraform") && (mentions("backend") || mentions("cloud"))) {
+            return Ok(None);
+        }
+        let mut sources = Sources::new(source.name().to_owned());
+        let body = syntax.parse(sources.add(source), &BACKEND_FILE)?;
+        let mut blocks = body.blocks.into_iter().flat_map(|block| block.body.blocks);
+        Ok(blocks.next().map(|block| Self { sources, block }))
+    }
+
+    /// The backend's type, or `cloud`.
+    pub fn kind(&self) -> &str {
+        self.block.labels.first().unwrap_or(&self.block.name)
+    }
+
+    /// Evaluates the block in the module's `directory`, which must be absolute. `overrides` are
+    /// values of `-backend-config`.
+    ///
+    /// # Errors
+    /// [`ConfigError`] for a variable without a value, an unknown function or an invalid file.
+    pub fn evaluate(
+        mut self,
+        directory: &Path,
+        context: &Context,
+        inputs: &Inputs,
+        overrides: &[String],
+    ) -> Result<Evaluated, ConfigError> {
+        self.sources.context = context.fork();
+        self.sources.context.working_directory = Some(directory.to_owned());
+        let given = self.overrides(directory, overrides)?;
+        // A replaced attribute is not evaluated, so it may use what keyhost does not support.
+        (self.block.body.attributes).retain(|attribute| !given.contains_key(&attribute.name));
+        let symbols = self.referenced_symbols(directory, inputs)?;
+        symbols.check_variables(&self.block.body)?;
+        let variables = symbols.variables.keys().cloned().collect();
+        let scope = Scope::new(directory, symbols);
+        let mut settings = evaluate_body(Evaluator::new(&self.sources, &scope), &self.block.body)?;
+        settings.extend(given);
+        Ok(Evaluated {
+            settings,
+            variables,
+        })
+    }
+
+    fn overrides(
+        &mut self,
+        directory: &Path,
+        overrides: &[String],
+    ) -> Result<Settings, ConfigError> {
+        let mut settings = Settings::new();
+        for argument in overrides {
+            match argument.split_once('=') {
+                Some((name, text)) => {
+                    _ = settings.insert(name.to_owned(), override_value(name, text))
+                }
+                None => {
+                    let path = directory.join(argument);
+                    let source = self.sources.read(&path)?;
+                    let body = Syntax::of(&path).parse(source, &BACKEND)?;
+                    let scope = Scope::of_values();
+                    settings.extend(evaluate_body(Evaluator::new(&self.sources, &scope), &body)?);
+                }
+            }
+        }
+        Ok(settings)
+    }
+
+    /// The module's variables that the block depends on. Empty if the module's files are invalid.
+    pub fn variables(mut self, directory: &Path) -> BTreeSet<String> {
+        let symbols = self.referenced_symbols(directory, &Inputs::default());
+        symbols.unwrap_or_default().variables.into_keys().collect()
+    }
+
+    /// Loads the local values, and only those variables that the block uses, so that an unrelated
+    /// variable cannot cause an error.
+    fn referenced_symbols(
+        &mut self,
+        directory: &Path,
+        inputs: &Inputs,
+    ) -> Result<Symbols, ConfigError> {
+        let mut symbols = Symbols::default();
+        let expressions = self.block.body.expressions();
+        let has_reference = |expression: &&Expression| {
+            let uses = Uses::of(expression);
+            uses.any_variable || !uses.variables.is_empty() || !uses.locals.is_empty()
+        };
+        if !expressions.iter().any(has_reference) {
+            return Ok(symbols);
+        }
+        let files = ModuleFiles {
+            own: None,
+            ..ModuleFiles::list(directory)?
+        };
+        let mut body = assemble::module(&mut self.sources, &files)?;
+        symbols.locals = locals(&self.sources, &body)?;
+        let is_used = |name: &str| {
+            let mut expressions = expressions.iter();
+            expressions.any(|expression| symbols.has_variable(expression, name))
+        };
+        (body.blocks).retain(|block| block.name == "variable" && is_used(&block.labels.concat()));
+        let values = inputs.values.iter().filter(|(name, _)| is_used(name));
+        let inputs = Inputs {
+            module_environment: inputs.module_environment.clone(),
+            files: inputs.files.clone(),
+            values: values.cloned().collect(),
+            ..Inputs::default()
+        };
+        symbols.variables = variables(&self.sources, &body, directory, &files.variables, &inputs)?;
+        Ok(symbols)
+    }
+}
+
+/// Evaluates the arguments of a module's `terraform_remote_state` data sources, by name. It leaves
+/// out those that cannot be evaluated, or that an override file changes.
+#[doc(hidden)]
+pub fn remote_states(
+    directory: &Path,
+    context: &Context,
+    inputs: &Inputs,
+) -> BTreeMap<String, Evaluated> {
+    const TYPE: &str = "terraform_remote_state";
+    let nth = |path: &Path, position: usize| {
+        let source = Context::default()
+            .read(path)
+            .ok()
+            .filter(|it| it.text().contains(TYPE))?;
+        let mut sources = Sources::new(source.name().to_owned());
+        let body = Syntax::of(path)
+            .parse(sources.add(source), &DATA_FILE)
+            .ok()?;
+        let is_remote = |block: &Block| block.labels.first().is_some_and(|it| it == TYPE);
+        let block = body.blocks.into_iter().filter(is_remote).nth(position)?;
+        Some((
+            block.labels.last()?.clone(),
+            BackendBlock { sources, block },
+        ))
+    };
+    let files = ModuleFiles::list(directory).unwrap_or_default();
+    let mut found = BTreeMap::new();
+    for path in files.primary.iter().chain(&files.overrides) {
+        for (name, block) in (0..).map_while(|position| nth(path, position)) {
+            match block.evaluate(directory, context, inputs, &[]) {
+                Ok(evaluated) if files.primary.contains(path) => found.insert(name, evaluated),
+                _ => found.remove(&name),
+            };
+        }
+    }
+    found
+}
+
+fn evaluate_body(evaluator: Evaluator<'_>, body: &Body) -> Result<Settings, ConfigError> {
+    let mut settings = Settings::new();
+    for attribute in &body.attributes {
+        let value = serde_json::to_value(evaluator.evaluate(&attribute.value)?).map_err(|_| {
+            let name = shown_text::sanitize(&attribute.name);
+            evaluator.error(&attribute.span, format!("{name} is not valid in a backend"))
+        })?;
+        settings.insert(attribute.name.clone(), value);
+    }
+    for block in &body.blocks {
+        settings.insert(
+            block.name.clone(),
+            evaluate_body(evaluator, &block.body)?.into(),
+        );
+    }
+    Ok(settings)
+}
+
+/// Converts the value of `-backend-config=NAME=VALUE`. `tofu` parses it as an expression only if
+/// the attribute is a list or an object. The backend's schema is unknown here, so the first
+/// character decides.
+fn override_value(name: &str, text: &str) -> Value {
+    // The `credentials` of the `gcs` backend look like an object, but are a string of JSON.
+    let is_collection = text.starts_with(['[', '{']) && name != "credentials";
+    let parsed = is_collection.then(|| {
+        let expression = document::Expression {
+            expression: native::expression(text).ok()?,
+            span: 0..0,
+            from_json: false,
+        };
+        let (sources, scope) = (Sources::new(String::new()), Scope::of_values());
+        serde_json::to_value(
+            Evaluator::new(&sources, &scope)
+                .evaluate(&expression)
+                .ok()?,
+        )
+        .ok()
+    });
+    parsed.flatten().unwrap_or_else(|| text.into())
+}
