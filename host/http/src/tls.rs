@@ -1,17 +1,23 @@
-//! TLS options: private CAs and client certificates.
+//! TLS: private CAs, client certificates and the verification of servers.
 
-mod verifier;
-
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use keyhost_secrets::secret::Secret;
-use rustls::ClientConfig;
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
+use rustls::crypto::{self, WebPkiSupportedAlgorithms};
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use rustls::server::ParsedCertificate;
+use rustls::{
+    CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme,
+};
 use zeroize::Zeroizing;
 
 use crate::error::{Error, Result};
-use verifier::{Roots, Verifier};
+
+static SYSTEM_ROOTS: LazyLock<Roots> =
+    LazyLock::new(|| Roots::new(rustls_native_certs::load_native_certs().certs));
 
 /// TLS options. The default trusts the system's CAs, or `SSL_CERT_FILE` and `SSL_CERT_DIR`.
 #[derive(Clone, Debug, Default)]
@@ -30,7 +36,7 @@ pub struct Tls {
 
 impl Tls {
     pub(crate) fn client_config(&self) -> Result<ClientConfig> {
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(crypto::ring::default_provider());
         let roots = self
             .ca_certificates
             .as_ref()
@@ -87,4 +93,99 @@ fn normalize(pem: &Secret) -> Zeroizing<Vec<u8>> {
             .trim_ascii()
     });
     Zeroizing::new(lines.collect::<Vec<_>>().join(&b'\n'))
+}
+
+#[derive(Debug)]
+struct Roots {
+    store: RootCertStore,
+    certificates: Vec<CertificateDer<'static>>,
+}
+
+impl Roots {
+    fn new(certificates: Vec<CertificateDer<'static>>) -> Self {
+        let mut store = RootCertStore::empty();
+        store.add_parsable_certificates(certificates.iter().cloned());
+        Self {
+            store,
+            certificates,
+        }
+    }
+}
+
+/// Verifies server certificates with webpki. Like Go's TLS client, it supports custom roots,
+/// another expected server name, and skipping verification.
+#[derive(Debug)]
+struct Verifier {
+    /// `None` selects the system's roots.
+    roots: Option<Roots>,
+    server_name: Option<ServerName<'static>>,
+    skip: bool,
+    algorithms: WebPkiSupportedAlgorithms,
+}
+
+impl ServerCertVerifier for Verifier {
+    fn verify_server_cert(
+        &self,
+        end_entity: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        server_name: &ServerName<'_>,
+        _ocsp_response: &[u8],
+        now: UnixTime,
+    ) -> std::result::Result<ServerCertVerified, rustls::Error> {
+        if self.skip {
+            return Ok(ServerCertVerified::assertion());
+        }
+        let roots = self.roots.as_ref().unwrap_or_else(|| &SYSTEM_ROOTS);
+        let parsed = ParsedCertificate::try_from(end_entity)?;
+        match verify_server_cert_signed_by_trust_anchor(
+            &parsed,
+            &roots.store,
+            intermediates,
+            now,
+            self.algorithms.all,
+        ) {
+            // `openssl req -x509` marks a self-signed certificate as a CA. Like Go, accept it if
+            // exactly that certificate is trusted. webpki has already checked its dates.
+            Err(error) if is_ca_used_as_leaf(&error) => {
+                if !roots.certificates.iter().any(|root| root == end_entity) {
+                    return Err(CertificateError::UnknownIssuer.into());
+                }
+            }
+            outcome => outcome?,
+        }
+        verify_server_name(&parsed, self.server_name.as_ref().unwrap_or(server_name))?;
+        Ok(ServerCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> std::result::Result<HandshakeSignatureValid, rustls::Error> {
+        crypto::verify_tls12_signature(message, certificate, signature, &self.algorithms)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> std::result::Result<HandshakeSignatureValid, rustls::Error> {
+        crypto::verify_tls13_signature(message, certificate, signature, &self.algorithms)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.algorithms.supported_schemes()
+    }
+}
+
+fn is_ca_used_as_leaf(error: &rustls::Error) -> bool {
+    let rustls::Error::InvalidCertificate(CertificateError::Other(other)) = error else {
+        return false;
+    };
+    matches!(
+        other.0.downcast_ref(),
+        Some(webpki::Error::CaUsedAsEndEntity)
+    )
 }

@@ -1,9 +1,9 @@
 //! Sends one request with reqwest and reads its response, without retries or redirects.
 
-mod failure;
-
 use std::collections::HashMap;
+use std::error::Error as StdError;
 use std::io::{self, Read};
+use std::iter::successors;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
@@ -12,13 +12,15 @@ use std::{fmt, mem, panic, thread};
 
 use bytes::Bytes;
 use http::header::{CONTENT_LENGTH, HOST};
+use keyhost_secrets::message::Message;
 use keyhost_secrets::secret::Secret;
-use keyhost_secrets::shown_text;
+use keyhost_secrets::shown_text::{self, Redactions};
 use reqwest::blocking;
+use rustls::{AlertDescription, CertificateError};
 use url::Url;
 use zeroize::Zeroizing;
 
-use crate::error::Result;
+use crate::error::{Error, ErrorKind, Result};
 use crate::host::host_and_port;
 use crate::proxy::Proxies;
 use crate::request::Request;
@@ -88,7 +90,7 @@ impl Transport {
                 .join()
                 .unwrap_or_else(|payload| panic::resume_unwind(payload))
         });
-        outcome.map_err(|error| failure::explain(&error, &peer, request.secrets()))
+        outcome.map_err(|error| explain(&error, &peer, request.secrets()))
     }
 
     fn direct_route(&self, url: &Url) -> io::Result<Route> {
@@ -180,4 +182,50 @@ pub(crate) fn reqwest_builder(tls: rustls::ClientConfig) -> blocking::ClientBuil
         .redirect(reqwest::redirect::Policy::none())
         .connect_timeout(CONNECT_TIMEOUT)
         .user_agent(concat!("keyhost/", env!("CARGO_PKG_VERSION")))
+}
+
+type Cause = dyn StdError + 'static;
+
+/// Turns the nested errors of reqwest, hyper and rustls into one message.
+fn explain(error: &io::Error, peer: &str, secrets: &Redactions) -> Error {
+    let causes = || successors(Some(error as &Cause), |cause| source(*cause));
+    let tls = causes().find_map(|cause| cause.downcast_ref::<rustls::Error>());
+    let timed_out = causes()
+        .filter_map(|cause| cause.downcast_ref())
+        .any(reqwest::Error::is_timeout);
+    let kind = match tls {
+        Some(rustls::Error::InvalidCertificate(_)) => ErrorKind::Certificate,
+        Some(_) => ErrorKind::Tls,
+        None if timed_out => ErrorKind::Timeout,
+        None if error.kind() == io::ErrorKind::FileTooLarge => ErrorKind::TooLarge,
+        None => ErrorKind::Connection,
+    };
+    let root = causes().last().unwrap_or(error);
+    let message = secrets.sanitize(&match kind {
+        ErrorKind::Timeout => format!("request to {peer} timed out"),
+        _ => format!("request to {peer} failed: {root}"),
+    });
+    Error::new(kind, Message::new(message).or_help(tls.and_then(help)))
+}
+
+/// The next error in the chain. Unlike `io::Error::source`, it does not skip the error that an
+/// `io::Error` wraps.
+fn source(error: &Cause) -> Option<&Cause> {
+    match error.downcast_ref::<io::Error>() {
+        Some(error) => error.get_ref().map(|inner| inner as &Cause),
+        None => error.source(),
+    }
+}
+
+fn help(error: &rustls::Error) -> Option<&'static str> {
+    match error {
+        rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer) => {
+            Some("if the server uses a private CA, configure that CA's certificate")
+        }
+        rustls::Error::AlertReceived(AlertDescription::CertificateRequired) => {
+            Some("the server requires a client certificate")
+        }
+        rustls::Error::InvalidMessage(_) => Some("check that this port serves https, not http"),
+        _ => None,
+    }
 }

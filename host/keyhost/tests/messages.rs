@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 /// The renderer, and the deprecated helpers that it replaced.
 const RENDERER: [&str; 2] = [
-    "host/secrets/src/message/layout.rs",
+    "host/secrets/src/message.rs",
     "host/secrets/src/compat/message.rs",
 ];
 

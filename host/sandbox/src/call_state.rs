@@ -15,7 +15,7 @@ use crate::meter::Meter;
 use crate::network::Network;
 use crate::recipe::{Recipe, RevealKey};
 use crate::sandbox::Sandbox;
-use crate::wasi::context::RestrictedWasi;
+use crate::wasi::RestrictedWasi;
 
 /// Each message counts as at least this many bytes against the `log` limit.
 const MINIMUM_MESSAGE_COST: usize = 64;

@@ -8,18 +8,18 @@ pub mod cache;
 #[cfg(any(feature = "compiler", fuzzing))]
 mod cost;
 pub mod imports;
-mod source;
 
 use std::borrow::Cow;
+use std::mem;
 use std::path::{Path, PathBuf};
 
 use keyhost_components::Official;
 use keyhost_policy::grants::Grants;
 use keyhost_policy::kind::PluginKind;
-use keyhost_policy::limits::Limits;
+use keyhost_policy::limits::{Limit, Limits};
 use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::sha256::Digest;
-use keyhost_secrets::shown_text;
+use keyhost_secrets::{file, shown_text};
 use wasmtime::component::{Component, InstancePre, Linker};
 
 use crate::bindings::configuration::AnyPluginPre;
@@ -30,12 +30,15 @@ use crate::bindings::kms_provider::KmsProviderPre;
 use crate::bindings::kms_provider_v2::KmsProviderV2Pre;
 use crate::call_state::State;
 use crate::engine::Engine;
-use crate::host_api;
-use crate::wasi;
-#[cfg(feature = "compiler")]
-pub use ahead::{ensure_cached, precompile};
+use crate::{host_api, wasi};
 use cache::Cache;
 use imports::{Interface, InterfaceError};
+
+#[cfg(feature = "compiler")]
+pub use ahead::{ensure_cached, precompile};
+
+/// The start of the text that Git checks out in place of a file that Git LFS has not fetched.
+const LFS_POINTER: &[u8] = b"version https://git-lfs.github.com/spec/";
 
 /// Why a component was refused before it ran. Most messages include the file's path.
 #[derive(Debug, thiserror::Error)]
@@ -150,7 +153,7 @@ impl<'a> Request<'a> {
         }
         match self.official {
             Some(official) => Ok(official.bytes.into()),
-            None => source::read(self.path, self.limits)
+            None => read_file(self.path, self.limits)
                 .map(Cow::from)
                 .map_err(|problem| Refused::Source(self.path.to_owned(), problem)),
         }
@@ -292,4 +295,25 @@ pub fn kind_of(request: &Request<'_>) -> Result<PluginKind, Refused> {
     let interface = Interface::of(&request.read()?);
     let kind = interface.and_then(|interface| interface.kind(None));
     kind.map_err(|error| request.refused(error))
+}
+
+/// Reads a component's file, up to the limit `component_size`. The error is worded to follow
+/// the file's name.
+fn read_file(path: &Path, limits: &Limits) -> Result<Vec<u8>, String> {
+    let maximum = usize::try_from(limits.get(Limit::ComponentSize)).unwrap_or(usize::MAX);
+    let mut bytes = file::read(path, maximum).map_err(|error| {
+        let length = path.metadata().map_or(0, |metadata| metadata.len());
+        match limits.check(Limit::ComponentSize, length) {
+            Err(exceeded) => format!("is too large: {exceeded}"),
+            Ok(()) => format!("cannot be read: {error}"),
+        }
+    })?;
+    if bytes.starts_with(LFS_POINTER) {
+        let message = message!(
+            "is a Git LFS pointer",
+            help = "run `git lfs install` and `git lfs pull`"
+        );
+        return Err(message.to_string());
+    }
+    Ok(mem::take(&mut *bytes))
 }

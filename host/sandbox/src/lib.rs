@@ -16,6 +16,5 @@ mod network;
 pub mod observer;
 pub mod plugins;
 pub mod recipe;
-mod run;
 mod sandbox;
 mod wasi;

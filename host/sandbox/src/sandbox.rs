@@ -1,14 +1,23 @@
-//! The settings that a component runs with.
+//! Runs each call in a fresh Wasmtime store that enforces the component's limits.
 
 use std::sync::Arc;
 
 use keyhost_policy::grants::Grants;
-use keyhost_policy::limits::Limits;
+use keyhost_policy::limits::{Limit, Limits};
 use keyhost_policy::log::LogSink;
 use keyhost_storage::Bucket;
+use wasmtime::{Store, UpdateDeadline};
 
-use crate::engine::Engine;
+use crate::call_state::State;
+use crate::engine::{Engine, TICK};
+use crate::fault::Fault;
+use crate::network::MAXIMUM_BODY;
 use crate::observer::Observer;
+
+/// How many resources, such as requests, responses and their parts, a component with the `network`
+/// grant may hold at once. Each is at most as large as an HTTP body, and no other limit counts
+/// them.
+const MAXIMUM_RESOURCES: usize = 500;
 
 /// The limits, grants and host services of one component.
 #[derive(Clone)]
@@ -41,4 +50,61 @@ impl Sandbox {
             ..self.clone()
         }
     }
+
+    /// Runs `call` in a fresh store.
+    pub(crate) fn run<T, E>(
+        &self,
+        engine: &wasmtime::Engine,
+        call: impl FnOnce(&mut Store<State>) -> Result<T, E>,
+    ) -> Result<T, E>
+    where
+        E: From<Fault>,
+    {
+        let _clock = self
+            .engine
+            .run_clock()
+            .map_err(|error| Fault::internal(&error.into()))?;
+        let mut store = Store::new(engine, State::new(self));
+        store.limiter(|state| &mut state.meter);
+        store
+            .set_fuel(self.limits.get(Limit::Fuel))
+            .map_err(|error| Fault::internal(&error))?;
+        set_deadline(&mut store);
+        // Limit the size of a host call's arguments, because wasmtime copies them before any other
+        // limit applies.
+        let metadata = usize::try_from(self.limits.get(Limit::Metadata)).unwrap_or(usize::MAX);
+        store.set_hostcall_fuel(MAXIMUM_BODY.max(metadata.saturating_mul(2)));
+        if !self.grants.network.is_empty() {
+            store.data_mut().table.set_max_capacity(MAXIMUM_RESOURCES);
+        }
+        let result = call(&mut store);
+        store.data_mut().record_output();
+        let result = result?;
+        // Check the deadline once more. Epochs interrupt only running guest code, so a guest that
+        // was blocked in the host can return after its deadline.
+        let meter = &store.data().meter;
+        if meter.remaining_time().is_zero() {
+            return Err(Fault::Limit(meter.exceeded_without_value(Limit::Deadline)).into());
+        }
+        Ok(result)
+    }
+}
+
+/// Stops the guest at its deadline.
+fn set_deadline(store: &mut Store<State>) {
+    store.set_epoch_deadline(ticks(store.data()));
+    store.epoch_deadline_callback(|context| {
+        let meter = &context.data().meter;
+        if meter.remaining_time().is_zero() {
+            return Err(meter.exceeded_without_value(Limit::Deadline).into());
+        }
+        Ok(UpdateDeadline::Continue(ticks(context.data())))
+    });
+}
+
+fn ticks(state: &State) -> u64 {
+    let ticks = state.meter.remaining_time().as_millis() / TICK.as_millis();
+    u64::try_from(ticks)
+        .unwrap_or(u64::MAX / 2)
+        .saturating_add(1)
 }

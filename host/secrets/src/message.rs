@@ -3,24 +3,23 @@
 //! Untrusted text must go through [`shown_text::sanitize`](crate::shown_text::sanitize) before it
 //! becomes part of a message, so that it cannot add lines.
 
-mod explain;
-mod layout;
-mod macros;
-
 #[cfg(test)]
 mod tests;
 
-use std::fmt::Display;
-use std::mem;
+use std::fmt::{self, Display};
+use std::{io, mem};
 
 use serde::{Deserialize, Serialize};
 
-pub use explain::Explain;
-pub use layout::help_line;
+use crate::shown_text;
 
 pub use crate::__message as message;
 #[allow(deprecated)]
 pub use crate::compat::message::{arrange, one_line, sanitized_line, with_help, without_help};
+
+const INDENT: &str = "  ";
+
+const HELP: &str = "help: ";
 
 /// What failed, why, and what the user can do about it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,6 +32,39 @@ pub struct Message {
 impl std::error::Error for Message {}
 
 impl Message {
+    /// A message without advice. If `text` has indented lines, as a quoted diagnostic does, they
+    /// become its causes.
+    pub fn new(text: impl Display) -> Self {
+        Self::from_lines(text.to_string().lines())
+    }
+
+    /// Recovers a message from its text.
+    ///
+    /// This is the adapter for released interfaces that have only a `String` for a whole message,
+    /// such as an error variant. Everything else passes the [`Message`].
+    pub fn parse(text: &str) -> Self {
+        let mut lines = text.lines();
+        let summary = lines.next();
+        let advice = lines.clone().filter_map(|line| line.strip_prefix(HELP));
+        let causes = lines.filter(|line| !line.starts_with(HELP));
+        let message = Self::from_lines(summary.into_iter().chain(causes));
+        advice.fold(message, Self::help)
+    }
+
+    fn from_lines<'a>(mut lines: impl Iterator<Item = &'a str>) -> Self {
+        let mut message = Self {
+            summary: lines.next().unwrap_or_default().to_owned(),
+            ..Self::default()
+        };
+        for line in lines {
+            match line.strip_prefix(INDENT) {
+                Some(cause) => message.causes.push(cause.to_owned()),
+                None => message.last_line().extend(["\n", line]),
+            }
+        }
+        message
+    }
+
     /// Adds a cause, with its own causes and its advice.
     #[must_use]
     pub fn cause(mut self, cause: &(impl Explain + ?Sized)) -> Self {
@@ -103,6 +135,28 @@ impl Message {
     fn last_line(&mut self) -> &mut String {
         self.causes.last_mut().unwrap_or(&mut self.summary)
     }
+
+    /// Indents the causes, so that they stay below the summary when it becomes a cause itself.
+    #[must_use]
+    pub fn nested(mut self) -> Self {
+        for cause in &mut self.causes {
+            cause.insert_str(0, INDENT);
+        }
+        self
+    }
+
+    /// The text on one line, for a JSON field or a row of a report.
+    pub fn one_line(&self) -> String {
+        let causes = self.causes.iter().flat_map(|cause| [": ", cause]);
+        let advice = self.advice.iter().flat_map(|advice| ["; ", advice]);
+        let parts = [&*self.summary].into_iter().chain(causes).chain(advice);
+        parts.collect()
+    }
+
+    /// Like [`Message::one_line`], for a message that contains untrusted text.
+    pub fn sanitized_line(&self) -> String {
+        shown_text::sanitize(&self.one_line())
+    }
 }
 
 /// Quotes a word of a suggested shell command, if necessary.
@@ -116,4 +170,110 @@ pub fn shell_word(word: &str) -> String {
         true => word.to_owned(),
         false => format!("'{}'", word.replace('\'', r"'\''")),
     }
+}
+
+/// The summary, an indented line per cause, then a line per piece of advice.
+impl Display for Message {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.summary)?;
+        for cause in &self.causes {
+            write!(formatter, "\n{INDENT}{cause}")?;
+        }
+        (self.advice.iter()).try_for_each(|advice| write!(formatter, "\n{}", help_line(advice)))
+    }
+}
+
+/// The line for a piece of advice, which may also follow a command that succeeded.
+pub fn help_line(advice: &str) -> String {
+    format!("{HELP}{advice}")
+}
+
+/// An error or warning that may have advice. Its `Display` prints the same message.
+pub trait Explain {
+    /// The summary, causes and advice, including those of the errors that this one wraps.
+    fn explain(&self) -> Message;
+}
+
+impl Explain for Message {
+    fn explain(&self) -> Message {
+        self.clone()
+    }
+}
+
+/// Text has no advice.
+impl Explain for str {
+    fn explain(&self) -> Message {
+        Message::new(self)
+    }
+}
+
+impl Explain for String {
+    fn explain(&self) -> Message {
+        Message::new(self)
+    }
+}
+
+/// An I/O error has advice if it was created from a [`Message`].
+impl Explain for io::Error {
+    fn explain(&self) -> Message {
+        let message = self.get_ref().and_then(|inner| inner.downcast_ref());
+        message.cloned().unwrap_or_else(|| Message::new(self))
+    }
+}
+
+impl<T: Explain + ?Sized> Explain for &T {
+    fn explain(&self) -> Message {
+        T::explain(self)
+    }
+}
+
+impl<T: Explain + ?Sized> Explain for &mut T {
+    fn explain(&self) -> Message {
+        T::explain(self)
+    }
+}
+
+impl<T: Explain + ?Sized> Explain for Box<T> {
+    fn explain(&self) -> Message {
+        T::explain(self)
+    }
+}
+
+/// Builds a [`Message`] from the arguments of `format!`, followed by any
+/// number of these, each of which calls the method of that name:
+///
+/// - `cause = ERROR` and `then = ERROR`, for anything that implements `Explain`
+/// - `causes = ITERATOR`
+/// - `help = "FORMAT", ARGUMENTS…`
+///
+/// Pass an error as `cause` or `then`. Inside the format string, its advice would become text.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! __message {
+    ($text:literal $($rest:tt)*) => {
+        $crate::__message!(@format [$crate::message::Message::new] [$text] $($rest)*)
+    };
+
+    // Collects the arguments of a format string, up to the next keyword.
+    (@format [$($call:tt)*] [$($format:tt)*] $(, $($keyword:ident = $($rest:tt)*)?)?) => {
+        $crate::__message!(
+            @next [$($call)*(::std::format!($($format)*))] $($($keyword = $($rest)*)?)?
+        )
+    };
+    (@format $call:tt [$($format:tt)*], $argument:expr $(, $($rest:tt)*)?) => {
+        $crate::__message!(@format $call [$($format)*, $argument] $(, $($rest)*)?)
+    };
+
+    (@next [$($message:tt)*]) => {
+        $($message)*
+    };
+    (@next [$($message:tt)*] help = $text:literal $($rest:tt)*) => {
+        $crate::__message!(@format [$($message)*.help] [$text] $($rest)*)
+    };
+    (@next [$($message:tt)*] causes = $causes:expr $(, $($rest:tt)*)?) => {
+        $crate::__message!(@next [$($message)*.causes($causes)] $($($rest)*)?)
+    };
+    (@next [$($message:tt)*] $method:ident = $error:expr $(, $($rest:tt)*)?) => {
+        $crate::__message!(@next [$($message)*.$method(&$error)] $($($rest)*)?)
+    };
 }

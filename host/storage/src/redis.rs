@@ -1,23 +1,22 @@
 //! The Redis store.
 
-mod address;
 mod failure;
-mod name;
 #[cfg(test)]
 mod tests;
-mod tls;
 
-use keyhost_secrets::shown_text;
 use std::collections::BTreeSet;
-use std::fmt;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
+use std::{fmt, mem};
 
+use keyhost_secrets::{file, shown_text};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode, utf8_percent_encode};
 use redis::{
-    Client, ClientTlsConfig, Cmd, Connection, ConnectionLike, FromRedisValue, RedisError,
-    TlsCertificates, cmd,
+    Client, ClientTlsConfig, Cmd, Connection, ConnectionAddr, ConnectionInfo, ConnectionLike,
+    FromRedisValue, IntoConnectionInfo, RedisError, TlsCertificates, cmd, parse_redis_url,
 };
+use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use crate::error::{MAXIMUM_VALUE_LENGTH, StorageError, check_length};
@@ -27,6 +26,13 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A hint for how many keys the server examines in one `SCAN` call.
 const SCAN_COUNT: usize = 1000;
+
+/// The characters to percent-encode. They include the separator `:` and every character that is
+/// special in a `SCAN` pattern.
+const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
+
+/// The size limit of a PEM file: several times the size of a system's CA bundle.
+const MAXIMUM_PEM_SIZE: usize = 8 << 20;
 
 /// A store on a single Redis server (not a cluster). Values are stored under `keyhost:BUCKET:KEY`,
 /// with the bucket and key percent-encoded.
@@ -48,11 +54,10 @@ impl RedisStorage {
     /// scheme selects TLS, and verifies the server against the system's root certificates. The
     /// first operation opens the connection.
     pub fn new(url: &str) -> Result<Self, StorageError> {
-        let info = address::parse(url)?;
-        let place = address::host_and_port(info.addr());
-        let client =
-            Client::open(info).map_err(|_| address::invalid_url("the URL is malformed"))?;
-        if address::is_tls(client.get_connection_info().addr()) {
+        let info = parse_url(url)?;
+        let place = host_and_port(info.addr());
+        let client = Client::open(info).map_err(|_| invalid_url("the URL is malformed"))?;
+        if is_tls(client.get_connection_info().addr()) {
             install_crypto_provider();
         }
         Ok(Self {
@@ -75,7 +80,7 @@ impl RedisStorage {
     pub fn with_ca(mut self, path: &Path) -> Result<Self, StorageError> {
         let unusable = |reason: String| StorageError::Authority(shown_text::path(path), reason);
         self.require_tls()?;
-        let pem = tls::read_pem::<CertificateDer<'_>>(path, "certificate").map_err(unusable)?;
+        let pem = read_pem::<CertificateDer<'_>>(path, "certificate").map_err(unusable)?;
         self.certificates.root_cert = Some(pem);
         self.rebuild_client()
             .map_err(|_| unusable("the file contains an invalid certificate".to_owned()))
@@ -97,9 +102,9 @@ impl RedisStorage {
             StorageError::Unavailable(place.clone(), reason)
         };
         self.certificates.client_tls = Some(ClientTlsConfig {
-            client_cert: tls::read_pem::<CertificateDer<'_>>(certificate, "certificate")
+            client_cert: read_pem::<CertificateDer<'_>>(certificate, "certificate")
                 .map_err(|reason| unusable(certificate, reason))?,
-            client_key: tls::read_pem::<PrivateKeyDer<'_>>(key, "unencrypted private key")
+            client_key: read_pem::<PrivateKeyDer<'_>>(key, "unencrypted private key")
                 .map_err(|reason| unusable(key, reason))?,
         });
         self.rebuild_client()
@@ -107,9 +112,9 @@ impl RedisStorage {
     }
 
     fn require_tls(&self) -> Result<(), StorageError> {
-        match address::is_tls(self.client.get_connection_info().addr()) {
+        match is_tls(self.client.get_connection_info().addr()) {
             true => Ok(()),
-            false => Err(address::invalid_url("a certificate file needs rediss://")),
+            false => Err(invalid_url("a certificate file needs rediss://")),
         }
     }
 
@@ -167,7 +172,7 @@ impl RedisStorage {
 
 impl Storage for RedisStorage {
     fn get(&self, bucket: &str, key: &str) -> Result<Option<Vec<u8>>, StorageError> {
-        let name = name::encode(bucket, key);
+        let name = encode_name(bucket, key);
         let prefix: Vec<u8> =
             self.execute(cmd("GETRANGE").arg(&name).arg(0).arg(MAXIMUM_VALUE_LENGTH))?;
         // GETRANGE bounds the response size, but returns the same for a missing key and an empty
@@ -183,26 +188,26 @@ impl Storage for RedisStorage {
 
     fn set(&self, bucket: &str, key: &str, value: &[u8]) -> Result<(), StorageError> {
         check_length(&self.place, value)?;
-        self.execute(cmd("SET").arg(name::encode(bucket, key)).arg(value))
+        self.execute(cmd("SET").arg(encode_name(bucket, key)).arg(value))
     }
 
     fn set_if_absent(&self, bucket: &str, key: &str, value: &[u8]) -> Result<bool, StorageError> {
         check_length(&self.place, value)?;
-        let name = name::encode(bucket, key);
+        let name = encode_name(bucket, key);
         let reply: Option<String> = self.execute(cmd("SET").arg(name).arg(value).arg("NX"))?;
         Ok(reply.is_some())
     }
 
     fn delete(&self, bucket: &str, key: &str) -> Result<(), StorageError> {
-        self.execute(cmd("DEL").arg(name::encode(bucket, key)))
+        self.execute(cmd("DEL").arg(encode_name(bucket, key)))
     }
 
     fn exists(&self, bucket: &str, key: &str) -> Result<bool, StorageError> {
-        self.execute(cmd("EXISTS").arg(name::encode(bucket, key)))
+        self.execute(cmd("EXISTS").arg(encode_name(bucket, key)))
     }
 
     fn keys(&self, bucket: &str) -> Result<Vec<String>, StorageError> {
-        let pattern = name::pattern(bucket);
+        let pattern = name_pattern(bucket);
         // Collect into a set, because SCAN can return a key more than once.
         let mut keys = BTreeSet::new();
         let mut cursor = 0;
@@ -214,7 +219,7 @@ impl Storage for RedisStorage {
                 .arg("COUNT")
                 .arg(SCAN_COUNT);
             let (next, names): (u64, Vec<Vec<u8>>) = self.execute(&scan)?;
-            keys.extend(names.iter().filter_map(|name| name::decode(bucket, name)));
+            keys.extend(names.iter().filter_map(|name| decode_name(bucket, name)));
             if next == 0 {
                 return Ok(keys.into_iter().collect());
             }
@@ -238,4 +243,76 @@ impl fmt::Debug for RedisStorage {
 fn install_crypto_provider() {
     // An error means that the process has already installed one.
     let _ = rustls::crypto::ring::default_provider().install_default();
+}
+
+/// Parses a Redis URL, which can contain a password.
+fn parse_url(url: &str) -> Result<ConnectionInfo, StorageError> {
+    // Discard the parsers' errors, because they could quote the password.
+    let url = parse_redis_url(url).ok_or_else(|| invalid_url("the URL is malformed"))?;
+    if !matches!(url.scheme(), "redis" | "rediss") {
+        return Err(invalid_url("the scheme must be redis:// or rediss://"));
+    }
+    if url.fragment().is_some() {
+        return Err(invalid_url("the URL must not have a fragment (#)"));
+    }
+    url.into_connection_info()
+        .map_err(|_| invalid_url("invalid host, port or database number"))
+}
+
+fn host_and_port(address: &ConnectionAddr) -> String {
+    match address {
+        ConnectionAddr::Tcp(host, port) | ConnectionAddr::TcpTls { host, port, .. } => {
+            if host.contains(':') {
+                format!("[{host}]:{port}")
+            } else {
+                format!("{host}:{port}")
+            }
+        }
+        _ => "the Redis server".to_owned(),
+    }
+}
+
+fn is_tls(address: &ConnectionAddr) -> bool {
+    matches!(address, ConnectionAddr::TcpTls { .. })
+}
+
+fn invalid_url(reason: &str) -> StorageError {
+    StorageError::Address(reason.to_owned())
+}
+
+/// The name of a key on the server: `keyhost:BUCKET:KEY`.
+fn encode_name(bucket: &str, key: &str) -> String {
+    format!(
+        "{}{}",
+        name_prefix(bucket),
+        utf8_percent_encode(key, ENCODED)
+    )
+}
+
+/// A `SCAN` pattern that matches the names of one bucket.
+fn name_pattern(bucket: &str) -> String {
+    format!("{}*", name_prefix(bucket))
+}
+
+/// Extracts the key from a name. Returns `None` unless [`encode_name`] would produce exactly that
+/// name for this bucket.
+fn decode_name(bucket: &str, name: &[u8]) -> Option<String> {
+    let encoded = name.strip_prefix(name_prefix(bucket).as_bytes())?;
+    let key = percent_decode(encoded).decode_utf8().ok()?.into_owned();
+    (encode_name(bucket, &key).as_bytes() == name).then_some(key)
+}
+
+fn name_prefix(bucket: &str) -> String {
+    format!("keyhost:{}:", utf8_percent_encode(bucket, ENCODED))
+}
+
+/// Reads a PEM file that contains at least one `T`, called `item` in the error.
+fn read_pem<T: PemObject>(path: &Path, item: &str) -> Result<Vec<u8>, String> {
+    let mut pem = file::read_stream(path, MAXIMUM_PEM_SIZE).map_err(|error| error.to_string())?;
+    let bom = "\u{feff}".as_bytes();
+    if pem.starts_with(bom) {
+        pem.drain(..bom.len());
+    }
+    T::from_pem_slice(&pem).map_err(|_| format!("the file contains no {item}"))?;
+    Ok(mem::take(&mut *pem))
 }

@@ -4,11 +4,9 @@
 //! every level, or calls that pass a thousand values. Costs are in bytes unless stated otherwise.
 //! The cost constants are measurements of wasmtime 48, rounded up.
 
-mod data;
 mod function;
 mod interface;
 mod module;
-mod parts;
 
 use wasmparser::types::TypesRef;
 use wasmparser::{

@@ -1,9 +1,10 @@
 //! Calls to ephemeral resources.
 
-mod private;
+use std::collections::BTreeSet;
 
 use keyhost_policy::descriptor::{AttributeType, Output};
 use keyhost_policy::limits::Limit;
+use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text::sanitize;
 use serde_json::{Map, Value};
 use wasmtime::Store;
@@ -17,6 +18,8 @@ use crate::call_state::State;
 use crate::derivation::Text;
 
 pub use guest::Lease;
+
+const MARKER: &str = "keyhost secrets:";
 
 /// A part of a secret string.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -125,12 +128,12 @@ impl Component {
 /// The part of a lease's private state that the component returned.
 #[doc(hidden)]
 pub fn own_state(private: &str) -> &str {
-    private::split(private).1
+    split_private(private).1
 }
 
 /// Recalls the secrets that the component saw in earlier calls, and returns its own state.
 fn resume<'a>(private: &'a str, store: &mut Store<State>) -> &'a str {
-    let (secrets, own) = private::split(private);
+    let (secrets, own) = split_private(private);
     for secret in &secrets {
         store.data_mut().note_visible(secret);
     }
@@ -142,7 +145,53 @@ fn finish_lease(lease: Lease, store: &mut Store<State>) -> wasmtime::Result<Leas
     let state = store.data_mut();
     (state.meter).check(Limit::Metadata, lease.private.len() as u64)?;
     Ok(Lease {
-        private: private::join(state.redactions.masked(), lease.private),
+        private: join_private(state.redactions.masked(), lease.private),
         ..lease
     })
+}
+
+/// Combines the secrets that a component has seen with its own state.
+///
+/// Each call has a new instance, so the host would forget which secrets a component saw in `open`.
+/// It therefore puts them before the component's own state, and takes them off for the next call.
+fn join_private<'a>(secrets: impl Iterator<Item = &'a [u8]>, own: String) -> String {
+    let secrets = BTreeSet::from_iter(secrets);
+    if secrets.is_empty() && !own.starts_with(MARKER) {
+        return own;
+    }
+    let encoded = Vec::from_iter(secrets.into_iter().map(hex::encode));
+    format!("{MARKER}{}\n{own}", encoded.join(" "))
+}
+
+/// The inverse of [`join_private`]. Any other string is a component's own state.
+fn split_private(private: &str) -> (Vec<Secret>, &str) {
+    let parts = private
+        .strip_prefix(MARKER)
+        .and_then(|it| it.split_once('\n'));
+    let (encoded, own) = parts.unwrap_or(("", private));
+    let secrets = encoded.split_whitespace().flat_map(hex::decode);
+    (secrets.map(Secret::new).collect(), own)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{MARKER, join_private, split_private};
+
+    #[test]
+    fn a_component_gets_back_exactly_its_own_state() {
+        let imitation = format!("{MARKER}00\nrest");
+        for own in ["", "a\nb", MARKER, &imitation] {
+            for secrets in [&[][..], &[&b"one"[..], b"two \n"]] {
+                let private = join_private(secrets.iter().copied(), own.to_owned());
+                let (found, rest) = split_private(&private);
+                assert_eq!(rest, own);
+                assert_eq!(Vec::from_iter(found.iter().map(|it| it.expose())), secrets);
+            }
+        }
+    }
+
+    #[test]
+    fn a_state_without_secrets_is_unchanged() {
+        assert_eq!(join_private([].into_iter(), "id".to_owned()), "id");
+    }
 }

@@ -1,9 +1,14 @@
 //! The compile cost of the sections of core modules, in bytes, except for function bodies.
 
-use wasmparser::types::TypesRef;
-use wasmparser::{CompositeInnerType, ElementItems, ExternalKind, Payload};
+use std::collections::BTreeMap;
 
-use super::data;
+use wasmparser::types::{EntityType, TypesRef};
+use wasmparser::{
+    CompositeInnerType, ConstExpr, DataKind, DataSectionReader, ElementItems, ExternalKind,
+    Operator, Payload,
+};
+
+use crate::engine::maximum_sparse_image;
 
 /// The cost of each signature's trampoline.
 const SIGNATURE: u64 = 10 << 10;
@@ -44,6 +49,13 @@ const INSTANCE_TABLE: u64 = 256;
 /// The cost of the bookkeeping for a memory in an instance. The pages are not included, because
 /// they count against the `memory` limit.
 const INSTANCE_MEMORY: u64 = 4 << 10;
+
+/// The cost of a segment that generated code copies at instantiation.
+const COPIED_SEGMENT: u64 = 36 << 10;
+
+/// How many copies of a memory image exist: one each in the compiler, in its output and in the
+/// loaded program.
+const COPIES: u64 = 3;
 
 /// The cost of a section, in bytes.
 #[derive(Default)]
@@ -101,7 +113,7 @@ pub(super) fn estimate(
             }
         }
         Payload::DataSection(section) => {
-            add(1, data::estimate(section, types, file_size)?, 0);
+            add(1, estimate_data(section, types, file_size)?, 0);
             add(section.count().into(), 0, FIELD);
         }
         Payload::ElementSection(section) => {
@@ -118,4 +130,71 @@ pub(super) fn estimate(
         _ => {}
     }
     Ok(cost)
+}
+
+/// The address range of a memory's initial data, and the number of data bytes in it.
+struct Image {
+    start: u64,
+    end: u64,
+    content: u64,
+}
+
+/// Estimates the cost of a data section, in bytes. Wasmtime builds an image of each memory. If the
+/// location of any segment is not known statically, it generates code to copy every segment
+/// instead.
+fn estimate_data(
+    section: &DataSectionReader<'_>,
+    types: Option<TypesRef<'_>>,
+    file_size: usize,
+) -> wasmparser::Result<u64> {
+    let Some(types) = types else { return Ok(0) };
+    let mut imports = types.core_imports().into_iter().flatten();
+    let mut uses_images = !imports.any(|(_, _, ty)| matches!(ty, EntityType::Memory(_)));
+    let mut images = BTreeMap::<u32, Image>::new();
+    let mut segments = 0_u64;
+    for segment in section.clone() {
+        let segment = segment?;
+        if let DataKind::Active {
+            memory_index,
+            offset_expr,
+        } = segment.kind
+        {
+            segments += 1;
+            let Some(start) = constant(&offset_expr) else {
+                uses_images = false;
+                continue;
+            };
+            let length = segment.data.len() as u64;
+            let image = images.entry(memory_index).or_insert(Image {
+                start,
+                end: start,
+                content: 0,
+            });
+            image.start = image.start.min(start);
+            image.end = image.end.max(start + length);
+            image.content += length;
+        }
+    }
+    uses_images &= images.iter().all(|(memory, image)| {
+        let size = image.end - image.start;
+        *memory < types.memory_count()
+            && image.end <= types.memory_at(*memory).initial << 16
+            && (size < maximum_sparse_image(file_size) || size < 2 * image.content)
+    });
+    if uses_images {
+        let sizes = images.values().map(|image| image.end - image.start);
+        Ok(sizes.sum::<u64>() * COPIES)
+    } else {
+        Ok(segments * COPIED_SEGMENT)
+    }
+}
+
+fn constant(expression: &ConstExpr<'_>) -> Option<u64> {
+    let mut operators = expression.get_operators_reader();
+    let first = operators.read().ok()?;
+    let last = operators.read().ok()?;
+    match (first, last) {
+        (Operator::I32Const { value }, Operator::End) => Some(u64::from(value.cast_unsigned())),
+        _ => None,
+    }
 }

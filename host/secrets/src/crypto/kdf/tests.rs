@@ -3,7 +3,7 @@ use std::process::Command;
 
 use argon2::{AssociatedData, ParamsBuilder};
 
-use super::{Algorithm, HashFunction, Kdf, Secret, argon2id};
+use super::{Algorithm, HashFunction, Kdf, Secret, derive_argon2id};
 
 fn derive(kdf: &Kdf, input: &[u8]) -> String {
     hex::encode(kdf.derive(&Secret::from(input)).expect("a key").expose())
@@ -33,7 +33,7 @@ fn argon2id_matches_rfc_9106_section_5_3() {
         .data(data)
         .build();
     let mut tag = [0; 32];
-    argon2id::derive(
+    derive_argon2id(
         &[3; 8],
         params.expect("parameters"),
         &[1; 32],
