@@ -8,6 +8,7 @@ use serde_json::Value;
 use crate::case::Cases;
 use crate::check::{Finding, Outcome, completed};
 use crate::context::{Context, Options, with_decryption};
+use crate::generated::unquoted;
 use crate::kms::StoredParts;
 use crate::subject::{FailureKind, Kms, Settings, Subject};
 
@@ -142,14 +143,7 @@ fn lost_part(
     };
     let fixed = new.description(after)?["fixed_unwrap_fields"].take();
     let fixed = fixed.as_object().into_iter().flatten();
-    let fixed = fixed.map(|(name, value)| {
-        (
-            name.clone(),
-            value
-                .as_str()
-                .map_or_else(|| value.to_string(), str::to_owned),
-        )
-    });
+    let fixed = fixed.map(|(name, value)| (name.clone(), unquoted(value)));
     let sent: Vec<_> = kept.fields.into_iter().chain(fixed).collect();
     // A value may move to another field only if the new request has no field with its old name.
     let is_sent = |name: &String, value: &String| match sent.iter().find(|(other, _)| other == name)

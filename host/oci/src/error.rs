@@ -60,6 +60,7 @@ impl ErrorKind {
 #[derive(Clone, Debug)]
 pub struct Error {
     kind: ErrorKind,
+    /// The summary, then the distinct causes.
     lines: Vec<String>,
     help: Option<String>,
     /// The HTTP status, if the registry responded with one that has no [`ErrorKind`] of its own.
@@ -118,7 +119,8 @@ impl fmt::Display for Error {
 
 impl Explain for Error {
     fn explain(&self) -> Message {
-        Message::new(self.lines.join("\n  ")).or_help(self.help.as_deref())
+        let message = Message::new(&self.lines[0]).causes(&self.lines[1..]);
+        message.or_help(self.help.as_deref())
     }
 }
 

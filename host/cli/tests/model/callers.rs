@@ -27,49 +27,29 @@ use proptest::strategy::Strategy;
 
 use self::case::{Case, ZONES};
 use self::plan::{Action, Stage};
-use crate::failure::Counterexample;
-use crate::runner::{Situations, Suite};
+use crate::runner::Suite;
 
-pub(crate) struct Callers;
+pub(crate) const CALLERS: Suite<Case, Stage, Action> = Suite {
+    name: "callers",
+    cases: || generate::case().boxed(),
+    plan: plan::plan,
+    action: |stage| &stage.action,
+    situations: coverage::situations,
+    perform: world::run,
+    describe,
+};
 
-impl Suite for Callers {
-    const NAME: &str = "callers";
-    type Case = Case;
-    type Stage = Stage;
-    type Action = Action;
-
-    fn cases() -> impl Strategy<Value = Case> {
-        generate::case()
+fn describe(stages: &[Stage]) -> Vec<String> {
+    let repository = &stages[0].model.repository;
+    let mut lines = vec![format!("{:?}", repository.tree)];
+    for (zone, config) in repository.zones() {
+        lines.push(format!("{}/keyhost.hcl: {config:?}", ZONES[zone]));
     }
-
-    fn plan(case: &Case) -> Vec<Stage> {
-        plan::plan(case)
+    for module in &repository.modules {
+        let declaration = module
+            .declared_in
+            .map(|zone| format!(": locations declared in {}/keyhost.hcl", ZONES[zone]));
+        lines.push(module.directory() + &declaration.unwrap_or_default());
     }
-
-    fn action(stage: &Stage) -> &Action {
-        &stage.action
-    }
-
-    fn situations(stages: &[Stage]) -> Situations {
-        coverage::situations(stages)
-    }
-
-    fn run(stages: &[Stage]) -> Result<(), Counterexample<Stage>> {
-        world::run(stages)
-    }
-
-    fn describe(stages: &[Stage]) -> Vec<String> {
-        let repository = &stages[0].model.repository;
-        let mut lines = vec![format!("{:?}", repository.tree)];
-        for (zone, config) in repository.zones() {
-            lines.push(format!("{}/keyhost.hcl: {config:?}", ZONES[zone]));
-        }
-        for module in &repository.modules {
-            let declaration = module
-                .declared_in
-                .map(|zone| format!(": locations declared in {}/keyhost.hcl", ZONES[zone]));
-            lines.push(module.directory() + &declaration.unwrap_or_default());
-        }
-        lines
-    }
+    lines
 }

@@ -43,46 +43,21 @@ mod team;
 mod transcript;
 mod world;
 
-use keyhost_secrets::threads::cores;
-
-use crate::age::Age;
-use crate::callers::Callers;
-use crate::runner::Suite;
-use crate::sources::Sources;
-use crate::team::Team;
-
-/// Runs each seed, after checking that its case still covers the situation that it was chosen for.
-fn run_fixed<S: Suite>(seeds: &[(u64, &str)]) {
-    for (seed, situation) in seeds {
-        let reaches = |seed: &u64| runner::situations::<S>(*seed).contains(situation);
-        assert!(
-            reaches(seed),
-            "seed {seed} no longer reaches \"{situation}\"\nhelp: use one of {:?}",
-            (0..1000).filter(reaches).take(5).collect::<Vec<_>>()
-        );
-    }
-    let mut seeds: Vec<_> = seeds.iter().map(|(seed, _)| *seed).collect();
-    seeds.dedup();
-    runner::run::<S>(&seeds, 1);
-}
-
-fn run_generated<S: Suite>() {
-    let count = runner::setting("KEYHOST_SEQUENCES").unwrap_or(1);
-    let first = runner::setting("KEYHOST_FIRST_SEED").unwrap_or(0);
-    let seeds: Vec<_> = (first..first + count).collect();
-    runner::run::<S>(&seeds, cores());
-}
+use crate::age::AGE;
+use crate::callers::CALLERS;
+use crate::sources::SOURCES;
+use crate::team::TEAM;
 
 #[test]
 #[ignore = "takes hours: `make sequences`"]
 fn generated_age_sequences_satisfy_the_invariants() {
-    run_generated::<Age>();
+    AGE.run_generated();
 }
 
 #[test]
 #[ignore = "takes hours: `make sequences`"]
 fn generated_team_sequences_satisfy_the_invariants() {
-    run_generated::<Team>();
+    TEAM.run_generated();
 }
 
 #[test]
@@ -100,19 +75,19 @@ fn a_conversion_can_be_completed_after_a_fault() {
 #[test]
 #[ignore = "takes hours: `make sequences`"]
 fn generated_sources_sequences_satisfy_the_invariants() {
-    run_generated::<Sources>();
+    SOURCES.run_generated();
 }
 
 #[test]
 #[ignore = "takes hours: `make sequences`"]
 fn generated_callers_sequences_satisfy_the_invariants() {
-    run_generated::<Callers>();
+    CALLERS.run_generated();
 }
 
 #[test]
 #[ignore = "runs a model: `make test-all`"]
 fn the_download_directory_does_not_change_the_readers() {
-    run_fixed::<Age>(&[
+    AGE.run_fixed(&[
         (2, coverage::DOWNLOAD_DECOY),
         (12, coverage::DOWNLOAD_NESTED),
         (17, coverage::DOWNLOAD_DEPENDENCY),
@@ -122,7 +97,7 @@ fn the_download_directory_does_not_change_the_readers() {
 #[test]
 #[ignore = "runs a model: `make test-all`"]
 fn exec_never_drops_its_variables_when_the_configuration_is_edited() {
-    run_fixed::<Age>(&[
+    AGE.run_fixed(&[
         (4, coverage::TOUCH_WITH_INPUT),
         (7, coverage::CHANGE_REFUSED),
         (9, coverage::TOUCH_WITH_INPUT),
@@ -133,7 +108,7 @@ fn exec_never_drops_its_variables_when_the_configuration_is_edited() {
 #[test]
 #[ignore = "runs a model: `make test-all`"]
 fn status_and_rekey_account_for_every_module() {
-    run_fixed::<Age>(&[
+    AGE.run_fixed(&[
         (6, coverage::UNKNOWN_BESIDE_UNIT),
         (6, coverage::CLONED_STACK),
         (11, coverage::REKEY_DECLARED),
@@ -143,7 +118,7 @@ fn status_and_rekey_account_for_every_module() {
 #[test]
 #[ignore = "runs a model: `make test-all`"]
 fn committed_encryption_blocks_and_workspaces_give_states_the_configured_readers() {
-    run_fixed::<Age>(&[
+    AGE.run_fixed(&[
         (8, coverage::PLAIN),
         (8, coverage::REKEY_BLOCK),
         (8, coverage::WORKSPACE_READERS),
@@ -153,7 +128,7 @@ fn committed_encryption_blocks_and_workspaces_give_states_the_configured_readers
 #[test]
 #[ignore = "runs a model: `make test-all`"]
 fn states_move_to_a_new_nested_configuration() {
-    run_fixed::<Age>(&[
+    AGE.run_fixed(&[
         (24, coverage::REKEY_PARENT_KEY),
         (38, coverage::PARENT_KEY_REFUSED),
         (38, coverage::MIGRATION),

@@ -28,47 +28,27 @@ use proptest::strategy::Strategy;
 
 use self::case::Case;
 use self::plan::{Action, Stage};
-use crate::failure::Counterexample;
-use crate::runner::{Situations, Suite};
+use crate::runner::Suite;
 
-pub(crate) struct Sources;
+pub(crate) const SOURCES: Suite<Case, Stage, Action> = Suite {
+    name: "sources",
+    cases: || generate::case().boxed(),
+    plan: plan::plan,
+    action: |stage| &stage.action,
+    situations: coverage::situations,
+    perform: world::run,
+    describe,
+};
 
-impl Suite for Sources {
-    const NAME: &str = "sources";
-    type Case = Case;
-    type Stage = Stage;
-    type Action = Action;
-
-    fn cases() -> impl Strategy<Value = Case> {
-        generate::case()
-    }
-
-    fn plan(case: &Case) -> Vec<Stage> {
-        plan::plan(case)
-    }
-
-    fn action(stage: &Stage) -> &Action {
-        &stage.action
-    }
-
-    fn situations(stages: &[Stage]) -> Situations {
-        coverage::situations(stages)
-    }
-
-    fn run(stages: &[Stage]) -> Result<(), Counterexample<Stage>> {
-        world::run(stages)
-    }
-
-    fn describe(stages: &[Stage]) -> Vec<String> {
-        let model = &stages[stages.len() - 1].model;
-        let configs = [
-            ("the parent configuration", model.parent),
-            ("the consumer's configuration", Some(model.config)),
-            ("the committed block", model.block),
-        ];
-        configs
-            .into_iter()
-            .filter_map(|(name, config)| Some(format!("{name}, at the end: {:?}", config?)))
-            .collect()
-    }
+fn describe(stages: &[Stage]) -> Vec<String> {
+    let model = &stages[stages.len() - 1].model;
+    let configs = [
+        ("the parent configuration", model.parent),
+        ("the consumer's configuration", Some(model.config)),
+        ("the committed block", model.block),
+    ];
+    configs
+        .into_iter()
+        .filter_map(|(name, config)| Some(format!("{name}, at the end: {:?}", config?)))
+        .collect()
 }

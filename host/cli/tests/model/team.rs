@@ -37,51 +37,36 @@ use proptest::strategy::Strategy;
 
 use self::case::Case;
 use self::plan::{Action, Stage};
-use crate::failure::Counterexample;
-use crate::runner::{Situations, Suite};
+use crate::runner::Suite;
 
-/// Invariants 10 and 11 are slow to check, so most fixed seeds turn off `CHECKS_ACCESS`.
-pub(crate) struct Team<const CHECKS_ACCESS: bool = true>;
+pub(crate) const TEAM: Suite<Case, Stage, Action> = Suite {
+    name: "team",
+    cases: || generate::case().boxed(),
+    plan: |case| plan::plan(case, true),
+    action: |stage| &stage.action,
+    situations: coverage::situations,
+    perform: world::run,
+    describe,
+};
 
-impl<const CHECKS_ACCESS: bool> Suite for Team<CHECKS_ACCESS> {
-    const NAME: &str = "team";
-    type Case = Case;
-    type Stage = Stage;
-    type Action = Action;
+/// Leaves out invariants 10 and 11, which are slow to check. Most fixed seeds use it.
+const QUICK_TEAM: Suite<Case, Stage, Action> = Suite {
+    plan: |case| plan::plan(case, false),
+    ..TEAM
+};
 
-    fn cases() -> impl Strategy<Value = Case> {
-        generate::case()
+fn describe(stages: &[Stage]) -> Vec<String> {
+    let repository = &stages[0].model.repository;
+    let mut lines = vec![format!(
+        "{:?}, {} checkouts",
+        repository.layout, repository.checkouts
+    )];
+    for (index, module) in repository.modules.iter().enumerate() {
+        lines.push(format!(
+            "{}: {:?}",
+            repository.directory(index),
+            module.kind
+        ));
     }
-
-    fn plan(case: &Case) -> Vec<Stage> {
-        plan::plan(case, CHECKS_ACCESS)
-    }
-
-    fn action(stage: &Stage) -> &Action {
-        &stage.action
-    }
-
-    fn situations(stages: &[Stage]) -> Situations {
-        coverage::situations(stages)
-    }
-
-    fn run(stages: &[Stage]) -> Result<(), Counterexample<Stage>> {
-        world::run(stages)
-    }
-
-    fn describe(stages: &[Stage]) -> Vec<String> {
-        let repository = &stages[0].model.repository;
-        let mut lines = vec![format!(
-            "{:?}, {} checkouts",
-            repository.layout, repository.checkouts
-        )];
-        for (index, module) in repository.modules.iter().enumerate() {
-            lines.push(format!(
-                "{}: {:?}",
-                repository.directory(index),
-                module.kind
-            ));
-        }
-        lines
-    }
+    lines
 }

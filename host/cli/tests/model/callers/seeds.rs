@@ -1,12 +1,11 @@
 //! The seeds that every test run includes.
 
-use super::{Callers, coverage};
-use crate::run_fixed;
+use super::{CALLERS, coverage};
 
 #[test]
 #[ignore = "runs a model: `make test-all`"]
 fn the_spelling_of_a_command_does_not_change_the_readers() {
-    run_fixed::<Callers>(&[
+    CALLERS.run_fixed(&[
         (86, coverage::ALIAS),
         (86, coverage::INHERITED_OPTION),
         (86, coverage::INHERITED_WORKSPACE),
@@ -19,7 +18,7 @@ fn the_spelling_of_a_command_does_not_change_the_readers() {
 #[test]
 #[ignore = "runs a model: `make test-all`"]
 fn variables_and_exported_settings_select_the_modules_own_key() {
-    run_fixed::<Callers>(&[
+    CALLERS.run_fixed(&[
         (236, coverage::PRECEDENCE),
         (236, coverage::LOCATION_WINS),
         (236, coverage::EXPORTED_NEARER),
@@ -30,7 +29,7 @@ fn variables_and_exported_settings_select_the_modules_own_key() {
 #[test]
 #[ignore = "runs a model: `make test-all`"]
 fn sparse_checkouts_and_submodules_never_get_an_outer_key() {
-    run_fixed::<Callers>(&[
+    CALLERS.run_fixed(&[
         (2508, coverage::SUBMODULE_REFUSED),
         (2433, coverage::SPARSE_NEARER),
         (2433, coverage::SPARSE_OTHER),
@@ -41,7 +40,7 @@ fn sparse_checkouts_and_submodules_never_get_an_outer_key() {
 #[test]
 #[ignore = "runs a model: `make test-all`"]
 fn neither_a_missing_repository_nor_a_directorys_name_changes_the_key() {
-    run_fixed::<Callers>(&[
+    CALLERS.run_fixed(&[
         (105, coverage::NO_GIT_SIBLING),
         (105, coverage::NO_GIT_BELOW),
         (105, coverage::DIGITS_PLANTED),

@@ -1,18 +1,17 @@
 //! The seeds that every test run includes.
 
-use super::{Sources, coverage};
-use crate::run_fixed;
+use super::{SOURCES, coverage};
 
 #[test]
 #[ignore = "runs a model: `make test-all`"]
 fn a_named_entry_applies_only_to_its_data_source() {
-    run_fixed::<Sources>(&[(587, coverage::OTHER_ENTRY), (587, coverage::FORGED_TEAM)]);
+    SOURCES.run_fixed(&[(587, coverage::OTHER_ENTRY), (587, coverage::FORGED_TEAM)]);
 }
 
 #[test]
 #[ignore = "runs a model: `make test-all`"]
 fn a_wrapper_uses_the_named_entries_of_the_nested_configuration() {
-    run_fixed::<Sources>(&[
+    SOURCES.run_fixed(&[
         (116, coverage::NESTED_ENTRY),
         (116, coverage::OTHER_ENTRY_WRAPPED),
         (116, coverage::PROVIDER_FAILS),
@@ -24,7 +23,7 @@ fn a_wrapper_uses_the_named_entries_of_the_nested_configuration() {
 #[test]
 #[ignore = "runs a model: `make test-all`"]
 fn a_wrapper_does_not_let_a_team_read_unencrypted_states() {
-    run_fixed::<Sources>(&[
+    SOURCES.run_fixed(&[
         (1170, coverage::WEAK_WRAPPER),
         (1170, coverage::UNENCRYPTED),
         (1170, coverage::PROVIDER_KILLED),
@@ -34,7 +33,7 @@ fn a_wrapper_does_not_let_a_team_read_unencrypted_states() {
 #[test]
 #[ignore = "runs a model: `make test-all`"]
 fn status_and_retire_fail_until_a_weaker_block_is_regenerated() {
-    run_fixed::<Sources>(&[
+    SOURCES.run_fixed(&[
         (112, coverage::RETIRE_BLOCK),
         (112, coverage::PRINT_KILLED),
         (1335, coverage::STATUS_BLOCK),
@@ -50,7 +49,7 @@ fn status_and_retire_fail_until_a_weaker_block_is_regenerated() {
 #[test]
 #[ignore = "runs a model: `make test-all`"]
 fn a_generated_block_reads_the_states_of_other_modules() {
-    run_fixed::<Sources>(&[
+    SOURCES.run_fixed(&[
         (17, coverage::BLOCK_OTHER_NAME),
         (6, coverage::BLOCK_OTHER_TEAM),
     ]);
@@ -59,7 +58,7 @@ fn a_generated_block_reads_the_states_of_other_modules() {
 #[test]
 #[ignore = "runs a model: `make test-all`"]
 fn status_reports_a_reader_who_left_only_one_provider() {
-    run_fixed::<Sources>(&[
+    SOURCES.run_fixed(&[
         (645, coverage::XOR_READER),
         (645, coverage::PARENT_KEY),
         (645, coverage::AGENT_KILLED),

@@ -1,12 +1,11 @@
 //! The seeds that every test run includes.
 
-use super::{Team, coverage};
-use crate::run_fixed;
+use super::{QUICK_TEAM, TEAM, coverage};
 
 #[test]
 #[ignore = "runs a model: `make test-all`"]
 fn a_member_stays_removed_despite_stale_checkouts_and_forgeries() {
-    run_fixed::<Team<false>>(&[
+    QUICK_TEAM.run_fixed(&[
         (1243, coverage::NEWER_AFTER_REMOVAL),
         (1243, coverage::RETIRE),
         (1243, coverage::FORMER_RETIRED),
@@ -20,7 +19,7 @@ fn a_member_stays_removed_despite_stale_checkouts_and_forgeries() {
 #[test]
 #[ignore = "runs a model: `make test-all`"]
 fn a_merge_keeps_retirements_of_a_nested_team() {
-    run_fixed::<Team<false>>(&[
+    QUICK_TEAM.run_fixed(&[
         (654, coverage::FORKED),
         (654, coverage::merge::RETIREMENT),
         (654, coverage::NOT_MEMBER),
@@ -33,7 +32,7 @@ fn a_merge_keeps_retirements_of_a_nested_team() {
 #[test]
 #[ignore = "runs a model: `make test-all`"]
 fn a_merge_keeps_the_states_of_both_sides() {
-    run_fixed::<Team<false>>(&[
+    QUICK_TEAM.run_fixed(&[
         (1093, coverage::merge::STATES),
         (1093, coverage::BLOCK),
         (1093, coverage::BLOCK_REFUSED),
@@ -46,7 +45,7 @@ fn a_merge_keeps_the_states_of_both_sides() {
 #[test]
 #[ignore = "runs a model: `make test-all`"]
 fn a_merge_keeps_the_removals_of_both_sides() {
-    run_fixed::<Team<false>>(&[
+    QUICK_TEAM.run_fixed(&[
         (2847, coverage::merge::REMOVALS),
         (2847, coverage::STALE_REKEY),
         (2847, coverage::RETIRE_EARLIER),
@@ -58,7 +57,7 @@ fn a_merge_keeps_the_removals_of_both_sides() {
 #[test]
 #[ignore = "runs a model: `make test-all`"]
 fn plans_of_earlier_generations_and_copied_metadata_are_refused() {
-    run_fixed::<Team<false>>(&[
+    QUICK_TEAM.run_fixed(&[
         (2762, coverage::OLD_PLAN),
         (2762, coverage::COPIED_METADATA),
         (2762, coverage::WORKSPACE),
@@ -68,7 +67,7 @@ fn plans_of_earlier_generations_and_copied_metadata_are_refused() {
 #[test]
 #[ignore = "runs a model: `make test-all`"]
 fn a_reader_added_only_in_another_checkout_is_reported() {
-    run_fixed::<Team<false>>(&[
+    QUICK_TEAM.run_fixed(&[
         (224, coverage::UNLISTED_READER),
         (224, coverage::RETIRE_UNLISTED),
         (224, coverage::REKEY_UNLISTED),
@@ -78,7 +77,7 @@ fn a_reader_added_only_in_another_checkout_is_reported() {
 #[test]
 #[ignore = "runs a model: `make test-all`"]
 fn a_merge_never_brings_back_a_replaced_passphrase() {
-    run_fixed::<Team<false>>(&[
+    QUICK_TEAM.run_fixed(&[
         (1709, coverage::merge::STALE_REFUSED),
         (1709, coverage::merge::KNOWN_TO_PASSPHRASE),
         (1709, coverage::PASSPHRASE),
@@ -92,13 +91,13 @@ fn a_merge_never_brings_back_a_replaced_passphrase() {
 #[test]
 #[ignore = "runs a model: `make test-all`"]
 fn an_old_branch_does_not_undo_a_retired_removal() {
-    run_fixed::<Team<false>>(&[(122, coverage::merge::KNOWN_TO_MEMBER)]);
+    QUICK_TEAM.run_fixed(&[(122, coverage::merge::KNOWN_TO_MEMBER)]);
 }
 
 #[test]
 #[ignore = "runs a model: `make test-all`"]
 fn a_missed_state_is_refused_until_it_is_recovered() {
-    run_fixed::<Team<false>>(&[
+    QUICK_TEAM.run_fixed(&[
         (2520, coverage::MISSED),
         (2520, coverage::RETIRED),
         (2520, coverage::RECOVERED),
@@ -109,7 +108,7 @@ fn a_missed_state_is_refused_until_it_is_recovered() {
 #[test]
 #[ignore = "runs a model: `make test-all`"]
 fn the_access_check_agrees_with_the_oracle_and_its_steps_make_it_pass() {
-    run_fixed::<Team>(&[
+    TEAM.run_fixed(&[
         (1432, coverage::access::PASSES),
         (1432, coverage::access::ONE_FILE),
         (1432, coverage::access::OTHER_BRANCH),
