@@ -4,8 +4,8 @@ use keyhost_policy::descriptor::{Attribute, AttributeType};
 use serde_json::Value;
 
 use crate::case::CaseFile;
-use crate::generated::ciphertext::{returned, variants};
-use crate::generated::{unquoted, values};
+use crate::generator::wrap_responses::{returned, variants};
+use crate::generator::{unquoted, values};
 use crate::mutate::{inner_variants, leaves, shape};
 
 /// How many cases of each list are used, so that one input stays quick.

@@ -1,30 +1,41 @@
 //! Loads a `.wasm` file into keyhost's sandbox, and runs the suite on it.
 
-mod cases;
-mod loading;
-mod report;
-mod upgrade;
-
+use std::collections::{BTreeMap, HashSet};
+use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use keyhost::unit::Evaluated;
+use keyhost_config::Config;
+use keyhost_config::components::ComponentConfig;
+use keyhost_config::lookup::relative;
+use keyhost_config::reference::Address;
 use keyhost_policy::grants::Grants;
-use keyhost_policy::limits::Limits;
+use keyhost_policy::kind::PluginKind;
+use keyhost_policy::limits::{Limit, Limits};
 use keyhost_policy::log::LogSink;
 use keyhost_sandbox::component::cache::Cache;
+use keyhost_sandbox::component::imports::{Interface, InterfaceError};
+use keyhost_sandbox::component::{Refused, Request};
 use keyhost_sandbox::engine::Engine;
-use keyhost_secrets::message::Message;
-use keyhost_secrets::shown_text;
+use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::sha256::Digest;
+use keyhost_secrets::{file, shown_text};
+use serde_json::Value;
 
-use crate::check::Check;
+use crate::case::CaseFile;
+use crate::check::{Check, Note, Outcome};
 use crate::context::{Context, Options};
-use crate::mock::Mock;
-use crate::report::Verdict;
+use crate::generator::{Block, Probe, made_up_secret};
+use crate::hosted::HostedComponent;
+use crate::mock::{self, Mock};
+use crate::report::{Details, Verdict, text};
 use crate::runner;
-use crate::suites::upgrade::Previous;
-use cases::LoadedCases;
+use crate::subject::Settings;
+use crate::suites::upgrade::{CHECKS, Previous};
 
-pub use report::Report;
+/// The maximum size of a case file, in bytes.
+const MAXIMUM_CASES_SIZE: usize = 1 << 20;
 
 /// Tests components as `keyhost compliance` does.
 ///
@@ -204,5 +215,284 @@ impl Harness {
                 None => Vec::new(),
             },
         }
+    }
+
+    fn load(
+        &self,
+        path: &Path,
+        cases: Option<&CaseFile>,
+        grants: Grants,
+        limits: &Limits,
+    ) -> Result<HostedComponent, Message> {
+        let request = Request {
+            grants,
+            ..Request::new(path, None, limits)
+        };
+        let component =
+            HostedComponent::load(&self.engine, &self.cache, &request, self.log.clone());
+        let component = component.map_err(|refused| explain(&refused, limits))?;
+        Ok(component.with_exchanges(cases.map_or(&[], |cases| &cases.exchanges)))
+    }
+
+    /// Loads a release for the upgrade check. It may need other imports than the one under test,
+    /// and they give it only test secrets and the mock.
+    fn load_previous(
+        &self,
+        path: &Path,
+        cases: Option<&CaseFile>,
+        limits: &Limits,
+    ) -> Result<HostedComponent, Message> {
+        let grants = [&self.grants[..], &[Grant::Secrets, Grant::Network]].concat();
+        self.load(path, cases, self.grants(&grants), limits)
+    }
+
+    /// Checks that `new` recovers the keys of `old`, also for the blocks that use the `installed`
+    /// component in each environment. Their secrets are never read: test secrets stand in for them.
+    #[doc(hidden)]
+    pub fn check_upgrade(
+        &self,
+        old: Release<'_>,
+        new: Release<'_>,
+        (environments, installed): (&[Evaluated], &ComponentConfig),
+    ) -> (Outcome, Vec<Note>) {
+        let load = |(path, cases): Release<'_>| {
+            let mock = self.mock.as_ref();
+            let cases = cases.map(|path| LoadedCases::read(path, mock)?.parse(mock));
+            let cases = cases.transpose().map_err(Message::new)?;
+            Ok::<_, Message>((
+                self.load_previous(path, cases.as_ref(), &installed.limits)?,
+                cases,
+            ))
+        };
+        let ((old, old_cases), (new, new_cases)) = match (load(old), load(new)) {
+            (Ok(old), Ok(new)) => (old, new),
+            (Err(reason), _) | (_, Err(reason)) => {
+                return (Outcome::Skipped(reason.sanitized_line()), Vec::new());
+            }
+        };
+        let old = Context::hosted(&old, old_cases.as_ref(), self.options);
+        let blocks = old
+            .probe()
+            .map(|probe| blocks(environments, &installed.name, &old, probe));
+        let blocks = blocks.unwrap_or_default();
+        let previous = Previous {
+            context: old,
+            blocks,
+        };
+        let mut context = Context::hosted(&new, new_cases.as_ref(), self.options);
+        context.previous = Some(&previous);
+        runner::run_one(&CHECKS[0], &context)
+    }
+}
+
+/// Explains why a component was not loaded. Missing grants are named as flags, because a test has
+/// no configuration in which to grant them.
+fn explain(refused: &Refused, limits: &Limits) -> Message {
+    if let Refused::Interface(path, InterfaceError::NotGranted { .. }) = refused
+        && let Some(flags) = required_flags(path, limits)
+    {
+        return message!("{} needs {flags}", shown_text::path(path));
+    }
+    refused.explain()
+}
+
+/// The `--grant` flags that the component's imports need, or `None` if no flags would let it load.
+fn required_flags(path: &Path, limits: &Limits) -> Option<String> {
+    let maximum = usize::try_from(limits.get(Limit::ComponentSize)).ok()?;
+    let interface = Interface::of(&file::read(path, maximum).ok()?).ok()?;
+    let kind = interface.kind(None).ok()?;
+    interface.check_imports(&Grants::to_look_at(), kind).ok()?;
+    let secrets = interface.imports_secrets().then_some("--grant secrets");
+    let network = "--grant network --mock http://127.0.0.1:PORT";
+    let network = interface.imports_network().then_some(network);
+    let flags = Vec::from_iter(secrets.into_iter().chain(network)).join(" ");
+    Some(match interface.may_choose_keys(kind) {
+        true => format!("`{flags}`, and `--grant choose_keys` to encrypt with keys of its own"),
+        false => format!("`{flags}`"),
+    })
+}
+
+/// The paths of a component and of its case file.
+type Release<'a> = (&'a Path, Option<&'a Path>);
+
+/// The distinct blocks of a provider type, each with a name that says where it applies.
+fn blocks(
+    environments: &[Evaluated],
+    kind: &str,
+    old: &Context<'_>,
+    probe: &Probe<'_>,
+) -> Vec<(String, Result<Block, String>)> {
+    let examples = old.valid_blocks();
+    let (mut blocks, mut seen) = (Vec::new(), HashSet::new());
+    for environment in environments {
+        let files = environment.var_files.iter();
+        let mut place = String::from_iter(
+            files.map(|file| format!(" with {}", shown_text::path(&relative(file)))),
+        );
+        place.extend(
+            environment
+                .workspace
+                .iter()
+                .map(|name| format!(" in workspace {name}")),
+        );
+        let mut by_address = BTreeMap::<_, Vec<_>>::new();
+        match &environment.configs {
+            Ok(configs) => {
+                for config in configs {
+                    let addresses = config.addresses(PluginKind::KeyProvider);
+                    for address in addresses.filter(|address| address.kind() == kind) {
+                        let results = by_address.entry(address.to_string()).or_default();
+                        results.push(block(config, address, &examples, probe));
+                    }
+                }
+            }
+            Err(error) => {
+                let results = vec![Err(error.explain().one_line())];
+                by_address.insert("the configuration".to_owned(), results);
+            }
+        }
+        for (address, mut results) in by_address {
+            // One way of loading the configuration is enough to supply a block's variables.
+            if !environment.is_used || results.iter().any(Result::is_ok) {
+                results.retain(Result::is_ok);
+            }
+            results.retain(|result| seen.insert(result.clone()));
+            blocks.extend(
+                results
+                    .into_iter()
+                    .map(|result| (format!("{address}{place}"), result)),
+            );
+        }
+    }
+    blocks
+}
+
+/// An operator's block, with test secrets. A component that reads a secret may require a format, so
+/// it gets a value from its case file.
+fn block(
+    config: &Config,
+    address: &Address,
+    examples: &[Block],
+    probe: &Probe<'_>,
+) -> Result<Block, String> {
+    let attributes = config.decode_plain(address, probe.descriptor);
+    let attributes = attributes.map_err(|error| error.explain().one_line())?;
+    let settings = Settings {
+        attributes,
+        ..Settings::default()
+    };
+    let mut block = Block::of(&settings, probe.descriptor);
+    for (name, _) in config.written_attributes(address) {
+        let Some(attribute) = probe.attributes.iter().find(|it| it.name == name) else {
+            continue;
+        };
+        let example = examples.iter().find_map(|example| example.get(&name));
+        let value: Option<Value> = match attribute.kind.is_hidden() {
+            true => Some(
+                example
+                    .filter(|_| probe.sees_secrets())
+                    .cloned()
+                    .unwrap_or_else(|| made_up_secret(&name, 0)),
+            ),
+            false => settings.attributes.get(&name).cloned(),
+        };
+        block.set(&name, value);
+    }
+    Ok(block)
+}
+
+/// The text of a valid case file.
+#[derive(Clone)]
+struct LoadedCases {
+    name: String,
+    digest: Digest,
+    text: String,
+}
+
+impl LoadedCases {
+    fn read(path: &Path, mock: Option<&Mock>) -> Result<Self, HarnessError> {
+        let name = shown_text::path(path);
+        let failed = |problem: String| HarnessError::Cases(format!("{name} {problem}"));
+        let bytes = file::read(path, MAXIMUM_CASES_SIZE);
+        let bytes = bytes.map_err(|error| failed(format!("cannot be read: {error}")))?;
+        let text = std::str::from_utf8(&bytes).map_err(|_| failed("is not UTF-8".to_owned()))?;
+        let loaded = Self {
+            digest: Digest::of(&bytes),
+            text: text.to_owned(),
+            name,
+        };
+        loaded.parse(mock)?;
+        Ok(loaded)
+    }
+
+    /// Reads the default case file of a component, if there is one.
+    fn beside(component: &Path, mock: Option<&Mock>) -> Result<Option<Self>, Message> {
+        let path = component.with_extension("compliance.toml");
+        // Do not follow a link: it came with the untrusted component, and could point to any file.
+        if path.is_symlink() {
+            let name = shown_text::path(&path);
+            return Err(message!(
+                "{name} is a symbolic link; if you trust it, pass it with --cases"
+            ));
+        }
+        let loaded = path.exists().then(|| Self::read(&path, mock));
+        loaded.transpose().map_err(Message::new)
+    }
+
+    fn parse(&self, mock: Option<&Mock>) -> Result<CaseFile, HarnessError> {
+        CaseFile::parse(&self.name, &mock::expand(&self.text, mock))
+            .map_err(|error| HarnessError::Cases(shown_text::sanitize(&error.to_string())))
+    }
+}
+
+/// The result of [`Harness::test`]. It displays as the text report.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+#[must_use = "call `assert_passed`, or read the verdict"]
+pub struct Report {
+    /// The outcome of each check.
+    pub verdict: Verdict,
+    /// What the checks observed or left out. Notes never fail a component.
+    pub notes: Vec<Note>,
+    /// The attributes of a key provider whose change makes existing data unreadable.
+    pub selects_key: Vec<String>,
+    /// The hexadecimal SHA-256 digest of the component, if it loaded.
+    pub sha256: Option<String>,
+    /// The hexadecimal SHA-256 digest of the case file, if there is one.
+    pub cases_sha256: Option<String>,
+    /// Whether the component makes HTTP requests, and had no mock to answer them.
+    pub needs_mock: bool,
+}
+
+impl Report {
+    fn new(verdict: Verdict) -> Self {
+        Self {
+            verdict,
+            notes: Vec::new(),
+            selects_key: Vec::new(),
+            sha256: None,
+            cases_sha256: None,
+            needs_mock: false,
+        }
+    }
+
+    /// Requires what `keyhost compliance --strict` requires.
+    ///
+    /// # Panics
+    /// With the text report, if the component did not pass.
+    #[track_caller]
+    pub fn assert_passed(&self) {
+        assert!(
+            self.verdict.passed(true),
+            "the component did not pass the compliance suite\n\n{self}"
+        );
+    }
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let details = Details::of(std::slice::from_ref(self));
+        let verdicts = std::slice::from_ref(&self.verdict);
+        formatter.write_str(&text::render_with(verdicts, true, false, &details))
     }
 }

@@ -3,18 +3,19 @@
 mod calls;
 mod ephemeral;
 mod kms;
-mod settings;
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::Arc;
 
-use crate::Subject;
-use crate::kms::Exchange;
-use crate::subject::{
-    Change, Decision, Descriptor, Ephemeral, Failure, FailureKind, Keys, Kind, Kms, KmsFailure,
-    Provided, Settings, Syntax,
+use keyhost::lone_component::{
+    DerivedKeys, LoneComponent, Provided as HostProvided, Settings as HostSettings,
 };
-use keyhost::lone_component::{DerivedKeys, LoneComponent, Provided as HostProvided};
+use keyhost_config::Config;
+use keyhost_config::decode::{Decoded, KeySource};
+use keyhost_config::inputs::Inputs;
+use keyhost_config::source::{ConfigError, Source};
+use keyhost_config::syntax::Syntax as HostSyntax;
 use keyhost_policy::descriptor::{AttributeType, Descriptor as HostDescriptor};
 use keyhost_policy::host_name::HostName;
 use keyhost_policy::kind::PluginKind;
@@ -25,16 +26,22 @@ use keyhost_sandbox::engine::Engine;
 use keyhost_sandbox::plugins::component::Component;
 use keyhost_sandbox::plugins::credentials_helper::{Answer, Change as HostChange};
 use keyhost_secrets::crypto::random;
+use keyhost_secrets::secret::{KeyPair, Secret};
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::shown_text;
 
+use crate::Subject;
+use crate::kms::Exchange;
+use crate::subject::{
+    Change, Decision, Descriptor, Ephemeral, Failure, FailureKind, Keys, Kind, Kms, KmsFailure,
+    Provided, Settings, Syntax,
+};
 use calls::{Recorder, ThreadLog, call, failed};
 use ephemeral::HostedEphemeral;
 
 pub(crate) use calls::take_log;
 pub(crate) use ephemeral::{START, records, temporary_bucket};
 pub(crate) use kms::HostedKms;
-pub(crate) use settings::host_settings;
 
 /// A component under test.
 pub(crate) struct HostedComponent {
@@ -167,7 +174,7 @@ impl Subject for HostedComponent {
         text: &str,
         keys: &BTreeMap<String, Keys>,
     ) -> Result<Settings, Failure> {
-        settings::decode(
+        decode(
             self.component.kind(),
             self.descriptor()?,
             syntax,
@@ -264,5 +271,93 @@ fn decision(provided: HostProvided) -> Decision {
         metadata: provided.metadata,
         fuel: provided.usage.fuel,
         memory: provided.usage.memory,
+    }
+}
+
+/// Decodes a block. References to other key providers resolve to the case file's `keys`.
+fn decode(
+    kind: PluginKind,
+    descriptor: &HostDescriptor,
+    syntax: Syntax,
+    block: &str,
+    keys: &BTreeMap<String, Keys>,
+) -> Result<Settings, Failure> {
+    let config = config(kind, syntax, block);
+    let decoded = config.and_then(|config| decode_block(&config, kind, descriptor));
+    let decoded = decoded.map_err(failed(FailureKind::Parsing))?;
+    let secrets = decoded.secrets.iter();
+    let secrets = secrets.map(|(name, secret)| (name.clone(), secret.expose().to_vec()));
+    let keys = decoded.keys.into_iter().map(|(name, source)| {
+        let keys = match source {
+            KeySource::Literal(KeyPair {
+                encryption_key,
+                decryption_key,
+            }) => Keys {
+                encryption_key: encryption_key.expose().to_vec(),
+                decryption_key: decryption_key.map(|key| key.expose().to_vec()),
+            },
+            KeySource::Provider(address) => {
+                let missing = || format!("the case file has no keys for {address}");
+                let keys = keys.get(&address.to_string()).ok_or_else(missing);
+                keys.map_err(failed(FailureKind::Parsing))?.clone()
+            }
+        };
+        Ok((name, keys))
+    });
+    Ok(Settings {
+        secrets: secrets.collect(),
+        keys: keys.collect::<Result<_, _>>()?,
+        attributes: decoded.attributes,
+    })
+}
+
+/// Parses a configuration that contains only a case's block.
+fn config(kind: PluginKind, syntax: Syntax, block: &str) -> Result<Config, ConfigError> {
+    let text = match (kind, syntax) {
+        (PluginKind::KeyProvider, Syntax::Hcl) => format!("encryption {{\n{block}\n}}\n"),
+        (PluginKind::KeyProvider, Syntax::Json) => format!("{{\"encryption\": {block}\n}}"),
+        _ => block.to_owned(),
+    };
+    let syntax = match syntax {
+        Syntax::Hcl => HostSyntax::Hcl,
+        Syntax::Json => HostSyntax::Json,
+    };
+    let inputs = Inputs {
+        is_foreign: true,
+        ..Inputs::default()
+    };
+    let source = Source::new("case".to_owned(), text);
+    Config::parse(source, syntax, Path::new("."), &inputs)
+}
+
+/// Decodes the block that configures the component.
+fn decode_block(
+    config: &Config,
+    kind: PluginKind,
+    descriptor: &HostDescriptor,
+) -> Result<Decoded, ConfigError> {
+    let (id, block) = (&descriptor.id, kind.block());
+    let address = config.addresses(kind).find(|address| address.kind() == id);
+    let missing = || ConfigError::new(format!("there is no {block} \"{id}\" block"));
+    config.decode_alone(address.ok_or_else(missing)?, descriptor)
+}
+
+/// Converts the suite's settings to the host's.
+pub(crate) fn host_settings(settings: &Settings) -> HostSettings {
+    let secret = |bytes: &Vec<u8>| Secret::new(bytes.clone());
+    let secrets = settings.secrets.iter();
+    let keys = settings.keys.iter().map(|(name, keys)| {
+        let pair = KeyPair {
+            encryption_key: secret(&keys.encryption_key),
+            decryption_key: keys.decryption_key.as_ref().map(secret),
+        };
+        (name.clone(), pair)
+    });
+    HostSettings {
+        attributes: settings.attributes.clone(),
+        secrets: secrets
+            .map(|(name, bytes)| (name.clone(), secret(bytes)))
+            .collect(),
+        keys: keys.collect(),
     }
 }

@@ -12,6 +12,7 @@ pub mod case;
 pub mod check;
 #[doc(hidden)]
 pub mod fuzzing;
+mod generator;
 pub mod kms;
 pub mod mock;
 pub mod report;
@@ -21,7 +22,6 @@ pub mod subject;
 pub mod upgrade;
 
 mod context;
-mod generated;
 mod harness;
 mod hosted;
 mod mutate;

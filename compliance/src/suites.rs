@@ -1,6 +1,6 @@
 //! The checks, one file for each suite.
 
-pub(crate) mod generated;
+pub(crate) mod properties;
 pub(crate) mod upgrade;
 
 mod build;
@@ -30,7 +30,7 @@ pub fn checks() -> Vec<Check> {
         (None, completeness::CHECKS),
         (Some(Kind::KeyProvider), hostile_metadata::CHECKS),
         (Some(Kind::KeyProvider), kms::CHECKS),
-        (None, generated::CHECKS),
+        (None, properties::CHECKS),
         (None, secrecy::CHECKS),
         (None, limits::CHECKS),
         (Some(Kind::CredentialsHelper), credentials::CHECKS),

@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::case::Cases;
 use crate::check::{Finding, Outcome, completed};
 use crate::context::{Context, Options, with_decryption};
-use crate::generated::unquoted;
+use crate::generator::unquoted;
 use crate::kms::StoredParts;
 use crate::subject::{FailureKind, Kms, Settings, Subject};
 

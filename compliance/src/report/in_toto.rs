@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::verdict::Verdict;
+use super::Verdict;
 use crate::check::Outcome;
 
 /// The predicate type, which `cosign attest` takes as `--type`.

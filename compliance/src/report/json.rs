@@ -2,8 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::details::Details;
-use super::verdict::Verdict;
+use super::{Details, Verdict};
 use crate::check::{Finding, Judgement, Outcome};
 
 /// The report as JSON: `{"version": 1, "components": […]}`.

@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use quick_junit::{NonSuccessKind, Report, SerializeError, TestCase, TestCaseStatus, TestSuite};
 
-use super::details::Details;
-use super::verdict::Verdict;
+use super::{Details, Verdict};
 use crate::check::{Finding, Judgement, Outcome};
 
 /// The report as XML: a test suite for each component.

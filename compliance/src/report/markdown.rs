@@ -1,8 +1,6 @@
 //! The Markdown report, for the summary page of a CI job.
 
-use super::details::Details;
-use super::text;
-use super::verdict::{Verdict, suites};
+use super::{Details, Verdict, suites, text};
 
 /// The maximum length of the findings section, in characters. GitHub drops a summary of more than 1
 /// MiB.

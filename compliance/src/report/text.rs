@@ -1,7 +1,6 @@
 //! The plain-text report.
 
-use super::details::Details;
-use super::verdict::{Verdict, suites};
+use super::{Details, Verdict, suites};
 use crate::check::{Finding, Outcome};
 
 const BOLD: &str = "1";

@@ -1,15 +1,12 @@
 //! Checks opening, renewing and closing an ephemeral resource.
 
-mod renewal;
-mod service;
-
+use keyhost_sandbox::observer::Outage;
 use keyhost_sandbox::plugins::ephemeral_resource::own_state;
 
 use crate::case::EphemeralCase;
 use crate::check::{Check, CheckResult, Finding, completed, is_refusal, not_applicable};
 use crate::context::{Context, describe_result};
 use crate::subject::{Ephemeral, Failure, FailureKind, Opened};
-use renewal::{maximum_lifetime, renew_at, renews};
 
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
@@ -65,13 +62,25 @@ pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "ephemeral/revokes",
         "If opening a lease sends a request to a service, closing the lease also sends one, to revoke it.",
-        |context| with_resource(context, |_, ephemeral| service::revokes(context, ephemeral)),
+        |context| with_resource(context, |_, ephemeral| revokes(context, ephemeral)),
     ),
     Check::new(
         "ephemeral/service-failure",
         "If open, renew or close sends a request and the service fails, that call returns an error.",
-        |context| with_resource(context, |_, ephemeral| service::reports_failures(ephemeral)),
+        |context| with_resource(context, |_, ephemeral| reports_failures(ephemeral)),
     ),
+];
+
+/// The maximum number of renewals that the lifetime check performs. A lease that never expires is
+/// still caught, because the check ends by renewing after the maximum lifetime.
+const MAXIMUM_RENEWALS: u32 = 1_000;
+
+const LOCAL: &str = "`open` sends no request";
+
+/// Statuses below 500 are left out, because a service may use them for a lease that has ended.
+const OUTAGES: [(Outage, &str); 2] = [
+    (Outage::Unreachable, "is unreachable"),
+    (Outage::Status(503), "returns status 503"),
 ];
 
 fn with_resource(
@@ -207,4 +216,142 @@ fn fresh(ephemeral: &dyn Ephemeral) -> CheckResult {
         Finding::new(name, "a different secret", "the same secret in both leases")
     });
     completed(findings, "2 openings")
+}
+
+fn renew_at(ephemeral: &dyn Ephemeral) -> CheckResult {
+    let mut lease = opened(ephemeral)?.lease;
+    if lease.renew_at.is_none() {
+        return not_applicable("the lease is never renewed");
+    }
+    for call in ["open", "renew", "the second renewal"] {
+        let Some(at) = lease.renew_at else { break };
+        let now = ephemeral.now();
+        if at <= now {
+            let actual = format!("{} seconds ago", now - at);
+            return completed([Finding::new(call, "a time in the future", actual)], "");
+        }
+        if let Some(end) = ephemeral.ends_at().filter(|end| at > *end) {
+            let actual = format!("{} seconds after the lease has ended", at - end);
+            return completed([Finding::new(call, "a time before the end", actual)], "");
+        }
+        if !is_remote(ephemeral) {
+            ephemeral.set_now(at.saturating_sub(1).max(now));
+        }
+        match ephemeral.renew(&lease.private) {
+            Ok(renewed) => lease = renewed,
+            // `ephemeral/renews` reports failed renewals.
+            Err(_) => break,
+        }
+    }
+    completed([], "3 leases")
+}
+
+fn renews(ephemeral: &dyn Ephemeral) -> CheckResult {
+    let lease = opened(ephemeral)?.lease;
+    if lease.renew_at.is_none() {
+        return not_applicable("the lease is never renewed");
+    }
+    let first = ephemeral.renew(&lease.private);
+    let finding = match &first {
+        Ok(lease) => failed("a second renewal", &ephemeral.renew(&lease.private)),
+        Err(_) => failed("a renewal", &first),
+    };
+    completed(finding, "2 renewals")
+}
+
+fn maximum_lifetime(case: &EphemeralCase, ephemeral: &dyn Ephemeral) -> CheckResult {
+    let Some(maximum) = case.maximum_lifetime else {
+        return not_applicable("the case has no maximum lifetime");
+    };
+    let mut lease = opened(ephemeral)?.lease;
+    if is_remote(ephemeral) {
+        return not_applicable("the suite cannot set the service's clock");
+    }
+    let end = ephemeral.now().saturating_add(maximum);
+    let mut renewals = 0;
+    let mut findings = Vec::new();
+    while let Some(at) = lease.renew_at {
+        renewals += 1;
+        if renewals > MAXIMUM_RENEWALS {
+            break;
+        }
+        if at > end {
+            let actual = format!("a renewal {} seconds later", at - end);
+            findings.push(Finding::new(
+                "the maximum lifetime",
+                "no later renewal",
+                actual,
+            ));
+            break;
+        }
+        ephemeral.set_now(at);
+        match ephemeral.renew(&lease.private) {
+            Ok(renewed) => lease = renewed,
+            Err(_) => break,
+        }
+    }
+    ephemeral.set_now(end.saturating_add(1));
+    let renewed = ephemeral.renew(&lease.private);
+    findings.extend(not_refused("renewing an expired lease", &renewed));
+    completed(findings, format!("{renewals} renewals"))
+}
+
+fn revokes(context: &Context<'_>, ephemeral: &dyn Ephemeral) -> CheckResult {
+    let lease = opened(ephemeral)?.lease;
+    if !is_remote(ephemeral) {
+        return not_applicable(LOCAL);
+    }
+    // `ephemeral/closes` reports a failure.
+    let closed = with_request(ephemeral, || ephemeral.close(&lease.private));
+    let actual = "`open` sends a request and `close` sends none, so the credential stays valid until it expires";
+    let expected = "a request that revokes the lease, or `no_revocation = true` under [declared] if this is intended";
+    let finding = match (closed, context.declared()) {
+        (None, None) => {
+            context.note(actual);
+            None
+        }
+        (None, Some(declared)) if !declared.no_revocation => {
+            Some(Finding::new("closing", expected, actual))
+        }
+        _ => None,
+    };
+    completed(finding, "1 closing")
+}
+
+fn reports_failures(ephemeral: &dyn Ephemeral) -> CheckResult {
+    let mut findings = Vec::new();
+    for (outage, description) in OUTAGES {
+        let lease = opened(ephemeral)?.lease;
+        if !is_remote(ephemeral) {
+            return not_applicable(LOCAL);
+        }
+        ephemeral.set_outage(Some(outage));
+        let results = [
+            ("opening", with_request(ephemeral, || ephemeral.open())),
+            (
+                "renewing",
+                with_request(ephemeral, || ephemeral.renew(&lease.private)),
+            ),
+            (
+                "closing",
+                with_request(ephemeral, || ephemeral.close(&lease.private)),
+            ),
+        ];
+        ephemeral.set_outage(None);
+        findings.extend(results.iter().filter_map(|(call, result)| {
+            let case = format!("{call} while the service {description}");
+            not_refused(&case, result.as_ref()?)
+        }));
+    }
+    completed(findings, format!("{} outages", OUTAGES.len()))
+}
+
+/// Makes a call, and returns its result only if it sent a request.
+fn with_request<T>(
+    ephemeral: &dyn Ephemeral,
+    call: impl FnOnce() -> Result<T, Failure>,
+) -> Option<Result<(), Failure>> {
+    let before = ephemeral.requests();
+    let result = call().map(drop);
+    (ephemeral.requests() > before).then_some(result)
 }

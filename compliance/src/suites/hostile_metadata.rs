@@ -5,7 +5,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use rayon::prelude::*;
 
-use super::generated::Generated;
+use super::properties::Generated;
 use crate::check::{Check, CheckResult, Finding, completed, not_applicable};
 use crate::context::{Context, HostileResult, with_decryption};
 use crate::mutate::{Mutator, inner_variants, shape};

@@ -5,18 +5,18 @@
 //! the case file's credentials, and returns secrets of its own. The output of such a component is
 //! therefore also searched for the secrets that it saw.
 
-mod calls;
-mod search;
-
+use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
 
+use base64::Engine;
+use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
+use keyhost_sandbox::observer::Outage;
 use serde_json::Value;
 
 use crate::check::{Check, CheckResult, Finding, completed};
-use crate::context::Context;
+use crate::context::{Context, with_decryption};
 use crate::mutate::Mutator;
-use crate::subject::Settings;
-use calls::{Call, Channel};
+use crate::subject::{Failure, Kind, Lease, Settings, Subject};
 
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
@@ -38,11 +38,30 @@ const RUNS: u8 = 12;
 /// timestamps, nonces or the service.
 const CONFIRMATIONS: usize = 12;
 
+/// Invalid metadata, so that error messages are also checked for leaks.
+const BROKEN: [&str; 4] = [
+    "{}",
+    "{\"salt\":1,\"magic\":\"x\",\"iterations\":-1}",
+    "[]",
+    "x",
+];
+
+/// How many consecutive bytes of a secret count as a leak. A multiple of three, so that
+/// their base64 does not depend on the surrounding bytes.
+const FRAGMENT: usize = 12;
+
+/// Secrets with fewer bytes than this are not searched for, because they would match by chance.
+const MINIMUM_LENGTH: usize = 8;
+
+/// The maximum number of fragments of one secret to search for, which bounds the time that a search
+/// takes.
+const MAXIMUM_FRAGMENTS: usize = 256;
+
 fn check(context: &Context<'_>, channel: Channel) -> CheckResult {
     let subject = context.subject;
     let settings = context.main_block()?;
     let requests_before = subject.successful_requests();
-    let calls = calls::list(context, &settings)?;
+    let calls = list_calls(context, &settings)?;
     let (mut findings, mut any_succeeded) = (Vec::new(), false);
     for (name, call) in context.until_timeout(&calls) {
         let (leak, succeeded) = find_leak(context, call, &settings, channel);
@@ -87,7 +106,7 @@ fn find_leak(
         let is_leaked = all().chain(&failing).any(|run| {
             let text = run.output.concat();
             let mut secrets = context.until_timeout(&run.secrets);
-            secrets.any(|secret| search::contains(&text, secret, &public))
+            secrets.any(|secret| contains_secret(&text, secret, &public))
         });
         if is_leaked {
             return (Some("output that contains a secret"), succeeded);
@@ -129,10 +148,149 @@ fn with_random_secrets(run: u8, settings: &Settings) -> Settings {
     settings
 }
 
+/// Where a secret could leak.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Channel {
+    Results,
+    Log,
+}
+
+enum Call {
+    Provide {
+        metadata: Option<String>,
+    },
+    Token {
+        host: String,
+    },
+    /// Opens, renews and closes a lease.
+    Lease,
+    /// Like `Lease`, but the service fails after the lease has been opened.
+    FailingLease,
+}
+
+/// The calls for the component's kind, with their names for reports.
+fn list_calls(context: &Context<'_>, settings: &Settings) -> Result<Vec<(String, Call)>, String> {
+    Ok(match context.subject.kind() {
+        Kind::CredentialsHelper => {
+            let mut hosts = BTreeSet::from(["example.com".to_owned()]);
+            hosts.extend(context.helper_case()?.0.answers.keys().cloned());
+            let call = |host| (format!("the token for {host}"), Call::Token { host });
+            hosts.into_iter().map(call).collect()
+        }
+        Kind::EphemeralResource => vec![("a lease".to_owned(), Call::Lease)],
+        Kind::KeyProvider => {
+            let first = context.subject.decide(settings, None);
+            let stored = first.ok().and_then(|decision| decision.metadata);
+            let valid = [
+                ("a new key".to_owned(), None),
+                ("a stored key".to_owned(), stored),
+            ];
+            let broken = BROKEN.map(|text| (format!("the metadata {text}"), Some(text.to_owned())));
+            let calls = valid.into_iter().chain(broken);
+            calls
+                .map(|(name, metadata)| (name, Call::Provide { metadata }))
+                .collect()
+        }
+    })
+}
+
+/// What one run of a call revealed through one `Channel`: its results or its log.
+#[derive(Default)]
+struct Observation {
+    output: Vec<String>,
+    /// The secrets that the component saw in plaintext.
+    secrets: Vec<Vec<u8>>,
+    succeeded: bool,
+    /// The records in the component's storage. They are compared between runs but not searched for
+    /// secrets: the host encrypts them, so they may hold a secret that the component fetched.
+    records: Vec<(String, Vec<u8>)>,
+}
+
+impl Observation {
+    fn matches(&self, other: &Self) -> bool {
+        self.output == other.output && self.records == other.records
+    }
+}
+
+impl Call {
+    fn observe(&self, subject: &dyn Subject, settings: &Settings, channel: Channel) -> Observation {
+        let mut seen = Observation::default();
+        let mut record = |result: Result<String, Failure>| {
+            let succeeded = result.is_ok();
+            seen.secrets.extend(subject.visible_secrets());
+            seen.output.extend(match channel {
+                Channel::Results => vec![result.unwrap_or_else(|failure| failure.to_string())],
+                Channel::Log => subject.log(),
+            });
+            succeeded
+        };
+        seen.succeeded = match self {
+            Self::Provide { metadata } => {
+                let decision = subject.decide(&with_decryption(settings), metadata.as_deref());
+                record(decision.map(|key| format!("{:?} {}", key.metadata, key.made)))
+            }
+            Self::Token { host } => record(subject.answer(settings, host)),
+            Self::Lease | Self::FailingLease => {
+                subject.ephemeral(settings, true).is_ok_and(|resource| {
+                    // A service needs its credentials again, and the host never shows `private`.
+                    let mut imports = subject.imports().iter();
+                    let may_hold_secrets =
+                        imports.any(|it| it.starts_with("keyhost:plugin/secrets"));
+                    let describe = |lease: Lease| {
+                        let private = (!may_hold_secrets).then_some(lease.private);
+                        format!("{private:?} {:?}", lease.renew_at)
+                    };
+                    let opened = resource.open();
+                    let private = opened.as_ref().map(|opened| opened.lease.private.clone());
+                    let private = private.unwrap_or_default();
+                    let is_open =
+                        record(opened.map(|it| format!("{:?} {}", it.values, describe(it.lease))));
+                    let is_failing = matches!(self, Self::FailingLease);
+                    resource.set_outage(is_failing.then_some(Outage::Status(503)));
+                    record(resource.renew(&private).map(describe));
+                    if channel == Channel::Results {
+                        seen.records = resource.records();
+                    }
+                    record(resource.close(&private).map(|()| String::new()));
+                    is_open
+                })
+            }
+        };
+        seen
+    }
+}
+
+/// Whether `text` contains a fragment of `secret` that does not also occur in `public`.
+fn contains_secret(text: &str, secret: &[u8], public: &str) -> bool {
+    if secret.len() < MINIMUM_LENGTH {
+        return false;
+    }
+    let fragments = secret.windows(FRAGMENT.min(secret.len()));
+    let mut needles = fragments.take(MAXIMUM_FRAGMENTS).flat_map(encodings);
+    needles.any(|needle| text.contains(&needle) && !public.contains(&needle))
+}
+
+fn encodings(bytes: &[u8]) -> [String; 8] {
+    let decimal: Vec<_> = bytes.iter().map(u8::to_string).collect();
+    [
+        String::from_utf8_lossy(bytes).into_owned(),
+        hex::encode(bytes),
+        hex::encode_upper(bytes),
+        STANDARD_NO_PAD.encode(bytes),
+        URL_SAFE_NO_PAD.encode(bytes),
+        // Byte lists as Rust, JSON and Go print them.
+        decimal.join(", "),
+        decimal.join(","),
+        decimal.join(" "),
+    ]
+}
+
 #[cfg(test)]
 mod tests {
     use super::with_random_secrets;
+    use super::{STANDARD_NO_PAD, contains_secret};
     use crate::subject::Settings;
+    use base64::Engine;
 
     #[test]
     fn secrets_are_new_in_each_run() {
@@ -143,5 +301,31 @@ mod tests {
         let secrets = || with_random_secrets(0, &settings).secrets;
         assert_eq!(secrets()[0].1.len(), 32);
         assert_ne!(secrets(), secrets());
+    }
+
+    const TOKEN: &str = "s.Zq81vLmW0pXe47TbKd92";
+
+    #[test]
+    fn finds_encoded_and_truncated_secrets() {
+        let basic = |user| STANDARD_NO_PAD.encode(format!("{user}:{TOKEN}"));
+        for text in [
+            format!("token={}...", &TOKEN[..12]),
+            format!("{:?}", TOKEN.as_bytes()),
+            hex::encode_upper(TOKEN),
+            basic("a"),
+            basic("ab"),
+            basic("abc"),
+        ] {
+            assert!(contains_secret(&text, TOKEN.as_bytes(), ""), "{text}");
+        }
+    }
+
+    #[test]
+    fn ignores_short_and_public_fragments() {
+        assert!(!contains_secret(&TOKEN[..11], TOKEN.as_bytes(), ""));
+        assert!(!contains_secret("anything", b"", ""));
+        let (log, secret) = ("GET bao.example.com", b"token-for-bao.example.com");
+        assert!(contains_secret(log, secret, ""));
+        assert!(!contains_secret(log, secret, "https://bao.example.com"));
     }
 }

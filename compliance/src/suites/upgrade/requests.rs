@@ -5,8 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::generated::{KeySource, Request};
-use crate::suites::generated::Generated;
+use crate::generator::{KeySource, Request};
+use crate::suites::properties::Generated;
 
 /// The parts of a request that may change between releases.
 #[derive(Default)]

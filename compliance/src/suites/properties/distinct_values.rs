@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::{Generated, Observation, listed};
 use crate::case::Declaration;
 use crate::check::{CheckResult, Finding, completed, not_applicable};
-use crate::generated::{Block, Refusal, Trial, unquoted};
+use crate::generator::{Block, Refusal, Trial, unquoted};
 
 pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     note_gaps(generated);

@@ -4,7 +4,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use keyhost_sandbox::observer::Observer;
 
-use crate::generated::request::Request;
+use crate::generator::request::Request;
 
 /// Where unusual bytes go in a salt.
 #[derive(Clone, Copy)]

@@ -5,7 +5,6 @@
 mod key;
 mod kms;
 mod recorder;
-mod values;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,18 +12,21 @@ use std::time::Instant;
 
 use keyhost::lone_component::{LoneComponent, Settings as HostSettings};
 use keyhost_policy::descriptor::{Attribute, Descriptor};
+use keyhost_policy::host_name::HostName;
 use keyhost_policy::kind::PluginKind;
 use keyhost_sandbox::fault::Fault;
 use keyhost_sandbox::plugins::component::Component;
+use keyhost_sandbox::plugins::credentials_helper::Change;
 use keyhost_sandbox::plugins::error::{CallError, ErrorKind};
 use keyhost_secrets::sha256::Digest;
+use serde_json::Value;
 
 use super::block::Block;
 use super::request::Request;
 use crate::case::Cases;
 use crate::check::truncate;
 use crate::context::Options;
-use crate::hosted::{self, HostedComponent};
+use crate::hosted::{self, HostedComponent, START};
 use kms::KmsProbe;
 use recorder::Recorder;
 
@@ -36,6 +38,9 @@ const RUNAWAY_COST: u64 = 100;
 
 /// How much of an error message is kept, in characters.
 const LONGEST_MESSAGE: usize = 1_000;
+
+/// The maximum number of the case file's hosts that a helper is asked about for each block.
+const MAXIMUM_HOSTS: usize = 3;
 
 /// A component that is ready for generated blocks.
 pub(crate) struct Probe<'a> {
@@ -120,7 +125,7 @@ impl<'a> Probe<'a> {
             descriptor,
             attributes,
             kms,
-            hosts: values::hosts(cases),
+            hosts: hosts(cases),
             seed: options.seed,
             spent: AtomicU64::new(0),
             deadline: Instant::now().checked_add(options.time / 2),
@@ -187,8 +192,8 @@ impl<'a> Probe<'a> {
         let call = self.call(block, self.seed, None)?;
         match self.kind() {
             PluginKind::KeyProvider => key::write(&call),
-            PluginKind::CredentialsHelper => values::tokens(&call),
-            PluginKind::EphemeralResource => values::lease(&call),
+            PluginKind::CredentialsHelper => tokens(&call),
+            PluginKind::EphemeralResource => lease(&call),
         }
     }
 
@@ -237,6 +242,29 @@ impl<'a> Probe<'a> {
             CallError::Fault(Fault::Budget(exceeded)) => Refusal::Limit(exceeded.to_string()),
             other => Refusal::Trap(other.to_string()),
         }
+    }
+
+    /// The example response to the wrap request of the first block that has one.
+    pub(crate) fn example_wrap_response(&self) -> Option<&(Block, Value)> {
+        self.kms.as_ref()?.example.get()
+    }
+
+    /// Whether the KMS of a block takes data keys in URL-safe base64.
+    pub(crate) fn has_url_safe_keys(&self, block: &Block) -> bool {
+        let protocol = self
+            .kms
+            .as_ref()
+            .and_then(|kms| kms.configure(self, block).ok());
+        protocol.is_some_and(|protocol| protocol.service().encoding == "base64url")
+    }
+
+    /// Wraps a key with a KMS that sends this response, and builds the unwrap request.
+    pub(crate) fn wrap_with(&self, block: &Block, response: &Value) -> Result<Written, Refusal> {
+        let kms = self.kms.as_ref();
+        let kms = kms.ok_or_else(|| Refusal::Failed("not a KMS component".to_owned()))?;
+        kms::wrap(self, &kms.configure(self, block)?, |_, _| {
+            Some(response.clone())
+        })
     }
 }
 
@@ -296,4 +324,72 @@ impl Call<'_> {
 
 fn digest(value: &impl std::fmt::Debug) -> Digest {
     Digest::of(format!("{value:?}").as_bytes())
+}
+
+/// The hosts to ask a credentials helper about.
+fn hosts(cases: Option<&Cases>) -> Vec<String> {
+    let Some(case) = cases.and_then(|cases| cases.helper.as_ref()) else {
+        return Vec::new();
+    };
+    // Prefer hosts with different answers.
+    let mut hosts: Vec<_> = case.answers.iter().collect();
+    hosts.dedup_by_key(|(_, answer)| **answer);
+    let hosts = hosts.into_iter().take(MAXIMUM_HOSTS);
+    let mut hosts: Vec<_> = hosts.map(|(host, _)| host.clone()).collect();
+    let first = hosts
+        .first()
+        .map_or("example.com", String::as_str)
+        .to_owned();
+    hosts.push(format!("sub.{first}"));
+    if !hosts.contains(&first) {
+        hosts.insert(0, first);
+    }
+    hosts
+}
+
+fn tokens(call: &Call<'_>) -> Result<Response, Refusal> {
+    let (lone, mut results) = (call.lone(), String::new());
+    let hosts = call.probe.hosts.iter();
+    for (index, host) in hosts
+        .filter_map(|host| host.parse::<HostName>().ok())
+        .enumerate()
+    {
+        let answer = match call.run(|| lone.get(&call.settings, &host)) {
+            // A helper that cannot even build its request does not work with this block.
+            Err(refusal) if index == 0 && call.probe.uses_network() && call.request().is_none() => {
+                return Err(refusal);
+            }
+            result => call.tolerate(result)?,
+        };
+        results += &format!("{answer:?}");
+        for change in [Change::Store, Change::Forget]
+            .into_iter()
+            .filter(|_| index == 0)
+        {
+            let allowed = call.tolerate(call.run(|| lone.allows(&call.settings, &host, change)))?;
+            results += &format!("{allowed:?}");
+        }
+    }
+    Ok(call.response(&results, None))
+}
+
+fn lease(call: &Call<'_>) -> Result<Response, Refusal> {
+    let bucket = hosted::temporary_bucket().map_err(|failure| Refusal::Limit(failure.message))?;
+    let component = call.component.clone().with_bucket(bucket.clone());
+    let lone = LoneComponent::new(&component, call.probe.descriptor);
+    let (mut results, lease) = match call.run(|| lone.describe_opening(&call.settings, START)) {
+        Ok(opened) => opened,
+        Err(Refusal::Failed(message)) if call.request().is_some() => {
+            call.recorder.remark([message]);
+            return Ok(call.response("", None));
+        }
+        Err(refusal) => return Err(refusal),
+    };
+    results += &format!("{:?}", hosted::records(&bucket));
+    if let Some(time) = lease.renew_at {
+        let renewed = call.tolerate(call.run(|| component.renew(&lease.private, time)))?;
+        results += &format!("{renewed:?}");
+    }
+    let closed = call.tolerate(call.run(|| component.close(&lease.private)))?;
+    Ok(call.response(&format!("{results}{closed:?}"), None))
 }

@@ -3,8 +3,8 @@
 //! The host receives every decision as data: a recipe, a request description or a lease. So
 //! thousands of decisions can be compared without deriving a key or contacting a service.
 
-pub(crate) mod ciphertext;
 pub(crate) mod values;
+pub(crate) mod wrap_responses;
 
 mod block;
 mod budget;

@@ -5,8 +5,8 @@ use serde_json::Value;
 use super::{Generated, Observation};
 use crate::case::Declaration;
 use crate::check::{CheckResult, Finding, completed, not_applicable};
-use crate::generated::ciphertext::{Returned, Variant, returned, variants};
-use crate::generated::{Block, Budget, KeySource, Refusal, Request, unquoted};
+use crate::generator::wrap_responses::{Returned, Variant, returned, variants};
+use crate::generator::{Block, Budget, KeySource, Refusal, Request, unquoted};
 
 const BUDGET: u64 = 1_000;
 
@@ -31,30 +31,28 @@ pub(crate) struct Example<'a> {
     pub(crate) variants: Vec<Variant>,
 }
 
-impl Generated<'_> {
-    /// Returns `None` unless an example exchange gives an unwrap request.
-    pub(crate) fn example_exchange(&self) -> Option<Example<'_>> {
-        let probe = self.probe;
-        let (block, response) = probe.example_wrap_response()?;
-        let written = probe.wrap_with(block, response).ok()?;
-        let original = request(&written.key)?;
-        let values = probe
-            .attributes
-            .iter()
-            .filter_map(|it| block.value(it).map(unquoted));
-        let fields = original.wrap_fields.iter().map(|(_, value)| value.clone());
-        let fixed: Vec<_> = values.chain(fields).collect();
-        let stored = original.stored.iter().filter(|it| !fixed.contains(it));
-        let returned = returned(response, &Vec::from_iter(stored));
-        let format = (&fixed[..], probe.has_url_safe_keys(block));
-        Some(Example {
-            block,
-            response,
-            variants: variants(response, &returned, format, probe.seed),
-            returned,
-            metadata: written.metadata,
-        })
-    }
+/// Returns `None` unless an example exchange gives an unwrap request.
+pub(crate) fn example_exchange<'a>(generated: &'a Generated<'_>) -> Option<Example<'a>> {
+    let probe = generated.probe;
+    let (block, response) = probe.example_wrap_response()?;
+    let written = probe.wrap_with(block, response).ok()?;
+    let original = request(&written.key)?;
+    let values = probe
+        .attributes
+        .iter()
+        .filter_map(|it| block.value(it).map(unquoted));
+    let fields = original.wrap_fields.iter().map(|(_, value)| value.clone());
+    let fixed: Vec<_> = values.chain(fields).collect();
+    let stored = original.stored.iter().filter(|it| !fixed.contains(it));
+    let returned = returned(response, &Vec::from_iter(stored));
+    let format = (&fixed[..], probe.has_url_safe_keys(block));
+    Some(Example {
+        block,
+        response,
+        variants: variants(response, &returned, format, probe.seed),
+        returned,
+        metadata: written.metadata,
+    })
 }
 
 pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
@@ -62,7 +60,7 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     if !probe.is_kms() {
         return not_applicable("the component does not use a KMS interface");
     }
-    let example = generated.example_exchange();
+    let example = example_exchange(generated);
     let example = example.ok_or("no example exchange gives a round trip")?;
     if example.variants.is_empty() {
         context.note("not covered: other ciphertexts, because the unwrap request has no encoded value of the wrap response");

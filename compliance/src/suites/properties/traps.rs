@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::Generated;
 use crate::check::{CheckResult, completed};
-use crate::generated::{Block, Refusal};
+use crate::generator::{Block, Refusal};
 
 pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     let trials = generated.blocks.trials();

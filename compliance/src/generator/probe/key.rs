@@ -8,7 +8,7 @@ use keyhost::lone_component::{DerivedKeys, Outline, Provided};
 use keyhost_secrets::crypto::kdf::Algorithm;
 
 use super::{Call, Refusal, Response, Written};
-use crate::generated::request::Request;
+use crate::generator::request::Request;
 
 /// The number of instructions that costs as much as one more call.
 const FUEL_PER_UNIT: u64 = 20_000_000;

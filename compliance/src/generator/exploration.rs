@@ -1,29 +1,23 @@
-//! Searches for the blocks that a component accepts.
-//!
-//! The search starts from the valid cases and changes one attribute at a time. An attribute that
-//! seems to do nothing is tried again in other accepted blocks, because it may depend on another
-//! one. Finally, accepted values of different attributes are combined in pairs.
+//! Searches for the blocks that a component accepts, and records how they relate to each other.
 
-mod bounds;
-mod pairs;
-
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 
 use keyhost_policy::descriptor::{Attribute, AttributeType};
 use serde_json::Value;
 
-use super::{Exploration, Family, Trial};
-use crate::generated::block::{Block, made_up_secret};
-use crate::generated::budget::Budget;
-use crate::generated::probe::{Probe, Refusal};
-use crate::generated::values;
-use crate::generated::words::{distinct, mentions};
+use super::block::{Block, made_up_secret};
+use super::budget::Budget;
+use super::probe::{KeySource, Probe, Refusal, Response, Written};
+use super::values;
+use super::words::{distinct, mentions};
+use crate::mutate::Mutator;
 
 /// The budgets for changing single attributes, for trying them in other blocks, and for pairs.
 const BUDGETS: [u64; 3] = [2_400, 900, 300];
 
 /// The maximum number of the case file's blocks, and of its values for one attribute.
 const MAXIMUM_CASES: usize = 32;
+
 const MAXIMUM_KNOWN_VALUES: usize = 6;
 
 /// The maximum number of blocks in which an attribute without an effect is tried again.
@@ -31,6 +25,46 @@ const MAXIMUM_RETRIES: usize = 24;
 
 /// The maximum number of values that are tried for an attribute that an error message asks for.
 const MAXIMUM_REPAIRS: usize = 12;
+
+/// How many combinations of values are tried for two attributes.
+const COMBINATIONS: usize = 4;
+
+/// A block, and what the component made of it.
+pub(crate) struct Trial {
+    pub(crate) block: Block,
+    pub(crate) result: Result<Response, Refusal>,
+}
+
+impl Trial {
+    /// The new key, if the host would encrypt with it.
+    pub(crate) fn written(&self) -> Option<&Written> {
+        let written = self.result.as_ref().ok()?.written.as_ref()?;
+        match &written.key {
+            KeySource::Recipe(recipe) if recipe.weakness().is_some() => None,
+            _ => Some(written),
+        }
+    }
+}
+
+/// Working blocks that differ only in one attribute, as indices of trials.
+struct Family {
+    attribute: usize,
+    members: Vec<usize>,
+}
+
+/// The results of the search.
+#[derive(Default)]
+pub(crate) struct Exploration {
+    trials: Vec<Trial>,
+    indices: HashMap<Block, usize>,
+    /// The working blocks from which others are generated. The case file's main block is first.
+    bases: Vec<usize>,
+    families: Vec<Family>,
+    /// The attributes for which the budget did not cover every value.
+    pub(crate) unfinished: BTreeSet<String>,
+    /// Whether the budget left out some pairs of attributes.
+    pub(crate) omits_pairs: bool,
+}
 
 impl Exploration {
     /// Explores from the `given` blocks. `text` may hold further values, such as the case file's.
@@ -47,6 +81,86 @@ impl Exploration {
         };
         search.run();
         search.found
+    }
+
+    /// Every block that was tried.
+    pub(crate) fn trials(&self) -> &[Trial] {
+        &self.trials
+    }
+
+    /// The blocks that work, with their responses.
+    pub(crate) fn working(&self) -> impl Iterator<Item = (&Trial, &Response)> {
+        let trials = self.trials.iter();
+        trials.filter_map(|trial| Some((trial, trial.result.as_ref().ok()?)))
+    }
+
+    /// The working blocks of the case file, and those that needed two changes at once.
+    pub(crate) fn bases(&self) -> impl Iterator<Item = &Trial> {
+        self.bases.iter().map(|index| &self.trials[*index])
+    }
+
+    /// A few working blocks: the bases, and the first and last other values of each attribute.
+    pub(crate) fn ordinary(&self) -> Vec<&Block> {
+        let members = self
+            .families
+            .iter()
+            .filter(|family| family.members.len() > 2 || self.bases.contains(&family.members[0]));
+        let members =
+            members.flat_map(|family| family.members.iter().take(4).chain(family.members.last()));
+        let indices = distinct(self.bases.iter().chain(members)).into_iter();
+        indices.map(|index| &self.trials[*index].block).collect()
+    }
+
+    /// The groups of working blocks that differ only in the attribute with this index. The first
+    /// block of each is the one from which the others were generated.
+    pub(crate) fn families(&self, attribute: usize) -> impl Iterator<Item = Vec<&Trial>> {
+        let families = self.families.iter();
+        let families = families.filter(move |family| family.attribute == attribute);
+        families.map(|family| {
+            family
+                .members
+                .iter()
+                .map(|index| &self.trials[*index])
+                .collect()
+        })
+    }
+
+    /// The refused blocks that differ from the main block only in this attribute.
+    pub(crate) fn refusals(
+        &self,
+        attribute: &Attribute,
+    ) -> impl Iterator<Item = (&Block, &Refusal)> {
+        let main = self
+            .bases()
+            .next()
+            .map(|main| main.block.with(attribute, None));
+        let trials = self.trials.iter();
+        let refused = trials.filter_map(|trial| Some((&trial.block, trial.result.as_ref().err()?)));
+        refused.filter(move |(block, _)| Some(block.with(attribute, None)) == main)
+    }
+
+    /// Whether two blocks that differ only in this attribute have different effects.
+    pub(crate) fn has_effect(&self, attribute: usize) -> bool {
+        let mut families = self.families.iter();
+        families.any(|family| family.attribute == attribute && self.distinct(family).len() > 1)
+    }
+
+    /// The values of an attribute in working blocks. `None` stands for an attribute that is unset.
+    pub(crate) fn values(&self, attribute: &Attribute) -> Vec<Option<Value>> {
+        distinct(
+            self.working()
+                .map(|(trial, _)| trial.block.value(attribute).cloned()),
+        )
+    }
+
+    /// The first member of a family for each effect.
+    fn distinct(&self, family: &Family) -> Vec<usize> {
+        let mut seen = BTreeSet::new();
+        let is_new = |index: &usize| {
+            let response = self.trials[*index].result.as_ref();
+            response.is_ok_and(|response| seen.insert(response.effect))
+        };
+        family.members.iter().copied().filter(is_new).collect()
     }
 }
 
@@ -71,6 +185,11 @@ fn with_test_secrets(probe: &Probe<'_>, block: &Block) -> Block {
     })
 }
 
+/// Searches for the blocks that a component accepts.
+///
+/// The search starts from the valid cases and changes one attribute at a time. An attribute that
+/// seems to do nothing is tried again in other accepted blocks, because it may depend on another
+/// one. Finally, accepted values of different attributes are combined in pairs.
 struct Search<'a> {
     probe: &'a Probe<'a>,
     given: Vec<Block>,
@@ -287,5 +406,90 @@ impl Search<'_> {
         let families = self.found.families.iter();
         let variants = families.map(|family| (family.attribute, self.found.distinct(family)));
         variants.filter(|(_, members)| members.len() > 1).collect()
+    }
+
+    /// Finds the smallest and the largest accepted number by bisection, and tries both.
+    fn search_bounds(
+        &mut self,
+        budget: &Budget<'_>,
+        place: (usize, usize),
+        tried: &[usize],
+    ) -> Vec<usize> {
+        let (probe, attribute) = (self.probe, &self.probe.attributes[place.0]);
+        let numbers = tried.iter().chain([&place.1]).filter_map(|trial| {
+            let number = self.found.trials[*trial].block.value(attribute)?.as_i64()?;
+            Some((number, self.rejection(*trial).is_none()))
+        });
+        let numbers = Vec::from_iter(BTreeSet::from_iter(numbers));
+        let lowest = numbers.iter().position(|(_, is_accepted)| *is_accepted);
+        let highest = numbers.iter().rposition(|(_, is_accepted)| *is_accepted);
+        let gaps = [
+            lowest.and_then(|at| Some((numbers[at].0, numbers[at.checked_sub(1)?].0))),
+            highest.and_then(|at| Some((numbers[at].0, numbers.get(at + 1)?.0))),
+        ];
+        let (block, mut bounds) = (self.found.trials[place.1].block.clone(), Vec::new());
+        for (mut accepted, mut rejected) in gaps.into_iter().flatten() {
+            while accepted.abs_diff(rejected) > 1 {
+                let middle = accepted.midpoint(rejected);
+                let changed = block.with(attribute, Some(&middle.into()));
+                match budget.map([changed], |block| probe.check(&block)).pop() {
+                    None => break,
+                    Some(Err(refusal)) if refusal.is_rejection() => rejected = middle,
+                    Some(_) => accepted = middle,
+                }
+            }
+            bounds.push(Some(accepted.into()));
+        }
+        self.try_values(budget, place, bounds)
+    }
+
+    /// Combines values of two attributes, for every pair in turn.
+    fn combine(&mut self, budget: &Budget<'_>) {
+        let (attributes, variants) = (&self.probe.attributes, self.variants());
+        let mut random = Mutator::new(self.probe.seed, "{}");
+        let pairs =
+            (0..variants.len()).flat_map(|second| (0..second).map(move |first| (first, second)));
+        let mut pairs: Vec<_> = pairs
+            .filter(|(a, b)| variants[*a].0 != variants[*b].0)
+            .collect();
+        pairs.sort_by_cached_key(|_| random.below(usize::MAX));
+        for round in 0..COMBINATIONS {
+            for (first, second) in &pairs {
+                let [one, other] = [first, second].map(|variant| {
+                    let (attribute, members) = &variants[*variant];
+                    let members = &members[1..];
+                    // Prefer values with which data can be encrypted.
+                    let strong = members
+                        .iter()
+                        .filter(|it| self.found.trials[**it].written().is_some());
+                    let strong: Vec<_> = strong.copied().collect();
+                    let members = if strong.is_empty() { members } else { &strong };
+                    (*attribute, members[random.below(members.len())])
+                });
+                let value = self.found.trials[other.1]
+                    .block
+                    .value(&attributes[other.0])
+                    .cloned();
+                let block = self.found.trials[one.1]
+                    .block
+                    .with(&attributes[other.0], value.as_ref());
+                let tried = self.try_blocks(budget, vec![block]);
+                if budget.was_exceeded() {
+                    self.found.omits_pairs = round == 0;
+                    return;
+                }
+                for (attribute, base) in [(other.0, one.1), (one.0, other.1)] {
+                    let differences = |trial: &usize| {
+                        let block = &self.found.trials[*trial].block;
+                        block
+                            .differences(&self.found.trials[base].block, attributes)
+                            .len()
+                    };
+                    if tried.iter().all(|trial| differences(trial) == 1) {
+                        self.add_family(attribute, base, &tried);
+                    }
+                }
+            }
+        }
     }
 }

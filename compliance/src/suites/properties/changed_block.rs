@@ -7,7 +7,7 @@ use keyhost_policy::descriptor::Attribute;
 use super::{Generated, Observation, listed};
 use crate::case::Declaration;
 use crate::check::{CheckResult, Finding, completed, not_applicable};
-use crate::generated::{Block, Budget, KeySource, Refusal, Trial};
+use crate::generator::{Block, Budget, KeySource, Refusal, Trial};
 use crate::mutate::shape;
 use crate::subject::Kind;
 
@@ -83,7 +83,7 @@ impl<'a> Edit<'a> {
 
 pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     generated.require_key()?;
-    let (context, changes) = (generated.context, generated.changes_of_blocks());
+    let (context, changes) = (generated.context, changes_of_blocks(generated));
     if !changes.unfinished.is_empty() {
         let names = listed(&changes.unfinished);
         context.note(&format!(
@@ -119,16 +119,15 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     completed(findings, format!("{} changes", changes.count))
 }
 
-impl Generated<'_> {
-    /// Reads data after each attribute has changed. The result is computed once.
-    pub(crate) fn changes_of_blocks(&self) -> &Changes {
-        self.context
-            .changes
-            .get_or_init(|| match self.context.subject.kind() {
-                Kind::KeyProvider => run(self),
-                _ => Changes::default(),
-            })
-    }
+/// Reads data after each attribute has changed. The result is computed once.
+pub(super) fn changes_of_blocks<'a>(generated: &'a Generated<'_>) -> &'a Changes {
+    generated
+        .context
+        .changes
+        .get_or_init(|| match generated.context.subject.kind() {
+            Kind::KeyProvider => run(generated),
+            _ => Changes::default(),
+        })
 }
 
 fn run(generated: &Generated<'_>) -> Changes {

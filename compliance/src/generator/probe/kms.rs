@@ -10,8 +10,8 @@ use keyhost_secrets::secret::Secret;
 use serde_json::{Map, Value};
 
 use super::{KeySource, Probe, Refusal, Response, Written, digest};
-use crate::generated::block::Block;
-use crate::generated::request::Request;
+use crate::generator::block::Block;
+use crate::generator::request::Request;
 use crate::hosted::{self, HostedKms};
 use crate::kms::Exchange;
 use crate::subject::Kms;
@@ -23,7 +23,7 @@ pub(super) struct KmsProbe<'a> {
     component: &'a KmsComponent,
     exchanges: &'a [Exchange],
     /// The first block that had an example wrap request, and the example response.
-    example: OnceLock<(Block, Value)>,
+    pub(super) example: OnceLock<(Block, Value)>,
 }
 
 /// Answers a wrap request with the result of a function of its URL and body.
@@ -140,32 +140,7 @@ impl<'a> KmsProbe<'a> {
     }
 }
 
-impl Probe<'_> {
-    /// The example response to the wrap request of the first block that has one.
-    pub(crate) fn example_wrap_response(&self) -> Option<&(Block, Value)> {
-        self.kms.as_ref()?.example.get()
-    }
-
-    /// Whether the KMS of a block takes data keys in URL-safe base64.
-    pub(crate) fn has_url_safe_keys(&self, block: &Block) -> bool {
-        let protocol = self
-            .kms
-            .as_ref()
-            .and_then(|kms| kms.configure(self, block).ok());
-        protocol.is_some_and(|protocol| protocol.service().encoding == "base64url")
-    }
-
-    /// Wraps a key with a KMS that sends this response, and builds the unwrap request.
-    pub(crate) fn wrap_with(&self, block: &Block, response: &Value) -> Result<Written, Refusal> {
-        let kms = self.kms.as_ref();
-        let kms = kms.ok_or_else(|| Refusal::Failed("not a KMS component".to_owned()))?;
-        wrap(self, &kms.configure(self, block)?, |_, _| {
-            Some(response.clone())
-        })
-    }
-}
-
-fn wrap(
+pub(super) fn wrap(
     probe: &Probe<'_>,
     protocol: &Protocol,
     respond: impl Fn(&str, &Map<String, Value>) -> Option<Value>,

@@ -1,22 +1,24 @@
-//! Checks properties on blocks that the suite generates, so that a mistake is found even if the
-//! author wrote no case for it.
+//! The `generated/*` checks. They test properties on blocks that the suite generates, so that a
+//! mistake is found even if the author wrote no case for it.
 
 mod changed_block;
 mod ciphertext;
+mod distinct_values;
 mod effect;
 mod keys;
 mod traps;
-mod values;
 
 use std::collections::BTreeSet;
 
 use crate::case::Declaration;
 use crate::check::{Check, CheckResult, Finding, not_applicable};
 use crate::context::Context;
-use crate::generated::{Block, Budget, Exploration, Probe};
+use crate::generator::{Block, Budget, Exploration, Probe};
 use crate::subject::Kind;
 
 pub(crate) use changed_block::Changes;
+pub(crate) use ciphertext::example_exchange;
+pub(crate) use keys::blocks_for_salts;
 
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
@@ -27,7 +29,7 @@ pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "generated/values",
         "Each attribute accepts at least two values, and different values have different effects.",
-        |context| with_blocks(context, values::check),
+        |context| with_blocks(context, distinct_values::check),
     ),
     Check::new(
         "generated/effect",

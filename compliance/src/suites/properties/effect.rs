@@ -3,10 +3,11 @@
 use keyhost_policy::descriptor::Attribute;
 use keyhost_policy::kind::PluginKind;
 
+use super::changed_block::changes_of_blocks;
 use super::{Generated, Observation, alternative};
 use crate::case::Declaration;
 use crate::check::{CheckResult, completed_cases};
-use crate::generated::{Budget, Refusal, Trial};
+use crate::generator::{Budget, Refusal, Trial};
 use crate::mutate::Mutator;
 
 /// The budget for finding attributes that only allow or forbid other values or metadata.
@@ -40,9 +41,7 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     let idle = tested.iter().filter(|(index, attribute)| {
         !blocks.has_effect(*index)
             && !context.declares(Declaration::NoEffect, &attribute.name)
-            && !generated
-                .changes_of_blocks()
-                .affects_reading(&attribute.name)
+            && !changes_of_blocks(generated).affects_reading(&attribute.name)
     });
     let idle: Vec<_> = idle.collect();
     let budget = Budget::new(probe, BUDGET);

@@ -6,7 +6,7 @@ use keyhost_policy::descriptor::{Attribute, AttributeType};
 
 use super::Generated;
 use crate::check::{CheckResult, completed, not_applicable};
-use crate::generated::{Block, Budget, KeySource, Probe, Recipe, Response, Salt, Trial};
+use crate::generator::{Block, Budget, KeySource, Probe, Recipe, Response, Salt, Trial};
 use crate::mutate::shape;
 
 /// The budgets for one salt with every block, and for every salt with a few blocks.
@@ -121,7 +121,7 @@ pub(super) fn round_trip(generated: &Generated<'_>) -> CheckResult {
     });
 
     let salting = Budget::new(probe, BUDGETS[1]);
-    let blocks = generated.blocks_for_salts();
+    let blocks = blocks_for_salts(generated);
     let salted = Salt::all().flat_map(|salt| blocks.iter().map(move |block| (*block, salt)));
     let results = salting.map(salted, |(block, salt)| {
         let text = match probe.write(block, salt) {
@@ -171,27 +171,25 @@ fn problem(probe: &Probe<'_>, block: &Block, response: &Response) -> Option<Stri
     ))
 }
 
-impl Generated<'_> {
-    /// A few blocks that may encode their salts differently: they differ in the fields of their
-    /// metadata, in the length of a salt, or in a choice between a few values.
-    pub(crate) fn blocks_for_salts(&self) -> Vec<&Block> {
-        let choices = self.probe.attributes.iter();
-        let choices =
-            choices.filter(|it| !it.kind.is_hidden() && self.blocks.values(it).len() <= 4);
-        let choices: Vec<_> = choices.collect();
-        let mut seen = BTreeSet::new();
-        let kinds = self.blocks.working().filter_map(|(trial, response)| {
-            let fields = shape(trial.written()?.metadata.as_deref()?, false);
-            let derivations = recipe(response)?.outline().derivations.iter();
-            // The remainder decides the padding in base64.
-            let salts: Vec<_> = derivations.map(|kdf| kdf.salt.len() % 3).collect();
-            let choices: Vec<_> = choices
-                .iter()
-                .map(|it| trial.block.assignment(it))
-                .collect();
-            seen.insert((fields, salts, choices))
-                .then_some(&trial.block)
-        });
-        kinds.take(MAXIMUM_SALTED).collect()
-    }
+/// A few blocks that may encode their salts differently: they differ in the fields of their
+/// metadata, in the length of a salt, or in a choice between a few values.
+pub(crate) fn blocks_for_salts<'a>(generated: &'a Generated<'_>) -> Vec<&'a Block> {
+    let choices = generated.probe.attributes.iter();
+    let choices =
+        choices.filter(|it| !it.kind.is_hidden() && generated.blocks.values(it).len() <= 4);
+    let choices: Vec<_> = choices.collect();
+    let mut seen = BTreeSet::new();
+    let kinds = generated.blocks.working().filter_map(|(trial, response)| {
+        let fields = shape(trial.written()?.metadata.as_deref()?, false);
+        let derivations = recipe(response)?.outline().derivations.iter();
+        // The remainder decides the padding in base64.
+        let salts: Vec<_> = derivations.map(|kdf| kdf.salt.len() % 3).collect();
+        let choices: Vec<_> = choices
+            .iter()
+            .map(|it| trial.block.assignment(it))
+            .collect();
+        seen.insert((fields, salts, choices))
+            .then_some(&trial.block)
+    });
+    kinds.take(MAXIMUM_SALTED).collect()
 }
