@@ -1,10 +1,7 @@
 //! The command-line arguments and options. Their doc comments are the help text.
 
-mod authors;
-mod compliance;
 mod credentials;
 pub(crate) mod help;
-mod modules;
 #[cfg(feature = "oci")]
 pub(crate) mod oci;
 mod state;
@@ -12,6 +9,7 @@ pub(crate) mod team;
 pub(crate) mod values;
 
 use std::ffi::OsString;
+use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -19,21 +17,23 @@ use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 use keyhost::recovery::RecoveryIdentity;
-use keyhost::tofu::{Callback, OtherMethod};
+use keyhost::tofu::{Callback, Migration, OtherMethod};
+use keyhost_compliance::mock::Mock;
 use keyhost_config::reference::Address;
 use keyhost_policy::kind::PluginKind;
 
+use crate::componentize::Wasi;
+use crate::contract::Kind;
 use crate::error::EXIT_CODES;
-pub(crate) use authors::{Bindings, Componentize, New};
-pub(crate) use compliance::{Compliance, ReportFormat};
+use crate::project::{Language, ProjectName, bindings};
+use values::{parse_bytes, parse_duration, parse_method, parse_old_method, parse_time_limit};
+
 pub(crate) use credentials::{Credentials, CredentialsCommand, Install};
-pub(crate) use modules::{Modules, Rekey, Status};
 pub(crate) use state::{
     Destination, State, StateDecrypt, StateEncrypt, StateFiles, StateInspect, StateRotate,
     StateTextconv, StateVerify,
 };
 pub(crate) use values::Format;
-use values::{parse_method, parse_old_method};
 
 /// The environment variable that a shell sets to request completions.
 pub(crate) const COMPLETION_VARIABLE: &str = "_KEYHOST_COMPLETE";
@@ -48,7 +48,7 @@ pub(crate) struct Cli {
     pub(crate) command: Command,
 }
 
-/// Options that every command accepts. `help/options.rs` lists the commands that each one affects.
+/// Options that every command accepts. `cli/help.rs` lists the commands that each one affects.
 #[derive(Clone, Args)]
 #[command(next_help_heading = "Global options")]
 pub(crate) struct Global {
@@ -344,4 +344,190 @@ fn parse_variable(text: &str) -> Result<(String, String), &'static str> {
 pub(crate) struct Completions {
     /// The shell
     pub(crate) shell: Shell,
+}
+
+#[derive(Args)]
+pub(crate) struct Modules {
+    /// Directories to search for root modules, Terragrunt units and stacks
+    #[arg(value_name = "DIRECTORY", default_value = ".")]
+    pub(crate) directories: Vec<PathBuf>,
+    /// Also accept states that use this method: unencrypted, opentofu, parent, or a
+    /// method.TYPE.NAME of the module
+    #[arg(long, value_name = "METHOD", value_parser = parse_old_method)]
+    pub(crate) migrate_from: Option<OtherMethod>,
+    /// Cover only the states that are configured for this team key file
+    #[arg(long, value_name = "FILE")]
+    pub(crate) key_file: Option<PathBuf>,
+    /// How long to wait for each state's lock, such as 30s, 5m or 1h
+    #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = parse_duration)]
+    pub(crate) lock_timeout: Duration,
+    /// Number of states to process in parallel
+    #[arg(long, value_name = "N", default_value = "8")]
+    pub(crate) jobs: NonZeroUsize,
+    /// The OpenTofu program to run, such as tofu1.11.5 [default: tofu] [env: KEYHOST_TOFU]
+    #[arg(long, value_name = "PROGRAM")]
+    pub(crate) tofu: Option<OsString>,
+}
+
+impl Modules {
+    pub(crate) fn migration(&self) -> Migration {
+        self.migrate_from
+            .clone()
+            .map_or(Migration::None, Migration::From)
+    }
+}
+
+#[derive(Args)]
+pub(crate) struct Rekey {
+    #[command(flatten)]
+    pub(crate) modules: Modules,
+    /// Write states with this method instead, to stop using keyhost: unencrypted, opentofu, or a
+    /// method.TYPE.NAME of the module
+    #[arg(long, value_name = "METHOD", value_parser = parse_method, conflicts_with = "migrate_from")]
+    pub(crate) migrate_to: Option<OtherMethod>,
+    /// Decrypt each state and show what would change, but write nothing
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    /// Also rekey in backends without locking, which could overwrite a concurrent apply
+    #[arg(long)]
+    pub(crate) allow_unlocked: bool,
+}
+
+#[derive(Args)]
+pub(crate) struct Status {
+    #[command(flatten)]
+    pub(crate) modules: Modules,
+    /// Fail unless every state matches the configuration
+    #[arg(long)]
+    pub(crate) check: bool,
+    /// Also fail unless this person has lost all access: a member's name or public key (repeatable)
+    #[arg(long, value_name = "WHO", requires = "check", conflicts_with_all = ["key_file", "migrate_from"])]
+    pub(crate) without: Vec<String>,
+    /// Output format
+    #[arg(long, value_name = "FORMAT", default_value = "text")]
+    pub(crate) format: Format,
+}
+
+#[derive(Args)]
+pub(crate) struct Compliance {
+    /// The components to test
+    #[arg(value_name = "COMPONENT", required_unless_present = "schema")]
+    pub(crate) components: Vec<PathBuf>,
+    /// The case file [default: NAME.compliance.toml beside NAME.wasm]
+    #[arg(long, value_name = "FILE")]
+    pub(crate) cases: Option<PathBuf>,
+    /// Also check that the component decrypts what this earlier release encrypted
+    #[arg(long, value_name = "OLD_COMPONENT")]
+    pub(crate) against: Option<PathBuf>,
+    /// Run only these suites or checks, such as provide or provide/round-trip
+    #[arg(long, value_name = "NAME")]
+    pub(crate) suite: Vec<String>,
+    /// Output format; in-toto is a test-result predicate for `cosign attest`
+    #[arg(long, value_name = "FORMAT", default_value = "text")]
+    pub(crate) format: ReportFormat,
+    /// Where to write the report [default: standard output]
+    #[arg(long, short, value_name = "FILE")]
+    pub(crate) output: Option<PathBuf>,
+    /// Split the components into N shards and test shard K, such as 2/5
+    #[arg(long, value_name = "K/N", value_parser = parse_shard)]
+    pub(crate) shard: Option<(usize, usize)>,
+    /// Number of components to test in parallel
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    pub(crate) jobs: usize,
+    /// Random seed for generated blocks and hostile metadata
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    pub(crate) seed: u64,
+    /// Memory limit for each component, such as 64KiB or 64MiB
+    #[arg(long, value_name = "SIZE", default_value = "32MiB", value_parser = parse_bytes)]
+    pub(crate) memory: u64,
+    /// Time limit for all checks of one component, such as 30s, 5m or 1h
+    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = parse_time_limit)]
+    pub(crate) time_limit: Duration,
+    /// Run the components with this grant
+    #[arg(long, value_name = "GRANT", value_parser = ["secrets", "choose_keys", "network"])]
+    pub(crate) grant: Vec<String>,
+    /// Alias for --grant secrets
+    #[arg(long, hide = true)]
+    pub(crate) reveal: bool,
+    /// Grant network access to this loopback server, which is {{mock}} in case files
+    #[arg(long, value_name = "URL")]
+    pub(crate) mock: Option<Mock>,
+    /// Treat warnings as failures
+    #[arg(long)]
+    pub(crate) strict: bool,
+    /// Print the JSON Schema for case files and exit
+    #[arg(long)]
+    pub(crate) schema: bool,
+}
+
+#[cfg(feature = "oci")]
+impl Compliance {
+    /// The options that `keyhost compliance COMPONENT` has when no flag is given.
+    pub(crate) fn with_defaults(component: &std::path::Path) -> Result<Self, clap::Error> {
+        let parser = Self::augment_args(clap::Command::new("compliance").no_binary_name(true));
+        clap::FromArgMatches::from_arg_matches(&parser.try_get_matches_from([component])?)
+    }
+}
+
+/// The format of the compliance report.
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum ReportFormat {
+    Text,
+    Json,
+    Junit,
+    Markdown,
+    InToto,
+}
+
+fn parse_shard(text: &str) -> Result<(usize, usize), &'static str> {
+    let message = "expected K/N, with K from 1 to N";
+    let (part, parts) = text.split_once('/').ok_or(message)?;
+    match (part.parse(), parts.parse()) {
+        (Ok(part), Ok(parts)) if 1 <= part && part <= parts => Ok((part, parts)),
+        _ => Err(message),
+    }
+}
+
+#[derive(Args)]
+pub(crate) struct New {
+    /// The component's name: the type that users write, such as my-provider
+    pub(crate) name: ProjectName,
+    /// The programming language
+    #[arg(long, value_name = "LANGUAGE")]
+    pub(crate) language: Language,
+    /// The kind of plugin; kms means the latest KMS interface
+    #[arg(long, value_name = "KIND", default_value = "key-provider")]
+    pub(crate) kind: Kind,
+    /// Where to write the project [default: NAME]
+    #[arg(long, value_name = "DIRECTORY")]
+    pub(crate) directory: Option<PathBuf>,
+}
+
+#[derive(Args)]
+pub(crate) struct Componentize {
+    /// The core module, built with the plugin API's bindings
+    #[arg(value_name = "CORE_MODULE")]
+    pub(crate) module: PathBuf,
+    /// The kind of plugin; kms is version 1 of the KMS interface [default: detected from the module's exports]
+    #[arg(long, value_name = "KIND")]
+    pub(crate) kind: Option<Kind>,
+    /// How to handle imports of wasi_snapshot_preview1
+    #[arg(long, value_name = "HOW", default_value = "shut")]
+    pub(crate) wasi: Wasi,
+    /// Where to write the component
+    #[arg(long, short, value_name = "FILE")]
+    pub(crate) output: PathBuf,
+}
+
+#[derive(Args)]
+pub(crate) struct Bindings {
+    /// The kind of plugin; kms is version 1 of the KMS interface
+    #[arg(long, value_name = "KIND", default_value = "key-provider")]
+    pub(crate) kind: Kind,
+    /// The programming language
+    #[arg(long, value_name = "LANGUAGE", default_value = "c")]
+    pub(crate) language: bindings::Language,
+    /// Where to write plugin.h and plugin.c, or the Go module
+    #[arg(value_name = "DIRECTORY")]
+    pub(crate) directory: PathBuf,
 }

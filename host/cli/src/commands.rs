@@ -12,7 +12,6 @@ pub(crate) mod exec;
 pub(crate) mod external;
 mod init;
 mod inspect;
-mod key_versions;
 mod man;
 mod new;
 #[cfg(feature = "oci")]

@@ -1,20 +1,30 @@
 //! Converts a core module from any toolchain to a component.
 
-mod module;
 mod stub;
-mod world;
 
-use anyhow::{Context, bail};
+use anyhow::{Context, anyhow, bail, ensure};
 use clap::ValueEnum;
-use keyhost_sandbox::component::imports::Interface;
+use keyhost_sandbox::component::imports::{self, Interface};
+use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text;
 use wasi_preview1_component_adapter_provider::{
     WASI_SNAPSHOT_PREVIEW1_ADAPTER_NAME, WASI_SNAPSHOT_PREVIEW1_REACTOR_ADAPTER,
 };
-use wit_component::ComponentEncoder;
+use wasmparser::{
+    BinaryReaderError, CompositeInnerType, Encoding, FuncType, Parser, Payload, TypeRef,
+};
+use wit_component::{ComponentEncoder, StringEncoding, embed_component_metadata};
+use wit_parser::{
+    LiftLowerAbi, ManglingAndAbi, Resolve, WasmExport, WasmExportKind, WorldId, WorldItem,
+};
 
-use crate::contract::Kind;
-use module::Module;
+use crate::contract::{self, Kind};
+
+/// The exports that a module needs in order to receive lists and strings.
+const ABI_EXPORTS: [&str; 2] = ["cabi_realloc", "memory"];
+
+/// The naming scheme of imports and exports in generated bindings.
+const MANGLING: ManglingAndAbi = ManglingAndAbi::Legacy(LiftLowerAbi::Sync);
 
 /// How to handle imports of WASI preview 1 (`wasi_snapshot_preview1`), which most C libraries need.
 #[derive(Clone, Copy, ValueEnum)]
@@ -36,7 +46,7 @@ pub(crate) fn componentize(
     module.check_imports()?;
     let with_world = match module.has_world {
         true => bytes.to_vec(),
-        false => world::embed(bytes, &module, kind)?,
+        false => embed_world(bytes, &module, kind)?,
     };
     let component = encode(&with_world, &module, wasi).map_err(|error| {
         let reason = shown_text::sanitize(&format!("{error:#}"));
@@ -68,14 +78,216 @@ fn check_kind(component: &[u8], expected: Option<Kind>) -> anyhow::Result<()> {
         .ok()
         .and(Kind::detect(&interface.exports));
     match (found, expected) {
-        (Some(found), Some(expected)) => world::check_same(expected, found),
+        (Some(found), Some(expected)) => check_same(expected, found),
         (Some(_), None) => Ok(()),
         (None, Some(expected)) => {
             let article = expected.article();
             bail!("the module is not {article} {expected} or any other kind of plugin")
         }
-        (None, None) => Err(world::no_kind()),
+        (None, None) => Err(no_kind()),
     }
+}
+
+/// The parts of a core module that determine how it is converted.
+#[derive(Debug, Default)]
+struct Module {
+    /// Whether the module embeds its world in a `component-type` section.
+    has_world: bool,
+    /// The module name, item name and, for a function, type of each import.
+    imports: Vec<(String, String, Option<FuncType>)>,
+    /// The names of the module's exports.
+    exports: Vec<String>,
+}
+
+impl Module {
+    fn read(bytes: &[u8]) -> anyhow::Result<Self> {
+        let invalid = |error: BinaryReaderError| {
+            let damage = imports::damage(&error);
+            anyhow!("invalid WebAssembly module: {damage}")
+        };
+        if !bytes.starts_with(imports::MAGIC) {
+            bail!("the file is not a WebAssembly module");
+        }
+        let mut module = Self::default();
+        let mut types: Vec<Option<FuncType>> = Vec::new();
+        for payload in Parser::new(0).parse_all(bytes) {
+            match payload.map_err(invalid)? {
+                Payload::Version {
+                    encoding: Encoding::Component,
+                    ..
+                } => bail!("the file is already a component"),
+                Payload::CustomSection(section) => {
+                    module.has_world |= section.name().starts_with("component-type");
+                }
+                Payload::TypeSection(section) => {
+                    for group in section {
+                        for subtype in group.map_err(invalid)?.into_types() {
+                            types.push(match subtype.composite_type.inner {
+                                CompositeInnerType::Func(function) => Some(function),
+                                _ => None,
+                            });
+                        }
+                    }
+                }
+                Payload::ImportSection(section) => {
+                    for import in section.into_imports() {
+                        let import = import.map_err(invalid)?;
+                        let function = match import.ty {
+                            TypeRef::Func(index) => types.get(index as usize).cloned().flatten(),
+                            _ => None,
+                        };
+                        let (from, name) = (import.module.to_owned(), import.name.to_owned());
+                        module.imports.push((from, name, function));
+                    }
+                }
+                Payload::ExportSection(section) => {
+                    for export in section {
+                        module
+                            .exports
+                            .push(export.map_err(invalid)?.name.to_owned());
+                    }
+                }
+                _ => {}
+            }
+        }
+        Ok(module)
+    }
+
+    /// Whether the module imports WASI preview 1.
+    fn imports_wasi(&self) -> bool {
+        self.wasi_functions().next().is_some()
+    }
+
+    /// The functions that the module imports from WASI preview 1.
+    fn wasi_functions(&self) -> impl Iterator<Item = (&str, &FuncType)> {
+        let wasi = |from: &str| from == WASI_SNAPSHOT_PREVIEW1_ADAPTER_NAME;
+        let imports = self.imports.iter().filter(move |(from, ..)| wasi(from));
+        imports.filter_map(|(_, name, function)| Some((name.as_str(), function.as_ref()?)))
+    }
+
+    /// Refuses imports that no component can have. A valid import is from WASI preview 1, from an
+    /// interface (whose name has a colon), or has a prefix that binding generators use.
+    fn check_imports(&self) -> anyhow::Result<()> {
+        let known = |from: &str| {
+            from.contains(':')
+                || from.starts_with('$')
+                || from.starts_with("cm32p2")
+                || from == WASI_SNAPSHOT_PREVIEW1_ADAPTER_NAME
+        };
+        let Some((from, _, _)) = self.imports.iter().find(|(from, _, _)| !known(from)) else {
+            return Ok(());
+        };
+        let names = self.imports.iter().filter(|(other, _, _)| other == from);
+        let names = names.map(|(_, name, _)| shown_text::sanitize(name));
+        let names: Vec<_> = names.take(20).collect();
+        let them = if names.len() == 1 { "it" } else { "them" };
+        bail!(message!(
+            "the module imports {} from \"{}\", but only WASI and keyhost's interfaces are available",
+            names.join(", "),
+            shown_text::sanitize(from),
+            help = "link the library that defines {them}"
+        ))
+    }
+}
+
+/// Returns the module with its kind's world embedded.
+fn embed_world(bytes: &[u8], module: &Module, expected: Option<Kind>) -> anyhow::Result<Vec<u8>> {
+    let kind = detect_kind(module, expected)?;
+    let (resolve, world) = contract::world(kind)?;
+    let missing = missing(module, &resolve, world);
+    ensure!(
+        missing.is_empty(),
+        message!(
+            "the {kind} does not export {}",
+            missing.join(", "),
+            help = "implement every function of the interface in wit/"
+        )
+    );
+    let mut with_world = bytes.to_vec();
+    embed_component_metadata(&mut with_world, &resolve, world, StringEncoding::UTF8)
+        .context("the module does not match its WIT world")?;
+    Ok(with_world)
+}
+
+/// The kind that the exports indicate, or else the expected one.
+fn detect_kind(module: &Module, expected: Option<Kind>) -> anyhow::Result<Kind> {
+    if let Some(found) = Kind::detect(&module.exports) {
+        check_same(expected.unwrap_or(found), found)?;
+        return Ok(found);
+    }
+    ensure!(
+        !module.exports.iter().any(|name| name == "_start"),
+        message!(
+            "the module is a program: it exports _start and no plugin interface",
+            help = "build it as a reactor (clang: -mexec-model=reactor) or with --no-entry"
+        )
+    );
+    expected.ok_or_else(no_kind)
+}
+
+/// Fails if the detected kind differs from the expected one.
+fn check_same(expected: Kind, found: Kind) -> anyhow::Result<()> {
+    if expected != found && expected.latest() == found.latest() {
+        bail!(message!(
+            "the module exports {}, not {}",
+            found.interface(),
+            expected.interface(),
+            help = "pass --kind {}, or omit --kind",
+            found.name()
+        ));
+    }
+    if expected != found {
+        bail!(message!(
+            "the module is {} {found}, not {} {expected}",
+            found.article(),
+            expected.article(),
+            help = "change or omit --kind"
+        ));
+    }
+    Ok(())
+}
+
+/// The error for a module whose kind cannot be detected.
+fn no_kind() -> anyhow::Error {
+    let names = contract::world(Kind::KeyProvider).map(|(resolve, world)| names(&resolve, world));
+    let example = names.ok().and_then(|names| names.into_iter().next());
+    let example = example.unwrap_or_default();
+    anyhow::anyhow!(message!(
+        "the module exports no plugin function, such as {example}",
+        help = "generate bindings for wit/, and implement their exports"
+    ))
+}
+
+/// The names of the functions that a world exports.
+fn names(resolve: &Resolve, world: WorldId) -> Vec<String> {
+    let mut names = Vec::new();
+    for (key, item) in &resolve.worlds[world].exports {
+        let WorldItem::Interface { id, .. } = item else {
+            continue;
+        };
+        for func in resolve.interfaces[*id].functions.values() {
+            let export = WasmExport::Func {
+                interface: Some(key),
+                func,
+                kind: WasmExportKind::Normal,
+            };
+            names.push(resolve.wasm_export_name(MANGLING, export));
+        }
+    }
+    names
+}
+
+fn missing(module: &Module, resolve: &Resolve, world: WorldId) -> Vec<String> {
+    // Newer bindings use `cm32p2` export names instead of those in `MANGLING`. Leave checking them
+    // to wit-component.
+    if module.exports.iter().any(|name| name.starts_with("cm32p2")) {
+        return Vec::new();
+    }
+    let abi_exports = ABI_EXPORTS.map(str::to_owned);
+    let required = names(resolve, world).into_iter().chain(abi_exports);
+    required
+        .filter(|name| !module.exports.contains(name))
+        .collect()
 }
 
 #[cfg(test)]

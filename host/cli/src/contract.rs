@@ -8,7 +8,6 @@ use include_dir::{Dir, include_dir};
 use wit_parser::{CloneMaps, PackageId, Resolve, SourceMap, WorldId};
 
 use crate::embedded;
-use crate::project::templates;
 
 pub(crate) use kind::Kind;
 
@@ -49,7 +48,7 @@ pub(crate) fn world(kind: Kind) -> anyhow::Result<(Resolve, WorldId)> {
 }
 
 fn network_world(resolve: &mut Resolve) -> anyhow::Result<WorldId> {
-    for (path, text) in HTTP_PACKAGES.into_iter().flat_map(templates::layer) {
+    for (path, text) in HTTP_PACKAGES.into_iter().flat_map(embedded::template_layer) {
         resolve.push_str(&path, text)?;
     }
     let package = resolve.push_str("network.wit", NETWORK)?;

@@ -1,6 +1,9 @@
 //! Directories that are embedded in the executable.
 
-use include_dir::Dir;
+use include_dir::{Dir, include_dir};
+
+/// The embedded copy of `guest-providers/templates`.
+static TEMPLATES: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/templates");
 
 /// The relative path and contents of every UTF-8 file under a directory.
 pub(crate) fn files(directory: &Dir<'static>) -> Vec<(String, &'static str)> {
@@ -18,4 +21,9 @@ fn collect(root: &Dir<'static>, directory: &Dir<'static>, files: &mut Vec<(Strin
     for subdirectory in directory.dirs() {
         collect(root, subdirectory, files);
     }
+}
+
+/// The relative path and text of every file under a template directory.
+pub(crate) fn template_layer(directory: &str) -> Vec<(String, &'static str)> {
+    TEMPLATES.get_dir(directory).map(files).unwrap_or_default()
 }

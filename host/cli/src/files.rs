@@ -1,25 +1,27 @@
 //! Reads and writes files and standard streams. Regular files are written atomically.
 
-mod names;
-mod output;
-mod read;
-
-use std::fs::{self, File, OpenOptions, Permissions};
-use std::io::{self, Write};
-use std::os::unix::fs::PermissionsExt;
+use std::fs::{self, File, Metadata, OpenOptions, Permissions};
+use std::io::{self, StdinLock, Write};
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Context, ensure};
 use keyhost::file::{Content, Warning};
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{message, shell_word};
 use keyhost_secrets::process::is_output_closed;
+use keyhost_secrets::{file, shown_text, terminal};
+use serde::Serialize;
+use zeroize::Zeroizing;
 
+use crate::error::UsageError;
 use crate::stderr;
 
 pub(crate) use keyhost::file::Access;
-pub(crate) use names::{in_shell, is_same_file, is_standard_stream, name, parent, shown};
-pub(crate) use output::{print, print_json, print_with};
-pub(crate) use read::{MAXIMUM_SIZE, read, read_up_to, standard_input};
+pub(crate) use keyhost_secrets::shown_text::path as shown;
+
+/// The maximum size of an input, in bytes.
+pub(crate) const MAXIMUM_SIZE: usize = 1 << 30;
 
 /// Replaces a file atomically. Standard output (`-`) and special files, such as devices and pipes,
 /// are written to instead of replaced.
@@ -92,4 +94,105 @@ pub(crate) fn warn(path: &Path, warnings: &[Warning]) {
     for warning in warnings {
         stderr::warning(&format!("{} {warning}", shown(path)));
     }
+}
+
+/// Locks standard input for its first reader. A second reader gets an error, because it would
+/// otherwise find the input empty and report that instead.
+pub(crate) fn standard_input() -> Result<StdinLock<'static>, UsageError> {
+    static IS_TAKEN: AtomicBool = AtomicBool::new(false);
+    match IS_TAKEN.swap(true, Ordering::Relaxed) {
+        false => Ok(io::stdin().lock()),
+        true => Err(UsageError::new("standard input (-) can be used only once")),
+    }
+}
+
+/// Reads a file, or standard input for `-`.
+pub(crate) fn read(path: &Path) -> anyhow::Result<Zeroizing<Vec<u8>>> {
+    read_up_to(path, MAXIMUM_SIZE)
+}
+
+/// Like [`read`], with a lower limit in bytes.
+pub(crate) fn read_up_to(path: &Path, maximum: usize) -> anyhow::Result<Zeroizing<Vec<u8>>> {
+    let read = match is_standard_stream(path) {
+        true => file::read_from(standard_input()?, maximum),
+        false => file::read_stream(path, maximum),
+    };
+    read.with_context(|| format!("{} cannot be read", name(path)))
+}
+
+/// Writes to standard output. A broken pipe is not an error.
+pub(crate) fn print(text: impl AsRef<[u8]>) -> anyhow::Result<()> {
+    terminal::interact(|| print_with(&|writer| writer.write_all(text.as_ref())))
+}
+
+/// Like [`print()`], but streams the content.
+pub(crate) fn print_with(content: Content<'_>) -> anyhow::Result<()> {
+    let mut output = io::stdout().lock();
+    let written = if is_output_closed() {
+        Err(io::Error::other("the stream is closed"))
+    } else {
+        content(&mut output).and_then(|()| output.flush())
+    };
+    match written {
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
+            Err(error).context("standard output cannot be written")
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Prints JSON, with `\u` escapes for characters that a terminal or CI log could interpret.
+pub(crate) fn print_json(value: &impl Serialize) -> anyhow::Result<()> {
+    let text = Zeroizing::new(serde_json::to_string_pretty(value)?);
+    let mut shown = Zeroizing::new(String::with_capacity(2 * text.len()));
+    for character in text.chars() {
+        let is_command = shown_text::begins_command(&shown, character);
+        // Apart from newlines, the characters to escape occur only inside JSON strings, where
+        // escapes are valid.
+        if character == '\n' || shown_text::is_harmless(character) && !is_command {
+            shown.push(character);
+        } else {
+            for unit in character.encode_utf16(&mut [0; 2]) {
+                shown.push_str(&format!("\\u{unit:04x}"));
+            }
+        }
+    }
+    shown.push('\n');
+    print(&*shown)
+}
+
+/// Whether a path is `-`, which means standard input or output.
+pub(crate) fn is_standard_stream(path: &Path) -> bool {
+    path == Path::new("-")
+}
+
+/// The name of an input file in messages.
+pub(crate) fn name(path: &Path) -> String {
+    match is_standard_stream(path) {
+        true => "standard input".to_owned(),
+        false => shown(path),
+    }
+}
+
+/// The directory that a path is in.
+pub(crate) fn parent(path: &Path) -> &Path {
+    let parent = path.parent();
+    let parent = parent.filter(|parent| !parent.as_os_str().is_empty());
+    parent.unwrap_or(Path::new("."))
+}
+
+/// Whether both paths refer to the same regular file.
+pub(crate) fn is_same_file(path: &Path, other: &Path) -> bool {
+    let identity = |path: &Path| {
+        let metadata = fs::metadata(path).ok().filter(Metadata::is_file)?;
+        Some((metadata.dev(), metadata.ino()))
+    };
+    !is_standard_stream(path)
+        && !is_standard_stream(other)
+        && identity(path).is_some_and(|known| identity(other) == Some(known))
+}
+
+/// Quotes a path for a shell, if necessary.
+pub(crate) fn in_shell(path: &Path) -> String {
+    shell_word(&shown(path))
 }

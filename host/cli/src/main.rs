@@ -14,6 +14,7 @@ mod fast_path;
 mod files;
 mod global;
 mod invocation;
+mod key_versions;
 mod modules;
 mod progress;
 mod project;

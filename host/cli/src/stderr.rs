@@ -47,7 +47,7 @@ pub(crate) fn error(error: &anyhow::Error) {
 
 /// Prints an error whose commands need other options than the running one's.
 pub(crate) fn error_with(advice: &Advice, error: &anyhow::Error) {
-    let text = crate::error::text::with_help(error).to_string();
+    let text = crate::error::with_help(error).to_string();
     print_labelled("error", "31", &advice.complete_help(&text));
 }
 

@@ -1,25 +1,31 @@
 //! Finds registry credentials in Docker's and Podman's configuration files.
 
-mod helper;
-
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
+use keyhost_config::program::{self, Failure};
 use keyhost_secrets::env_path;
 use serde::{Deserialize, Deserializer};
 use zeroize::Zeroizing;
 
 use crate::error::{Error, ErrorKind, Result};
 use crate::reference::Reference;
-use crate::text;
+use crate::text_file;
 
 /// The user name with which a Docker credential helper marks its secret as an OAuth 2 refresh
 /// token.
 const IDENTITY_TOKEN_USER: &str = "<token>";
+
+/// Long enough for the user to unlock a keychain when the helper prompts for it.
+const HELPER_TIMEOUT: Duration = Duration::from_secs(120);
+
+const MAX_HELPER_OUTPUT: usize = 64 << 10;
 
 /// The files that are searched for credentials. The default is none: anonymous access.
 #[derive(Clone, Debug, Default)]
@@ -71,7 +77,7 @@ impl Credentials {
     pub(crate) fn find(&self, reference: &Reference) -> Result<Option<Login>> {
         let mut candidates = Vec::new();
         for path in &self.files {
-            let text = match text::read(path) {
+            let text = match text_file::read(path) {
                 Ok(text) => text,
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
                 Err(error) => return Err(unreadable(path).with_cause(error)),
@@ -84,7 +90,7 @@ impl Credentials {
                 Candidate::Inline(login) => return Ok(Some(login)),
                 Candidate::Helper(name) => {
                     let origin = format!("docker-credential-{name}");
-                    if let Some((username, secret)) = helper::get(&origin, &reference.registry)? {
+                    if let Some((username, secret)) = run_helper(&origin, &reference.registry)? {
                         return Ok(Some(Login {
                             username,
                             secret,
@@ -214,4 +220,61 @@ fn unreadable(path: &Path) -> Error {
     let message = format!("cannot read registry credentials from {}", path.display());
     Error::new(ErrorKind::Authentication, message)
         .with_help("fix the file, or set DOCKER_CONFIG to another directory")
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct HelperResponse {
+    #[serde(deserialize_with = "empty_if_null")]
+    username: String,
+    #[serde(deserialize_with = "empty_if_null")]
+    secret: Zeroizing<String>,
+}
+
+/// Returns the user name and secret for a registry. Errors never quote the helper's output.
+fn run_helper(helper: &str, registry: &str) -> Result<Option<(String, Zeroizing<String>)>> {
+    let server = match registry {
+        "docker.io" => "https://index.docker.io/v1/",
+        other => other,
+    };
+    let failed = |cause: &str| {
+        Error::new(
+            ErrorKind::Authentication,
+            format!("the credential helper {helper} failed"),
+        )
+        .with_cause(cause)
+        .with_help("check `credsStore` and `credHelpers` in Docker's config.json")
+    };
+    if helper.contains('/') {
+        return Err(failed("a helper's name must not contain `/`"));
+    }
+    let mut output = Zeroizing::new(Vec::with_capacity(MAX_HELPER_OUTPUT));
+    let status = program::run(
+        Command::new(helper).arg("get").stdin(Stdio::piped()),
+        HELPER_TIMEOUT,
+        server.as_bytes(),
+        |chunk| {
+            if output.len() + chunk.len() > MAX_HELPER_OUTPUT {
+                return Err("its output is too large");
+            }
+            output.extend_from_slice(chunk);
+            Ok(())
+        },
+        program::show_on_terminal,
+    )
+    .map_err(|failure| match failure {
+        Failure::Start(_) if !program::is_installed(helper) => failed("it was not found in PATH"),
+        Failure::Start(error) | Failure::Pipe(error) => failed(&error.to_string()),
+        Failure::TimeLimit => failed("it timed out"),
+        Failure::Refused(cause) => failed(cause),
+    })?;
+    if output.starts_with(b"credentials not found") {
+        return Ok(None);
+    }
+    if !status.success() {
+        return Err(failed(&status.to_string()));
+    }
+    let HelperResponse { username, secret } = serde_json::from_slice(&output)
+        .map_err(|_| failed("expected a JSON object with `Username` and `Secret`"))?;
+    Ok((!secret.is_empty()).then_some((username, secret)))
 }

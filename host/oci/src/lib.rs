@@ -21,6 +21,7 @@
 
 #[doc(hidden)]
 pub mod fuzzing;
+mod text_file;
 
 mod artifact;
 mod cases;
@@ -36,7 +37,6 @@ mod repository;
 mod session;
 mod signature;
 mod store;
-mod text;
 mod transport;
 
 pub use artifact::{Artifact, pull};

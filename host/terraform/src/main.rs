@@ -2,7 +2,6 @@
 //! <https://developer.hashicorp.com/terraform/plugin/terraform-plugin-protocol>
 
 mod key;
-mod overrides;
 mod reference;
 mod resources;
 mod schema;
@@ -16,12 +15,14 @@ use std::sync::Arc;
 use keyhost::ephemeral::lease::close_timeout;
 use keyhost::{defaults, log_file, unit};
 use keyhost_config::inputs::Inputs;
+use keyhost_config::template::quote_literal;
 use keyhost_config::{Config, workspace};
+use keyhost_secrets::message::message;
 use keyhost_secrets::process::is_output_closed;
 use keyhost_terraform_plugin::{Options, is_plugin_start, serve};
 
-use crate::resources::Provider;
-use crate::schema::PROVIDER;
+use resources::Provider;
+use schema::PROVIDER;
 
 const USAGE: &str = "\
 Terraform starts this plugin. It also has these commands:
@@ -55,7 +56,7 @@ fn main() -> ExitCode {
 
 fn run_command(command: Option<&str>) -> Result<(), String> {
     let text = match command {
-        Some("dev-overrides") => overrides::text().map_err(|error| error.to_string())?,
+        Some("dev-overrides") => dev_overrides().map_err(|error| error.to_string())?,
         Some("docs") => Provider::new(config()).reference().map_err(|errors| {
             let errors: Vec<_> = errors.iter().map(ToString::to_string).collect();
             errors.join("\n")
@@ -101,4 +102,40 @@ fn log_line(text: &str) {
     log_file::append(text, |failure| {
         let _ = writeln!(io::stderr(), "warning: {failure}");
     });
+}
+
+/// Returns snippets for Terraform's CLI configuration and for a module.
+///
+/// # Errors
+/// If this program's path cannot be determined, or its directory contains a `$`.
+fn dev_overrides() -> io::Result<String> {
+    let program = env::current_exe()?.canonicalize()?;
+    let directory = program.parent().unwrap_or(&program).display().to_string();
+    if directory.contains('$') {
+        let problem = message!(
+            "contains a $, which Terraform expands as a variable",
+            help = "install the plugin in another directory"
+        );
+        return Err(io::Error::other(message!("{directory} ", then = problem)));
+    }
+    let directory = quote_literal(&directory);
+    Ok(format!(
+        r#"# Into ~/.terraformrc:
+provider_installation {{
+  dev_overrides {{
+    "keyhost.local/keyhost/keyhost" = {directory}
+  }}
+  direct {{}}
+}}
+
+# Into the module:
+terraform {{
+  required_providers {{
+    keyhost = {{
+      source = "keyhost.local/keyhost/keyhost"
+    }}
+  }}
+}}
+"#
+    ))
 }

@@ -4,8 +4,6 @@
 //! everywhere, and a command that shows no help does none of this work.
 
 mod examples;
-mod groups;
-pub(crate) mod options;
 #[cfg(test)]
 mod tests;
 
@@ -17,13 +15,95 @@ use clap::error::ErrorKind;
 use clap::{Command, CommandFactory};
 
 use super::Cli;
-pub(crate) use groups::grouped;
+
+/// Each group's heading and the names of its commands.
+#[rustfmt::skip]
+const GROUPS: [(&str, &[&str]); 6] = [
+    ("Set up encryption", &["init", "team", "doctor"]),
+    ("Run tofu and supply its secrets", &["exec", "external", "credentials"]),
+    ("Check and re-encrypt states", &["status", "rekey", "state"]),
+    ("Use components", &["components", "inspect", "add", "pull", "pin", "precompile", "provide"]),
+    ("Write and publish components", &["new", "bindings", "componentize", "compliance", "push"]),
+    ("Get help", &["help", "man", "differences", "completions"]),
+];
+
+/// For a command that loads the configuration.
+const CONFIG: Set = &["config", "var", "var-file"];
+
+/// For a command that compiles components.
+const CACHE: Set = &["cache-dir"];
+
+/// For a command that runs components.
+const LOG: Set = &["log"];
+
+/// For a command that decrypts states or plans. No recovery key or team key protects tokens.
+const DECRYPT: Set = &["recovery-identity", "allow-retired"];
+
+/// `doctor` decrypts only a sample that it has just encrypted, which cannot be retired.
+const RECOVERY: Set = &["recovery-identity"];
+
+/// For a command that reports warnings, or errors in its input.
+const COLOR: Set = &["color"];
+
+const TEAM_KEY: Set = &["key"];
+
+const HELPER: Set = &["helper"];
+
+const TIME_LIMIT: Set = &["time-limit"];
+
+/// The options of each command that has no subcommands. They include those that `team` and
+/// `credentials` declare for their subcommands.
+#[rustfmt::skip]
+const USED: &[(&str, &[Set])] = &[
+    ("add",                 &[COLOR, CONFIG, CACHE, LOG]),
+    ("bindings",            &[COLOR]),
+    ("completions",         &[]),
+    ("compliance",          &[COLOR, CACHE, LOG]),
+    ("componentize",        &[COLOR]),
+    ("components",          &[]),
+    ("credentials forget",  &[COLOR, CONFIG, CACHE, LOG, HELPER, TIME_LIMIT]),
+    ("credentials get",     &[COLOR, CONFIG, CACHE, LOG, HELPER, TIME_LIMIT]),
+    ("credentials install", &[COLOR, CONFIG, HELPER]),
+    ("credentials list",    &[COLOR, CONFIG, CACHE, LOG, HELPER, TIME_LIMIT]),
+    ("credentials migrate", &[COLOR, CONFIG, CACHE, LOG, HELPER]),
+    ("credentials store",   &[COLOR, CONFIG, CACHE, LOG, HELPER, TIME_LIMIT]),
+    ("differences",         &[]),
+    ("doctor",              &[COLOR, CONFIG, CACHE, LOG, RECOVERY]),
+    ("exec",                &[COLOR, CONFIG, CACHE, LOG, DECRYPT]),
+    ("external",            &[COLOR, CONFIG, CACHE, LOG, DECRYPT]),
+    ("init",                &[COLOR, CONFIG]),
+    ("inspect",             &[COLOR, CONFIG, CACHE, LOG]),
+    ("man",                 &[]),
+    ("new",                 &[COLOR]),
+    ("pin",                 &[COLOR, CONFIG, CACHE, LOG]),
+    ("precompile",          &[COLOR, CONFIG, CACHE]),
+    ("provide",             &[COLOR, CONFIG, CACHE, LOG, DECRYPT]),
+    ("pull",                &[COLOR, CONFIG, CACHE]),
+    ("push",                &[COLOR, CACHE, LOG]),
+    ("rekey",               &[COLOR, CONFIG, CACHE, LOG, DECRYPT]),
+    ("state decrypt",       &[COLOR, CONFIG, CACHE, LOG, DECRYPT]),
+    ("state encrypt",       &[COLOR, CONFIG, CACHE, LOG]),
+    ("state inspect",       &[COLOR]),
+    ("state rotate",        &[COLOR, CONFIG, CACHE, LOG, DECRYPT]),
+    ("state textconv",      &[COLOR, CONFIG, CACHE, LOG, DECRYPT]),
+    ("state verify",        &[COLOR, CONFIG, CACHE, LOG, DECRYPT]),
+    ("status",              &[COLOR, CONFIG, CACHE, LOG, DECRYPT]),
+    ("team add",            &[COLOR, CONFIG, CACHE, LOG, TEAM_KEY]),
+    ("team convert",        &[COLOR, CONFIG, CACHE, LOG]),
+    ("team init",           &[COLOR, CONFIG, CACHE, LOG, TEAM_KEY]),
+    ("team list",           &[COLOR, CONFIG, CACHE, LOG, TEAM_KEY]),
+    ("team merge",          &[COLOR, CONFIG, CACHE, LOG, TEAM_KEY]),
+    ("team remove",         &[COLOR, CONFIG, CACHE, LOG, TEAM_KEY]),
+    ("team retire",         &[COLOR, CONFIG, CACHE, LOG, TEAM_KEY]),
+    ("team rotate",         &[COLOR, CONFIG, CACHE, LOG, TEAM_KEY]),
+    ("team verify",         &[COLOR, CONFIG, CACHE, LOG, TEAM_KEY]),
+];
 
 /// If `error` is the help for `arguments`, replaces it with the complete help.
 pub(crate) fn complete(error: clap::Error, arguments: &[OsString]) -> clap::Error {
     match error.kind() {
         ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
-            let mut program = groups::list_in_help(documented());
+            let mut program = list_in_help(documented());
             let result = program.try_get_matches_from_mut(arguments);
             result.err().unwrap_or(error)
         }
@@ -51,7 +131,7 @@ fn document(command: Command, path: &str) -> Command {
     });
     let command = command.mut_args(|option| {
         let name = option.get_long().filter(|_| option.is_global_set());
-        match name.is_some_and(|name| !options::affects(name, path)) {
+        match name.is_some_and(|name| !affects(name, path)) {
             true => option.hide(true),
             false => option,
         }
@@ -72,4 +152,52 @@ fn examples_section(path: &str, styles: &Styles) -> StyledStr {
         let _ = write!(text, "\n  # {purpose}\n  {literal}{line}{literal:#}");
     }
     text
+}
+
+/// Each group's heading and commands. A build may lack some commands.
+pub(crate) fn grouped(program: &Command) -> impl Iterator<Item = (&'static str, Vec<&Command>)> {
+    GROUPS.into_iter().map(|(heading, names)| {
+        let commands = names
+            .iter()
+            .filter_map(|name| program.find_subcommand(name));
+        (heading, commands.collect())
+    })
+}
+
+/// Replaces the flat list of commands in the program's help, because clap has no groups.
+fn list_in_help(program: Command) -> Command {
+    let styles = program.get_styles();
+    let (header, literal) = (styles.get_header(), styles.get_literal());
+    let names = program.get_subcommands().map(Command::get_name);
+    let width = names.map(str::len).max().unwrap_or(0);
+    let (mut list, mut separator) = (StyledStr::new(), "");
+    for (heading, commands) in grouped(&program) {
+        // Writing to a `StyledStr` cannot fail.
+        let _ = write!(list, "{separator}{header}{heading}:{header:#}");
+        for command in commands {
+            let (name, about) = (command.get_name(), command.get_about());
+            let about = about.cloned().unwrap_or_default();
+            let _ = write!(list, "\n  {literal}{name:width$}{literal:#}  {about}");
+        }
+        separator = "\n\n";
+    }
+    let template = format!(
+        "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{{before-help}}\
+         {header}Global options:{header:#}\n{{options}}{{after-help}}"
+    );
+    program.before_help(list).help_template(template)
+}
+
+/// The long names of related options.
+type Set = &'static [&'static str];
+
+/// Whether an option affects the command at `path`, or any of its subcommands.
+pub(crate) fn affects(option: &str, path: &str) -> bool {
+    let is_below = |command: &str| {
+        let rest = command.strip_prefix(path);
+        path.is_empty() || rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(' '))
+    };
+    let commands = USED.iter().filter(|(command, _)| is_below(command));
+    let mut sets = commands.flat_map(|(_, sets)| *sets);
+    sets.any(|set| set.contains(&option))
 }

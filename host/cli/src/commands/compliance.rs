@@ -1,15 +1,17 @@
-mod flags;
-mod report;
+//! `keyhost compliance`.
 
-use std::path::PathBuf;
+use std::io::IsTerminal;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use keyhost_compliance::case::Cases;
+use keyhost_compliance::report::{Details, Verdict, in_toto, json, junit, markdown, text};
 use keyhost_compliance::runner::{self, Options};
-use keyhost_compliance::{Harness, Report};
+use keyhost_compliance::{Grant, Harness, Report};
 use keyhost_config::source::ConfigError;
 use keyhost_policy::log::LogSink;
 use keyhost_secrets::message::{Message, message};
+use serde_json::{Value, json};
 
 use crate::cli::{Compliance, Global, LogLevel, ReportFormat};
 use crate::error::{NotCompliant, UsageError};
@@ -30,7 +32,7 @@ pub(crate) fn run(global: &Global, command: &Compliance) -> anyhow::Result<()> {
         return Err(UsageError::new("--against takes exactly one new component").into());
     }
     let results = test(global, command)?;
-    report::write(command, &results)?;
+    write_report(command, &results)?;
     if results.iter().any(|tested| tested.verdict.result.is_err()) {
         return Err(NotCompliant::Refused.into());
     }
@@ -65,7 +67,7 @@ pub(super) fn harness(global: &Global, command: &Compliance) -> anyhow::Result<H
     // `--log info` or `--log debug`.
     let log = (global.log < LogLevel::Warn).then(|| global.log_sink() as Arc<dyn LogSink>);
     let mut harness = Harness::new()?.with_host(global.cache(), log);
-    harness = flags::grants(command).fold(harness, Harness::with_grant);
+    harness = grants(command).fold(harness, Harness::with_grant);
     if let Some(mock) = &command.mock {
         harness = harness.with_mock(mock.clone());
     }
@@ -120,4 +122,98 @@ fn shard(components: &[PathBuf], shard: Option<(usize, usize)>) -> Vec<PathBuf> 
     let mut sorted = components.to_vec();
     sorted.sort();
     sorted.into_iter().skip(part - 1).step_by(parts).collect()
+}
+
+/// The grants that the flags select.
+fn grants(command: &Compliance) -> impl Iterator<Item = Grant> {
+    let has = |grant: &str| command.grant.iter().any(|name| name == grant);
+    let grants = [
+        (has("secrets") || command.reveal).then_some(Grant::Secrets),
+        has("choose_keys").then_some(Grant::ChooseKeys),
+        has("network").then_some(Grant::Network),
+    ];
+    grants.into_iter().flatten()
+}
+
+/// The flags needed to reproduce the results of this run.
+fn rerun_flags(command: &Compliance) -> Vec<String> {
+    let mut flags = Vec::new();
+    let mut add =
+        |name: &str, value: &dyn ToString| flags.extend([name.to_owned(), value.to_string()]);
+    for grant in &command.grant {
+        add("--grant", grant);
+    }
+    if command.reveal {
+        add("--grant", &"secrets");
+    }
+    if let Some(mock) = &command.mock {
+        add("--mock", mock);
+    }
+    if let Some(previous) = &command.against {
+        add("--against", &files::shown(previous));
+    }
+    let defaults = Options::default();
+    if command.seed != defaults.seed {
+        add("--seed", &command.seed);
+    }
+    if command.memory != defaults.memory {
+        add("--memory", &command.memory);
+    }
+    flags
+}
+
+/// Writes the report in the chosen format.
+fn write_report(command: &Compliance, results: &[Report]) -> anyhow::Result<()> {
+    let coloured =
+        command.output.is_none() && std::io::stdout().is_terminal() && !stderr::is_colourless();
+    let strict = command.strict;
+    let verdicts: Vec<_> = results
+        .iter()
+        .map(|tested| tested.verdict.clone())
+        .collect();
+    let mut details = Details::of(results);
+    details.flags = rerun_flags(command);
+    let pretty = |value: Value| format!("{value:#}\n");
+    let report = match command.format {
+        ReportFormat::Text => text::render_with(&verdicts, strict, coloured, &details),
+        ReportFormat::Json => pretty(json::render_with(&verdicts, strict, &details)),
+        ReportFormat::Junit => junit::render_with(&verdicts, strict, &details)?,
+        ReportFormat::Markdown => markdown::render_with(&verdicts, strict, &details),
+        ReportFormat::InToto => results
+            .iter()
+            .map(|tested| pretty(predicate(command, tested)))
+            .collect(),
+    };
+    let path = command.output.as_deref().unwrap_or(Path::new("-"));
+    files::publish(path, report.as_bytes())?;
+    if command.format != ReportFormat::Text || !files::is_standard_stream(path) {
+        // A CI job's log would otherwise not say what failed.
+        for verdict in verdicts.iter().filter(|verdict| !verdict.passed(strict)) {
+            stderr::note(&failure(verdict, strict));
+        }
+    }
+    Ok(())
+}
+
+/// One line that names a component and the checks that it failed. It has none of the component's
+/// own text, which a CI service might read as a command.
+fn failure(verdict: &Verdict, strict: bool) -> String {
+    let checks = verdict.failed_checks(strict);
+    let reason = match checks.is_empty() {
+        true => "could not be tested".to_owned(),
+        false => checks.join(", "),
+    };
+    format!("failed: {}: {reason}", verdict.component)
+}
+
+fn predicate(command: &Compliance, report: &Report) -> Value {
+    let inputs: Vec<_> = [
+        ("component", &report.sha256),
+        ("cases", &report.cases_sha256),
+    ]
+    .into_iter()
+    .filter_map(|(name, digest)| Some((name.to_owned(), digest.clone()?)))
+    .collect();
+    let settings = json!({ "suites": command.suite, "flags": rerun_flags(command) });
+    in_toto::render(&report.verdict, command.strict, &inputs, &settings)
 }

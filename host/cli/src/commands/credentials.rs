@@ -1,10 +1,6 @@
 //! The credentials helper protocol, and the commands that manage the helper.
 
-mod client_files;
 mod install;
-mod migrate;
-
-pub(super) use install::broken_links;
 
 use std::io::{self, IsTerminal, Read};
 
@@ -21,10 +17,10 @@ use keyhost_secrets::message::message;
 use zeroize::Zeroizing;
 
 use crate::cli::{self, CredentialsCommand, Global};
-use crate::error::UsageError;
-use crate::files;
-use crate::stderr;
-use crate::time_limit;
+use crate::error::{CommandEnded, UsageError, exit_code};
+use crate::{files, stderr, time_limit};
+
+pub(super) use install::broken_links;
 
 /// Runs one of the protocol's verbs, or a management command.
 pub(crate) fn run(global: &Global, command: &cli::Credentials) -> anyhow::Result<()> {
@@ -37,7 +33,7 @@ pub(crate) fn run(global: &Global, command: &cli::Credentials) -> anyhow::Result
             let address = address(&config, command.helper.as_deref())?;
             let (providers, storage) = (global.key_providers(&config), global.storage(&config)?);
             let credentials = Credentials::new(&address, providers, storage)?;
-            return migrate::run(&credentials, from, key.as_ref());
+            return migrate(&credentials, from, key.as_ref());
         }
         CredentialsCommand::Get { host } => {
             let limit = limit(command, "get", host)?;
@@ -129,4 +125,24 @@ fn address(config: &Config, named: Option<&str>) -> anyhow::Result<Address> {
         help = "select one with --helper TYPE"
     );
     helper_address(config, named)?.ok_or_else(|| UsageError::new(message).into())
+}
+
+fn migrate(credentials: &Credentials<'_>, from: &str, key: Option<&Address>) -> anyhow::Result<()> {
+    let results = credentials.migrate(from, key)?;
+    if results.is_empty() {
+        stderr::note("no tokens to migrate; if the old helper had another name, pass --from NAME");
+    }
+    let mut outcome = Ok(());
+    for (host, result) in results {
+        match result {
+            Ok(true) => stderr::note(&format!("{host}: migrated")),
+            Ok(false) => stderr::note(&format!("{host}: kept the newer token")),
+            Err(error) => {
+                let error = error.into();
+                stderr::error(&error);
+                outcome = Err(CommandEnded(exit_code(&error)).into());
+            }
+        }
+    }
+    outcome
 }

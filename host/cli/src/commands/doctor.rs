@@ -18,11 +18,10 @@ use keyhost::key_provider::metadata::Purpose;
 use keyhost::state::{Sealed, StateEncryption};
 use keyhost::team::{self, TeamKey};
 use keyhost::tofu::diagnosis::{self, Finding};
-use keyhost_config::Config;
 use keyhost_config::components::ComponentConfig;
-use keyhost_config::program;
 use keyhost_config::reference::Address;
 use keyhost_config::target::{Target, TargetName};
+use keyhost_config::{Config, program};
 use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
@@ -31,7 +30,7 @@ use keyhost_storage::{MemoryStorage, Storage};
 
 use super::init::{guard, own_config, passphrase};
 use crate::cli::Global;
-use crate::error::{CommandEnded, exit_code, text};
+use crate::error::{self, CommandEnded, exit_code};
 use crate::global::Search;
 use crate::{advice, files};
 
@@ -62,7 +61,7 @@ impl Report {
                 self.exit_code.get_or_insert(exit_code(&error));
                 (
                     "PROBLEM",
-                    text::explain(&error).without_subject(subject).to_string(),
+                    error::explain(&error).without_subject(subject).to_string(),
                 )
             }
         };

@@ -8,8 +8,6 @@ mod encryption;
 mod environment;
 mod leases;
 mod orphans;
-mod report;
-mod signal_probe;
 mod signals;
 mod supervisor;
 
@@ -39,9 +37,10 @@ use encryption::Setup;
 use environment::Values;
 use leases::LeaseManager;
 use orphans::Mark;
-use signal_probe::SignalProbe;
-pub(crate) use signal_probe::run as run_signal_probe;
+use signals::SignalProbe;
 use supervisor::Update;
+
+pub(crate) use signals::run_signal_probe;
 
 /// The interval between checks for leases that are due for renewal.
 const TICK: Duration = Duration::from_millis(250);
@@ -63,11 +62,11 @@ pub(crate) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
         return supervisor::run(global, command);
     }
     if command.witness {
-        return signal_probe::run(command.command.first().map(PathBuf::from));
+        return run_signal_probe(command.command.first().map(PathBuf::from));
     }
     check_usage(global, command)?;
     let mut setup = Setup::new(global, command)?;
-    report::before(command, &setup);
+    encryption::warn_before(command, &setup);
     let is_nested = global
         .agent_client()
         .is_some_and(|outer| outer.is_available());
@@ -141,7 +140,7 @@ pub(crate) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
     drop(server);
     let code = exit_code(status?);
     if !is_nested {
-        report::after(command, &setup, code);
+        encryption::warn_after(command, &setup, code);
     }
     if let Some(check) = bypass.filter(|_| code == 0) {
         check.after(&setup.agent)?;

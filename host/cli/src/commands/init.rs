@@ -1,30 +1,31 @@
+//! `keyhost init`.
+
 pub(super) mod guard;
 pub(super) mod passphrase;
 
-mod print;
-
-use std::path::{Path, PathBuf};
+use std::path::{self, Path, PathBuf};
 
 use anyhow::{Context, ensure};
-use keyhost::defaults;
 use keyhost::tofu::{self, Form};
+use keyhost::{defaults, unit};
 use keyhost_config::inputs::Inputs;
+use keyhost_config::lookup;
 use keyhost_config::outline::Outline;
 use keyhost_config::syntax::Syntax;
 use keyhost_config::target::TargetName;
 use keyhost_config::template::quote;
 use keyhost_secrets::message::message;
 
-use crate::cli::{Global, Init, Kdf};
+use crate::cli::{Global, Init, InitPrint, Kdf};
 use crate::error::UsageError;
-use crate::global::Search;
+use crate::global::{Search, utf8};
 use crate::{advice, files};
 
 /// Writes the files that a module needs, and reports them. Existing ones are kept.
 pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
     let global = &global.searching(Search::States);
     if let Some(form) = command.print {
-        return print::run(global, form);
+        return print(global, form);
     }
     let is_unsplit = |word: &String| command.command.len() == 1 && word.contains(' ');
     if command
@@ -104,7 +105,7 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
             directory if directory == Path::new(".") => Ok(file.clone()),
             // Make the path absolute, because a relative path in the configuration is resolved
             // against the configuration's directory, not the working directory.
-            _ => std::path::absolute(file).map(|path| path.display().to_string()),
+            _ => path::absolute(file).map(|path| path.display().to_string()),
         });
         let recipients = recipients.transpose()?;
         if let Some(recipients) = &recipients {
@@ -210,4 +211,51 @@ fn check_recipients(file: &str, directory: &Path) -> anyhow::Result<()> {
         ..Default::default()
     })?;
     Ok(())
+}
+
+/// `keyhost init --print`.
+fn print(global: &Global, format: InitPrint) -> anyhow::Result<()> {
+    let (form, keyhost) = match format {
+        InitPrint::Guard => return files::print(tofu::guard::CONTENTS),
+        InitPrint::Hcl => (Form::Module, portable_command(global)?),
+        InitPrint::Env => {
+            let mut words = global.program()?;
+            // The settings apply in every directory, so a found configuration must not be forced on
+            // modules that have another one.
+            let option = match global.named_config() {
+                Some(_) => "--config",
+                None => "--exported-from",
+            };
+            words.extend([
+                option.to_owned(),
+                utf8(&path::absolute(global.config_path())?)?,
+            ]);
+            (Form::Environment, words)
+        }
+    };
+    ensure!(
+        !files::is_standard_stream(&global.config_path()),
+        message!(
+            "tofu cannot use a configuration from standard input",
+            help = "save it to a file"
+        )
+    );
+    let config = global.load_config()?;
+    unit::check_printed_values(&config, &global.config_path(), &global.inputs()?)?;
+    files::print(tofu::standalone(&config, Path::new("."), &keyhost, form)?)
+}
+
+/// The keyhost command line for a printed `terraform` block. It uses relative paths, because the
+/// block is committed and must work in every checkout.
+fn portable_command(global: &Global) -> anyhow::Result<Vec<String>> {
+    let mut words = vec!["keyhost".to_owned()];
+    let config = global.named_config();
+    let config = config.iter().map(|path| ("--config", path));
+    for (option, path) in config.chain(global.var_file.iter().map(|path| ("--var-file", path))) {
+        words.extend([
+            option.to_owned(),
+            utf8(&Path::new(".").join(lookup::relative(path)))?,
+        ]);
+    }
+    Ok(words)
 }

@@ -1,6 +1,4 @@
-mod attribute;
-mod kms;
-mod native;
+//! `keyhost inspect`.
 
 use std::path::Path;
 
@@ -15,13 +13,12 @@ use keyhost_sandbox::component::Request;
 use keyhost_sandbox::component::imports::Interface;
 use keyhost_secrets::message::message;
 use keyhost_secrets::sha256::Digest;
-use serde_json::{Value, json};
+use keyhost_secrets::shown_text;
+use serde_json::{Map, Value, json};
 
 use crate::cli::{Format, Global, Inspect};
 use crate::error::UsageError;
 use crate::files;
-pub(super) use attribute::requirement;
-use kms::KmsInspection;
 
 /// A component's kind, imports and descriptor.
 pub(super) struct Inspection {
@@ -44,8 +41,8 @@ pub(crate) fn run(global: &Global, command: &Inspect) -> anyhow::Result<()> {
         .find(|native| name == Some(&native.id));
     if let (None, Some(native), false) = (bundled, native, command.path.exists()) {
         return match command.format {
-            Format::Text => files::print(native::text(native)),
-            Format::Json => files::print_json(&native::json(native)),
+            Format::Text => files::print(native_text(native)),
+            Format::Json => files::print_json(&native_json(native)),
         };
     }
     if bundled.is_none() && name.is_some_and(is_name) && !command.path.exists() {
@@ -212,7 +209,7 @@ impl Inspection {
             "network": self.interface.imports_network(),
             "imports": self.interface.imports,
             "exports": self.interface.exports,
-            "attributes": attribute::json(&self.descriptor),
+            "attributes": attributes_json(&self.descriptor),
             "outputs": outputs.collect::<Value>(),
         });
         if let Some(kms) = &self.kms {
@@ -220,4 +217,120 @@ impl Inspection {
         }
         json
     }
+}
+
+/// The part of `inspect` that is specific to KMS components.
+struct KmsInspection {
+    component: KmsComponent,
+    /// The URL to which data keys are sent for wrapping, by the address of the `key_provider`
+    /// block.
+    destinations: Map<String, Value>,
+}
+
+impl KmsInspection {
+    fn new(component: KmsComponent) -> Self {
+        Self {
+            component,
+            destinations: Map::new(),
+        }
+    }
+
+    /// Fills `destinations` from the blocks that use the component with this `digest`. A missing or
+    /// invalid configuration is ignored, because `inspect` needs none and `doctor` reports it.
+    fn find_destinations(&mut self, global: &Global, digest: Digest) {
+        let Ok(config) = global.load_config() else {
+            return;
+        };
+        let destination = |address| {
+            let configured = config.component(address).ok()?;
+            let bundled = configured.official.map(|bundled| Digest::of(bundled.bytes));
+            bundled
+                .or(configured.sha256)
+                .filter(|used| *used == digest)?;
+            let attributes = config
+                .decode_plain(address, &self.component.descriptor())
+                .ok()?;
+            let protocol = self.component.configure(&attributes).ok()?;
+            Some((address.to_string(), protocol.destination().into()))
+        };
+        self.destinations = config
+            .addresses(PluginKind::KeyProvider)
+            .filter_map(destination)
+            .collect();
+    }
+
+    fn text(&self) -> String {
+        let scheme = self.component.authentication_schemes().join("` or `");
+        let mut text =
+            format!("kms          the host sends data keys, with `{scheme}` authentication, to");
+        if self.destinations.is_empty() {
+            text += " a URL that depends on the block; `keyhost pin TYPE` shows it";
+        }
+        for (address, url) in &self.destinations {
+            text += &format!(
+                "\n             {} for {address}",
+                url.as_str().unwrap_or_default()
+            );
+        }
+        text + "\n"
+    }
+
+    fn json(&self) -> Value {
+        json!({
+            "authentication": self.component.authentication(),
+            "authentication_schemes": self.component.authentication_schemes(),
+            "destinations": self.destinations,
+        })
+    }
+}
+
+/// The output of `inspect` for the native key providers, which are built into keyhost.
+fn native_text(descriptor: &Descriptor) -> String {
+    let (id, version) = (&descriptor.id, &descriptor.version);
+    let mut text = format!(
+        "key provider {id}, version {version}\nbuilt into keyhost, runs outside the sandbox\nattributes\n"
+    );
+    let names = descriptor
+        .attributes
+        .iter()
+        .map(|attribute| attribute.name.len());
+    let width = names.max().unwrap_or(0);
+    for attribute in &descriptor.attributes {
+        let (name, kind) = (&attribute.name, attribute.kind);
+        let (requirement, description) = (requirement(attribute), &attribute.description);
+        text += &format!("  {name:width$}  {kind}; {requirement}. {description}\n");
+    }
+    text
+}
+
+fn native_json(descriptor: &Descriptor) -> Value {
+    json!({
+        "kind": "key_provider",
+        "id": descriptor.id,
+        "version": descriptor.version,
+        "attributes": attributes_json(descriptor),
+    })
+}
+
+pub(crate) fn requirement(attribute: &Attribute) -> String {
+    match &attribute.default {
+        Some(default) => format!("default {}", shown_text::sanitize(&default.to_string())),
+        None if attribute.required => "required".to_owned(),
+        None => "optional".to_owned(),
+    }
+}
+
+/// All attributes of a descriptor, as a JSON array.
+fn attributes_json(descriptor: &Descriptor) -> Value {
+    let attributes = descriptor.attributes.iter().map(|attribute| {
+        json!({
+            "name": attribute.name,
+            "type": attribute.kind.to_string(),
+            "required": attribute.required,
+            "sensitive": attribute.kind.is_hidden(),
+            "default": attribute.default,
+            "description": attribute.description,
+        })
+    });
+    attributes.collect()
 }

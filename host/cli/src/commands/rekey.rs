@@ -4,9 +4,9 @@ use std::path::PathBuf;
 use keyhost::tofu::diagnosis::Finding;
 use keyhost::tofu::{Migration, Module, OtherMethod, Rekeyed, guard};
 
-use super::key_versions::KeyVersions;
 use crate::advice::{self, Advice};
 use crate::cli::{Global, Rekey};
+use crate::key_versions::KeyVersions;
 use crate::modules::{self, Place, Purpose};
 use crate::{error, stderr};
 

@@ -1,21 +1,35 @@
-//! `keyhost state`: one module for each subcommand, and their shared helpers.
+//! `keyhost state`: the commands on encrypted files.
 
-mod decrypt;
-mod encrypt;
 mod inspect;
-mod rotate;
-mod textconv;
-mod verify;
 
 mod batch;
-mod check_option;
 mod rewrite;
-mod targets;
 
-use keyhost::TargetName;
+use std::collections::BTreeSet;
+use std::sync::mpsc;
 
-use crate::cli::{Global, State, StateFiles};
+use anyhow::{Context, bail, ensure};
+use keyhost::envelope::{self, Contents, Kind};
+use keyhost::key_provider::KeyProviders;
+use keyhost::readers::Readers;
+use keyhost::state::Sealed;
+use keyhost::state::indent::write_indented;
+use keyhost::{StateEncryption, TargetName};
+use keyhost_config::Config;
+use keyhost_config::source::ConfigError;
+use keyhost_secrets::message::message;
+use keyhost_secrets::secret::Secret;
+use keyhost_secrets::sha256::Digest;
+use serde_json::json;
+
+use crate::cli::{
+    Destination, Global, State, StateDecrypt, StateEncrypt, StateFiles, StateRotate, StateTextconv,
+    StateVerify,
+};
 use crate::global::Search;
+use crate::{error, files, stderr};
+use batch::{Batch, with_contents};
+use rewrite::Outcome;
 
 /// Runs the selected subcommand.
 pub(crate) fn run(global: &Global, command: &State) -> anyhow::Result<()> {
@@ -25,10 +39,256 @@ pub(crate) fn run(global: &Global, command: &State) -> anyhow::Result<()> {
     };
     match command {
         State::Inspect(command) => inspect::run(command),
-        State::Decrypt(command) => decrypt::run(&for_files(&command.files), command),
-        State::Encrypt(command) => encrypt::run(&for_files(&command.files), command),
-        State::Rotate(command) => rotate::run(&for_files(&command.files), command),
-        State::Textconv(command) => textconv::run(&global.searching(Search::States), command),
-        State::Verify(command) => verify::run(&for_files(&command.files), command),
+        State::Decrypt(command) => decrypt(&for_files(&command.files), command),
+        State::Encrypt(command) => encrypt(&for_files(&command.files), command),
+        State::Rotate(command) => rotate(&for_files(&command.files), command),
+        State::Textconv(command) => textconv(&global.searching(Search::States), command),
+        State::Verify(command) => verify(&for_files(&command.files), command),
+    }
+}
+
+/// Decrypts states and plans.
+fn decrypt(global: &Global, command: &StateDecrypt) -> anyhow::Result<()> {
+    let (files, destination) = (&command.files, &command.destination);
+    rewrite::run(global, files, destination, "decrypted", |targets, bytes| {
+        let contents = Contents::of(bytes)?;
+        let (encryption, kind) = targets.of(&contents)?;
+        let changed = matches!(contents, Contents::Encrypted(_));
+        let opened = encryption.open(contents, kind)?;
+        let fallback = opened.by_fallback.then_some(opened.method);
+        let sealed = Sealed::Unencrypted(opened.plaintext);
+        Ok((sealed, Outcome { changed, fallback }))
+    })
+}
+
+/// Encrypts states and plans.
+fn encrypt(global: &Global, command: &StateEncrypt) -> anyhow::Result<()> {
+    let (files, destination) = (&command.files, &command.destination);
+    if command.check {
+        return batch::check(files, None, "encrypted", |path| {
+            let encrypted = envelope::is_encrypted(files::read(path)?);
+            encrypted.with_context(|| format!("{} cannot be checked", files::name(path)))
+        });
+    }
+    rewrite::run(global, files, destination, "encrypted", |targets, bytes| {
+        let (contents, identity) = Contents::with_identity(bytes)?;
+        let target = targets.of(&contents);
+        let plaintext = match contents {
+            Contents::Plain(_, plaintext) => plaintext,
+            Contents::Encrypted(envelope) if envelope.is_hollow() => {
+                bail!(message!(
+                    "the file is marked as encrypted, but has no encrypted data",
+                    help = "restore it from a backup"
+                ))
+            }
+            // Skip encrypted files, so that an interrupted command can be repeated.
+            Contents::Encrypted(envelope) if destination.in_place => {
+                let outcome = Outcome {
+                    changed: false,
+                    fallback: None,
+                };
+                return Ok((Sealed::Envelope(envelope), outcome));
+            }
+            Contents::Encrypted(_) => {
+                bail!(message!(
+                    "the file is already encrypted",
+                    help = "to re-encrypt it with a new key, use `keyhost state rotate`"
+                ))
+            }
+        };
+        let (encryption, kind) = target?;
+        let sealed = encryption.seal_with_identity(plaintext, kind, identity)?;
+        // OpenTofu allows `unencrypted` as the primary method, but here it is an error, because the
+        // user explicitly asked for encryption.
+        if matches!(sealed, Sealed::Unencrypted(_)) {
+            bail!(message!(
+                "the primary method is `unencrypted`",
+                help = "use an encrypting method, and move `unencrypted` into a fallback block"
+            ));
+        }
+        let outcome = Outcome {
+            changed: true,
+            fallback: None,
+        };
+        Ok((sealed, outcome))
+    })
+}
+
+/// Re-encrypts states and plans in place.
+fn rotate(global: &Global, command: &StateRotate) -> anyhow::Result<()> {
+    let files = &command.files;
+    if command.check {
+        let config = global.load_config()?;
+        let targets = Targets::new(global, &config, files);
+        return batch::check(files, Some(&config), "up to date", |path| {
+            with_contents(path, "cannot be checked", |contents| {
+                let (encryption, kind) = targets.of(&contents)?;
+                let stored = readers(&contents);
+                let opened = encryption.open(contents, kind)?;
+                Ok(!opened.by_fallback
+                    && !opened.is_altered
+                    && !encryption.changes_readers(stored)?)
+            })
+        });
+    }
+    let destination = Destination {
+        output: None,
+        in_place: true,
+    };
+    let (report, changes) = mpsc::channel();
+    let result = rewrite::run(global, files, &destination, "rotated", |targets, bytes| {
+        let contents = Contents::of(bytes)?;
+        let (encryption, kind) = targets.of(&contents)?;
+        let was_plain = matches!(contents, Contents::Plain(..));
+        let before = readers(&contents);
+        let rotated = encryption.rotate(contents, kind)?;
+        if let Sealed::Envelope(envelope) = &rotated.sealed {
+            report.send(before.changes(&Readers::of_envelope(envelope)))?;
+        }
+        let outcome = Outcome {
+            changed: !(was_plain && matches!(rotated.sealed, Sealed::Unencrypted(_))),
+            fallback: rotated.by_fallback.then_some(rotated.opened_by),
+        };
+        Ok((rotated.sealed, outcome))
+    });
+    // After a failure, the changes in who can read the files may not have been written to any file,
+    // so the prefix limits the message to the files that were rotated.
+    let prefix = if result.is_ok() {
+        ""
+    } else {
+        "in any rotated file: "
+    };
+    for change in changes.try_iter().flatten().collect::<BTreeSet<_>>() {
+        stderr::note(&format!("  {prefix}{change}"));
+    }
+    result
+}
+
+fn readers(contents: &Contents) -> Readers {
+    match contents {
+        Contents::Encrypted(envelope) => Readers::of_envelope(envelope),
+        Contents::Plain(..) => Readers::default(),
+    }
+}
+
+/// Prints a state for `git diff`. Git aborts if the converter fails, so a state that cannot be
+/// decrypted causes only a warning, and its digest is printed instead.
+fn textconv(global: &Global, command: &StateTextconv) -> anyhow::Result<()> {
+    let bytes = files::read(&command.file)?;
+    let print = |json: &[u8]| files::print_with(&|writer| write_indented(json, writer));
+    let Ok(contents @ Contents::Encrypted(_)) = Contents::of(bytes.clone()) else {
+        return print(&bytes);
+    };
+    match decrypt_state(global, contents) {
+        Ok(plaintext) => print(plaintext.expose()),
+        Err(error) => {
+            let name = files::name(&command.file);
+            stderr::warning(&message!(
+                "cannot decrypt {name}",
+                cause = error::explain(&error)
+            ));
+            let digest = hex::encode(Digest::of(&bytes).as_bytes());
+            files::print(format!("encrypted state, SHA-256 {digest}\n"))
+        }
+    }
+}
+
+fn decrypt_state(global: &Global, contents: Contents) -> anyhow::Result<Secret> {
+    let config = global.load_config()?;
+    let providers = global.key_providers(&config);
+    let encryption = StateEncryption::new(config.target(&TargetName::State)?, &providers);
+    Ok(encryption.open(contents, Kind::State)?.plaintext)
+}
+
+/// Reports which method decrypts each file.
+fn verify(global: &Global, command: &StateVerify) -> anyhow::Result<()> {
+    let files = &command.files;
+    let mut batch = Batch::new(&files.files, files.jobs)?;
+    let config = global.load_config()?;
+    batch.tune_for(&config);
+    let targets = Targets::new(global, &config, files);
+    let results = batch.map(|path| {
+        with_contents(path, "cannot be verified", |contents| {
+            let (encryption, kind) = targets.of(&contents)?;
+            let encrypted = matches!(contents, Contents::Encrypted(_));
+            let opened = encryption.open(contents, kind)?;
+            ensure!(
+                !opened.is_altered,
+                message!(
+                    "{} decrypts the file, but tofu might fail to, because the method was renamed or the metadata was modified",
+                    opened.method,
+                    help = "re-encrypt it with `keyhost state rotate`"
+                )
+            );
+            let (target, method) = (&encryption.target().name, &opened.method);
+            let how = match (encrypted, opened.by_fallback) {
+                (true, false) => "opened by",
+                (true, true) => "opened by the fallback",
+                (false, _) => "in the clear, as allowed by",
+            };
+            let text = format!("{}: {target}, {how} {method}\n", files::name(path));
+            let entry = json!({
+                "file": path.display().to_string(),
+                "target": target.to_string(),
+                "encrypted": encrypted,
+                "method": method,
+                "fallback": opened.by_fallback,
+            });
+            Ok((text, entry))
+        })
+    });
+    batch.report(command.format, "", results)
+}
+
+/// Selects the target for each of a command's files.
+struct Targets<'a> {
+    config: &'a Config,
+    providers: KeyProviders<'a>,
+    /// The target from `--target`, which applies to all files regardless of their contents.
+    chosen: Option<&'a TargetName>,
+}
+
+impl<'a> Targets<'a> {
+    fn new(global: &Global, config: &'a Config, files: &'a StateFiles) -> Self {
+        Self {
+            config,
+            providers: global.key_providers(config),
+            chosen: files.target.as_ref(),
+        }
+    }
+
+    /// If this user can encrypt files of this `kind` but not decrypt them, returns the reason.
+    fn encrypt_only_reason(&self, kind: Kind) -> Option<String> {
+        let name = self.chosen.unwrap_or(match kind {
+            Kind::State => &TargetName::State,
+            Kind::Plan => &TargetName::Plan,
+        });
+        let target = self.config.target(name).ok()?;
+        self.providers
+            .encrypt_only(target.methods[0].method.key_provider()?)
+    }
+
+    /// The encryption for a file's target, and the kind of plaintext to expect. Without `--target`,
+    /// the contents determine both.
+    fn of(&self, contents: &Contents) -> Result<(StateEncryption<'_>, Kind), ConfigError> {
+        let name = match (self.chosen, contents.kind()) {
+            (Some(name), _) => name.clone(),
+            (None, Kind::State) => TargetName::State,
+            // An envelope without a serial or lineage looks like a plan. If the configuration does
+            // not encrypt plans, treat it as a state.
+            (None, Kind::Plan)
+                if matches!(contents, Contents::Encrypted(_))
+                    && !self.config.has_target(&TargetName::Plan) =>
+            {
+                TargetName::State
+            }
+            (None, Kind::Plan) => TargetName::Plan,
+        };
+        let kind = match name {
+            TargetName::Plan => Kind::Plan,
+            TargetName::State | TargetName::Remote(_) | TargetName::Storage => Kind::State,
+        };
+        let target = self.config.target(&name)?;
+        Ok((StateEncryption::new(target, &self.providers), kind))
     }
 }

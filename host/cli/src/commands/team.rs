@@ -1,14 +1,15 @@
 //! `keyhost team`.
 
 mod editable;
-mod list;
-mod retire;
 mod setup;
 
 use std::path::{Path, PathBuf};
 
 use keyhost::KeyProviders;
-use keyhost::team::{MAXIMUM_SIZE, NewMember, Outcome, Retirement, TeamKey, Who};
+use keyhost::team::{
+    Cleanup, KeySummary, MAXIMUM_SIZE, NewMember, Outcome, Retirement, Summary, TeamKey, Who,
+};
+use keyhost::tofu::Migration;
 use keyhost_config::Config;
 use keyhost_config::lookup::relative;
 use keyhost_config::reference::Address;
@@ -16,11 +17,13 @@ use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::message::{message, shell_word};
 use zeroize::Zeroizing;
 
-use crate::cli::Global;
-use crate::cli::team::{Revoked, Team, TeamAdd, TeamCommand};
+use crate::advice::{self, Advice};
+use crate::cli::team::{Revoked, Team, TeamAdd, TeamCommand, TeamRetire};
+use crate::cli::{Format, Global};
 use crate::error::UsageError;
 use crate::global::Search;
-use crate::{advice, files, stderr};
+use crate::{files, modules, stderr};
+use editable::Editable;
 
 pub(crate) const PROVIDER: &str = "key_provider.team";
 
@@ -64,12 +67,8 @@ pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
             let other = other.as_ref().map(Version::parts);
             edit(&|key| key.merge(other, &|shared| confirm(revoked, shared)))
         }
-        TeamCommand::Retire(command) => {
-            with_key(global, team, |key| retire::run(global, key, command))
-        }
-        TeamCommand::List { format } => {
-            with_key(global, team, |key| list::run(global, key, *format))
-        }
+        TeamCommand::Retire(command) => with_key(global, team, |key| retire(global, key, command)),
+        TeamCommand::List { format } => with_key(global, team, |key| list(global, key, *format)),
         TeamCommand::Verify { base } => {
             let base = base.as_deref().map(Version::read).transpose()?;
             with_key(global, team, |key| verify(key, base.as_ref()))
@@ -250,4 +249,156 @@ fn confirm(option: &Revoked, shared: &[String]) -> bool {
         shared.join(" and ")
     );
     option.revoked || stderr::is_interactive() && stderr::confirm(&question).unwrap_or(false)
+}
+
+fn list(global: &Global, key: &TeamKey<'_>, format: Format) -> anyhow::Result<()> {
+    let summary = key.summary()?;
+    match format {
+        Format::Json => files::print_json(&summary),
+        Format::Text => {
+            let advice = advice::current().covering(&global.config_path(), Some(key));
+            files::print(list_text(&summary, &advice))
+        }
+    }
+}
+
+fn list_text(summary: &Summary, advice: &Advice) -> String {
+    let keys = || summary.members.iter().chain(&summary.recovery);
+    let width = keys()
+        .map(|key| key.name.chars().count())
+        .max()
+        .unwrap_or(0);
+    let mut text = format!("{}\n", summary.file);
+    for (label, keys) in [
+        ("member", &summary.members),
+        ("recovery", &summary.recovery),
+    ] {
+        for key in keys {
+            text += &format!("  {label:10}  {:width$}  {}\n", key.name, details(key));
+        }
+    }
+    let (retired, used): (Vec<_>, Vec<_>) =
+        (summary.generations.iter()).partition(|it| it.status == "retired");
+    for generation in used.iter().rev() {
+        text += &format!("  generation  {}, {}", generation.number, generation.status);
+        if !generation.removed.is_empty() {
+            text += &format!("; removed {}", generation.removed.join(", "));
+        }
+        text.push('\n');
+    }
+    match retired.len() {
+        0 => {}
+        1 => text += "  retired     1 generation\n",
+        count => text += &format!("  retired     {count} generations\n"),
+    }
+    if used.len() > 1 {
+        text += &advice.complete(
+            "\nEarlier generations are still accepted. Run `keyhost rekey`, then `keyhost team retire`.\n"
+        );
+    }
+    if !summary.verified {
+        text += &advice.complete(
+            "\nThe file was not unlocked. To authenticate it, run `keyhost team verify`.\n",
+        );
+    }
+    text
+}
+
+fn details(key: &KeySummary) -> String {
+    match (&key.key, &key.fingerprint) {
+        (Some(text), Some(fingerprint)) => {
+            match text.split_once(' ') {
+                Some((kind, _)) => format!("{kind} {fingerprint}"),
+                // Abbreviate the key, because the recipients of age plugins can be very long.
+                None if text.len() > 80 => format!("{text:.20}... {fingerprint}"),
+                None => text.clone(),
+            }
+        }
+        _ => {
+            let own = format!("{} ", key.name);
+            let services = key.services.iter();
+            let services = services.map(|it| it.strip_prefix(&own).unwrap_or(it));
+            services.collect::<Vec<_>>().join(", ")
+        }
+    }
+}
+
+fn retire(global: &Global, key: &TeamKey<'_>, command: &TeamRetire) -> anyhow::Result<()> {
+    let (config, file) = (global.config_path(), files::shown(key.path()));
+    let directories = match (&command.directories[..], global.named_config()) {
+        ([], named) => vec![Retirement::repository(&config, named.is_none())],
+        (directories, Some(_)) => directories.to_vec(),
+        (_, None) => {
+            let message = message!(
+                "`retire` examines the whole repository, unless --config names the configuration",
+                help = "leave out the directories"
+            );
+            return Err(UsageError::new(message).into());
+        }
+    };
+    if command.directories.is_empty() && !Retirement::is_in_repository(&directories[0]) {
+        stderr::note(&format!(
+            "note: outside a Git repository, only the modules below {} are examined",
+            files::shown(&directories[0])
+        ));
+    }
+    let removed = key.forgeable_fallbacks()?;
+    let is_edited = command.remove_fallbacks && !removed.is_empty();
+    let edited = is_edited.then(|| Editable::read(&config)).transpose()?;
+    let mut retirement = key.retire(is_edited.then_some(&config))?;
+    let encryption = global.tofu_encryption()?;
+    let mut inventory = modules::inventory(global, encryption, Migration::None)?;
+    let entries = inventory.scan(&directories);
+    modules::defer_interrupts()?;
+    for directory in &directories {
+        retirement.require_complete(directory);
+    }
+    for entry in entries {
+        modules::note_skipped(&entry);
+        let warning = retirement.examine(&mut inventory, entry);
+        warning.iter().for_each(stderr::warning);
+        modules::check_interrupt()?;
+    }
+    let states = modules::count(retirement.check()?);
+    let empty = modules::and_empty(retirement.empty_locations());
+    files::print(format!("{states} on the current generation{empty}\n"))?;
+    let mut changed = Vec::new();
+    if let Some(edited) = edited {
+        let (cleanup, name) = (key.remove_fallbacks(&edited.text)?, files::shown(&config));
+        edited.replace(&cleanup.text)?;
+        files::print(advice::current().complete(&describe_retirement(&cleanup, &name)))?;
+        changed.push(name);
+    }
+    let outcome = retirement.finish()?;
+    changed.extend((!outcome.changes.is_empty()).then(|| file.clone()));
+    files::print(match changed.is_empty() {
+        true => format!("{file} accepts no earlier generation; nothing changed\n"),
+        false => format!(
+            "{}\nCommit {}.\n",
+            changes(key, &outcome),
+            changed.join(" and ")
+        ),
+    })
+}
+
+fn describe_retirement(cleanup: &Cleanup, config: &str) -> String {
+    let mut text = format!("removed the fallbacks from {config}\n");
+    if !cleanup.deleted.is_empty() {
+        text += &format!(
+            "removed {}, which old backups still need\n",
+            cleanup.deleted.join(" and ")
+        );
+    }
+    if cleanup.affects_remote_states {
+        text += "a data source whose state has no team key now needs its own `remote_state_data_source` block\n";
+    }
+    for file in &cleanup.recipients_files {
+        text += &format!("{file} no longer decides who can read: delete it\n");
+    }
+    for name in &cleanup.other_members {
+        text += &format!(
+            "{name} is a member, but not one of the old recipients; if that was a removal, run `keyhost team remove {name}`\n"
+        );
+    }
+    text
 }

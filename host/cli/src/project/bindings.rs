@@ -1,12 +1,34 @@
 //! Bindings for the languages whose toolchains cannot read WIT.
 
-mod c;
-mod go;
-
 use clap::ValueEnum;
 use wit_bindgen_core::Files;
+use wit_bindgen_core::wit_parser::{Resolve, WorldId, WorldKey};
+use wit_bindgen_go::Format;
 
-use crate::contract::Kind;
+use crate::contract::{self, Kind};
+use crate::embedded;
+
+/// The stem of the generated files' names, and the prefix of C names that belong to no interface.
+const C_WORLD: &str = "plugin";
+
+/// Prepended to the generated source.
+const C_PRELUDE: &str = "\
+/* An instance lives for one call, and its memory goes with it. So the bindings free
+ * nothing, and what a component returns can be constant. */
+#include <stdlib.h>
+#define free(pointer) ((void)(pointer))
+
+/* Stands for an object file with the component's type, which `keyhost componentize`
+ * adds. */
+void __component_type_object_force_link_plugin(void) {}
+
+";
+
+const GO_MODULE: &str = "keyhost";
+
+/// The Go module from which generated code imports its runtime support. The SDK replaces that
+/// module, because the upstream allocator traps if it triggers a garbage collection.
+const UPSTREAM_RUNTIME: &str = "go.bytecodealliance.org/pkg";
 
 /// A language that keyhost generates bindings for.
 #[derive(Clone, Copy, ValueEnum)]
@@ -17,7 +39,91 @@ pub(crate) enum Language {
 
 pub(crate) fn generate(language: Language, kind: Kind) -> anyhow::Result<Files> {
     match language {
-        Language::C => c::generate(kind),
-        Language::Go => go::generate(kind),
+        Language::C => generate_c(kind),
+        Language::Go => generate_go(kind),
+    }
+}
+
+/// Generates `plugin.h` and `plugin.c` for a kind of component.
+///
+/// C names are the WIT names without the package: `derivation_pbkdf2` for an import, and
+/// `exports_key_provider_provide` for an export.
+fn generate_c(kind: Kind) -> anyhow::Result<Files> {
+    let (mut resolve, world) = contract::world(kind)?;
+    let options = wit_bindgen_c::Opts {
+        no_object_file: true,
+        rename: short_names(&resolve, world),
+        rename_world: Some(C_WORLD.to_owned()),
+        ..wit_bindgen_c::Opts::default()
+    };
+    let mut files = Files::default();
+    files.push(&format!("{C_WORLD}.c"), C_PRELUDE.as_bytes());
+    options.build().generate(&mut resolve, world, &mut files)?;
+    Ok(files)
+}
+
+/// Maps each interface of a world to its name in C. Those of HTTP keep their package, because
+/// names such as `types` and `error` could collide with an author's own.
+fn short_names(resolve: &Resolve, world: WorldId) -> Vec<(String, String)> {
+    let world = &resolve.worlds[world];
+    let interfaces = world.imports.keys().chain(world.exports.keys());
+    interfaces
+        .filter_map(|key| {
+            let WorldKey::Interface(id) = key else {
+                return None;
+            };
+            let name = resolve.interfaces[*id].name.as_ref()?;
+            let full_name = resolve.name_world_key(key);
+            let is_http = full_name.starts_with("wasi:http/") || full_name.starts_with("wasi:io/");
+            (!is_http).then(|| (full_name, name.replace('-', "_")))
+        })
+        .collect()
+}
+
+/// The Go module `keyhost`: generated bindings, and the SDK that wraps them.
+fn generate_go(kind: Kind) -> anyhow::Result<Files> {
+    let (mut resolve, world) = contract::world(kind)?;
+    let options = wit_bindgen_go::Opts {
+        // Formatting would run `gofmt`, and the output would depend on the machine.
+        format: Format::False,
+        pkg_name: Some(GO_MODULE.to_owned()),
+        ..wit_bindgen_go::Opts::default()
+    };
+    let mut generated = Files::default();
+    options
+        .build()
+        .generate(&mut resolve, world, &mut generated)?;
+
+    let mut files = Files::default();
+    for (path, bytes) in generated.iter() {
+        let text = std::str::from_utf8(bytes)?.replace(UPSTREAM_RUNTIME, GO_MODULE);
+        files.push(path, text.as_bytes());
+    }
+    let family = match kind.has_handles() {
+        true => "handles",
+        false => "kms-common",
+    };
+    for layer in ["common", family, kind.name()] {
+        for (path, text) in embedded::template_layer(&format!("go/sdk/{layer}")) {
+            files.push(&path, text.as_bytes());
+        }
+    }
+    Ok(files)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Kind;
+
+    #[test]
+    fn every_kind_has_a_header_and_a_source_and_c_names_omit_the_wit_package() {
+        for kind in Kind::all() {
+            let files = super::generate_c(kind).expect("bindings");
+            let (names, texts): (Vec<_>, Vec<_>) = files.iter().unzip();
+            assert_eq!(names, ["plugin.c", "plugin.h"], "{kind}");
+            let header = String::from_utf8_lossy(texts[1]);
+            assert!(header.contains("exports_"), "{kind}");
+            assert!(!header.contains("keyhost_plugin_"), "{kind}");
+        }
     }
 }

@@ -11,7 +11,7 @@ use sigstore_verify::types::DerPublicKey;
 use sigstore_verify::{VerificationPolicy, Verifier};
 
 use crate::error::{Error, ErrorKind, Result};
-use crate::text;
+use crate::text_file;
 
 /// A signer with its key or trusted root loaded. The default policy trusts nobody, which is
 /// useful for reporting which signatures exist.
@@ -66,7 +66,7 @@ impl Policy {
     /// [`ErrorKind::InvalidInput`] if the file is unreadable or holds no supported public key.
     pub fn from_key_file(path: &Path) -> Result<Self> {
         let name = path.display().to_string();
-        let text = text::read(path).map_err(|error| {
+        let text = text_file::read(path).map_err(|error| {
             Error::new(
                 ErrorKind::InvalidInput,
                 format!("cannot read the public key {name}"),
@@ -143,7 +143,7 @@ fn parse_key(text: &str, name: &str) -> Result<(DerPublicKey, SigningScheme)> {
 fn verifier(path: Option<&Path>) -> Result<Verifier> {
     let load = || -> std::result::Result<_, Box<dyn std::error::Error>> {
         let root = match path {
-            Some(path) => TrustedRoot::from_json(&text::read(path)?)?,
+            Some(path) => TrustedRoot::from_json(&text_file::read(path)?)?,
             None => TrustedRoot::from_json(SIGSTORE_PRODUCTION_TRUSTED_ROOT)?,
         };
         Ok(Verifier::new(&root)?)

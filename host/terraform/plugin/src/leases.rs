@@ -5,21 +5,18 @@
 //! the ID is used to look up the latest private state. A process that does not know the lease falls
 //! back to the state in the token.
 
-mod lease;
-
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use serde_json::{Map, Value};
-use tokio::sync::{Mutex, RwLock};
+use tokio::sync::RwLock;
 use tokio::time::timeout;
 
 use crate::calls::blocking;
 use crate::diagnostic::{Diagnostic, Severity, ensure_error};
 use crate::options::Options;
 use crate::resources::EphemeralResources;
-use lease::{Lease, LeaseId, LeaseState};
 
 /// The shortest delay before a renewal. The client enforces no minimum, so a renewal time in the
 /// past would make it renew thousands of times a second.
@@ -54,13 +51,13 @@ pub(crate) struct Leases {
     options: Arc<Options>,
     /// Every lease, in the order of opening. Closed leases stay in the list, so that a second close
     /// request finds them already closed.
-    all: std::sync::Mutex<Vec<Arc<Lease>>>,
+    all: Mutex<Vec<Arc<Lease>>>,
     /// Set by the first `close_all`. From then on, no lease may stay open.
     stopping: AtomicBool,
     /// Each running `open` holds a read lock, so that `close_all` can wait for them.
     opening: RwLock<()>,
     /// Serializes calls to `close_all`.
-    closing_all: Mutex<()>,
+    closing_all: tokio::sync::Mutex<()>,
 }
 
 impl Leases {
@@ -68,10 +65,10 @@ impl Leases {
         Self {
             resources,
             options,
-            all: std::sync::Mutex::default(),
+            all: Mutex::default(),
             stopping: AtomicBool::new(false),
             opening: RwLock::default(),
-            closing_all: Mutex::default(),
+            closing_all: tokio::sync::Mutex::default(),
         }
     }
 
@@ -260,7 +257,7 @@ impl Leases {
         lease
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, Vec<Arc<Lease>>> {
+    fn lock(&self) -> MutexGuard<'_, Vec<Arc<Lease>>> {
         self.all.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -301,6 +298,65 @@ fn unknown_lease_error() -> Diagnostic {
         "Unknown lease",
         "This provider did not issue the resource's private data.",
     )
+}
+
+/// A lease's ID. It is random, so that it is unique across processes.
+type LeaseId = [u8; 16];
+
+/// One lease, from open to closed.
+struct Lease {
+    id: LeaseId,
+    /// The resource type, without the provider's prefix.
+    type_name: String,
+    /// Held while the lease is being renewed or closed.
+    operation: tokio::sync::Mutex<()>,
+    /// Set when closing has finished. It makes concurrent callers share one close.
+    closed: tokio::sync::OnceCell<()>,
+    /// `None` once the close has begun.
+    state: Mutex<Option<LeaseState>>,
+}
+
+/// The state needed to close a lease.
+#[derive(Default)]
+struct LeaseState {
+    private: Vec<u8>,
+    ends_at: Option<SystemTime>,
+    /// Renewal warnings, which reach the user only through the close response.
+    warnings: Vec<Diagnostic>,
+    /// Whether a renewal came only after the lease had ended.
+    has_expired: bool,
+}
+
+impl LeaseState {
+    fn is_past_end(&self) -> bool {
+        self.ends_at.is_some_and(|end| end < SystemTime::now())
+    }
+}
+
+impl Lease {
+    fn new(id: LeaseId, type_name: &str, state: LeaseState) -> Self {
+        Self {
+            id,
+            type_name: type_name.to_owned(),
+            operation: tokio::sync::Mutex::default(),
+            closed: tokio::sync::OnceCell::new(),
+            state: Mutex::new(Some(state)),
+        }
+    }
+
+    /// Runs `work` on the state. Returns `None` once the close has begun.
+    fn update<T>(&self, work: impl FnOnce(&mut LeaseState) -> T) -> Option<T> {
+        self.lock().as_mut().map(work)
+    }
+
+    /// Takes the state to begin the close. Returns `None` if the close has already begun.
+    fn take(&self) -> Option<LeaseState> {
+        self.lock().take()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Option<LeaseState>> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
 #[cfg(test)]

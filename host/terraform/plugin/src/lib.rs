@@ -11,10 +11,7 @@ mod calls;
 mod diagnostic;
 #[cfg(test)]
 mod fake;
-mod handshake;
-mod incoming;
 mod leases;
-mod lifetime;
 mod options;
 mod proto;
 mod resources;
@@ -26,11 +23,10 @@ mod tls;
 mod value;
 
 pub use diagnostic::{Diagnostic, Severity};
-pub use handshake::is_plugin_start;
 pub use options::Options;
 pub use resources::{
     Attribute, AttributeType, EphemeralResources, Lease, Opened, ResourceType, Role,
 };
-pub use server::{ServeError, serve};
+pub use server::{ServeError, is_plugin_start, serve};
 #[doc(hidden)]
 pub use value::read_message;

@@ -1,20 +1,22 @@
 //! The services that the client calls.
 
-mod controller;
 mod provider;
 
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use tonic::Status;
+use tokio::sync::Notify;
 use tonic::body::Body;
 use tonic::codegen::{BoxFuture, Service, http};
 use tonic::server::NamedService;
+use tonic::{Request, Response, Status};
 
-use crate::proto::plugin::grpc_controller_server::GrpcControllerServer;
+use crate::leases::Leases;
+use crate::proto::plugin::Empty;
+use crate::proto::plugin::grpc_controller_server::{GrpcController, GrpcControllerServer};
 use crate::proto::tfplugin6::provider_server::ProviderServer;
-pub(crate) use controller::Controller;
+
 pub(crate) use provider::Provider;
 
 /// Routes requests to the services, and responds "unimplemented" for unknown ones. The client tries
@@ -56,4 +58,22 @@ impl Service<http::Request<Body>> for Router {
 fn service_name(path: &str) -> &str {
     let path = path.strip_prefix('/').unwrap_or(path);
     path.split_once('/').map_or(path, |(service, _)| service)
+}
+
+/// Shuts the plugin down at the client's request.
+pub(crate) struct Controller {
+    pub(crate) leases: Arc<Leases>,
+    pub(crate) shutdown: Arc<Notify>,
+}
+
+#[tonic::async_trait]
+impl GrpcController for Controller {
+    /// Closes all leases before responding, because the client waits indefinitely for the response
+    /// but kills the process 2 s after receiving it.
+    async fn shutdown(&self, _: Request<Empty>) -> Result<Response<Empty>, Status> {
+        let leases = Arc::clone(&self.leases);
+        provider::run_to_completion(async move { leases.close_all().await }).await?;
+        self.shutdown.notify_one();
+        Ok(Response::new(Empty {}))
+    }
 }

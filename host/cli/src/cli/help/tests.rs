@@ -1,9 +1,7 @@
 use clap::error::ErrorKind;
 use clap::{Command, CommandFactory};
 
-use super::groups::{GROUPS, grouped};
-use super::options::USED;
-use super::{Cli, documented, examples};
+use super::{Cli, GROUPS, USED, documented, examples, grouped};
 
 /// The width of a standard terminal. A longer line would wrap without indentation.
 const WIDTH: usize = 80;

@@ -1,27 +1,26 @@
 //! Links the helper into the plugin directory of OpenTofu and Terraform.
 
-use std::env;
-use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
+use std::{env, fs};
 
 use anyhow::{Context, bail};
 use keyhost_config::template::quote_literal;
 use keyhost_policy::kind::PluginKind;
+use keyhost_secrets::env_path;
 use keyhost_secrets::message::message;
 
-use super::client_files;
 use crate::cli::{Global, Install};
-use crate::error::text;
-use crate::files;
 use crate::invocation::HELPER_PROGRAM;
-use crate::stderr;
+use crate::{error, files, stderr};
+
+const HOME_DIRECTORY: &str = ".terraform.d";
 
 pub(crate) fn run(global: &Global, helper: Option<&str>, command: &Install) -> anyhow::Result<()> {
     let directory = match &command.directory {
         Some(directory) => directory.clone(),
         None if command.uninstall => return uninstall_everywhere(),
-        None => client_files::plugin_directory()?,
+        None => plugin_directory()?,
     };
     let link = directory.join(HELPER_PROGRAM);
     if command.uninstall {
@@ -44,7 +43,7 @@ pub(crate) fn run(global: &Global, helper: Option<&str>, command: &Install) -> a
         "{outcome}: {} -> {}\n\nAdd this to {}:\n\ncredentials_helper \"keyhost\" {{\n  args = [{}]\n}}\n",
         files::shown(&link),
         files::shown(&program),
-        client_files::cli_configuration(),
+        cli_configuration(),
         arguments.join(", "),
     ))?;
     // Report configuration problems now, because the client would later show a different error, or
@@ -52,7 +51,7 @@ pub(crate) fn run(global: &Global, helper: Option<&str>, command: &Install) -> a
     match global.load_config() {
         Err(error) => stderr::warning(&message!(
             "the helper is not ready",
-            cause = text::explain(&error)
+            cause = error::explain(&error)
         )),
         Ok(config)
             if config
@@ -101,7 +100,7 @@ pub(crate) fn broken_links() -> Vec<PathBuf> {
 
 /// Every path at which the helper may have been installed by default.
 fn possible_links() -> anyhow::Result<Vec<PathBuf>> {
-    let directories = client_files::plugin_directories()?.into_iter();
+    let directories = plugin_directories()?.into_iter();
     Ok(directories.map(|path| path.join(HELPER_PROGRAM)).collect())
 }
 
@@ -154,4 +153,71 @@ fn is_installed(link: &Path, help: &str) -> anyhow::Result<bool> {
         ));
     }
     Ok(true)
+}
+
+/// The plugin directory to install into.
+///
+/// `tofu` ignores its XDG configuration directory if `~/.terraform.d` exists. It also ignores the
+/// `tofurc` in that directory if `~/.tofurc` or `~/.terraformrc` exists. Installing the helper must
+/// not make `tofu` ignore files that it reads now.
+fn plugin_directory() -> anyhow::Result<PathBuf> {
+    let shared = home()?.join(HOME_DIRECTORY);
+    if let Some(config) = xdg_directory("XDG_CONFIG_HOME")
+        && !shared.exists()
+    {
+        if let Some(data) = xdg_directory("XDG_DATA_HOME") {
+            return Ok(data.join("plugins"));
+        }
+        if has_configuration(&config) {
+            bail!(message!(
+                "creating ~/{HOME_DIRECTORY} would make tofu ignore the files in {}",
+                files::shown(&config),
+                help = "export XDG_DATA_HOME=~/.local/share in your shell profile, or move the files to ~/{HOME_DIRECTORY}"
+            ));
+        }
+    }
+    Ok(shared.join("plugins"))
+}
+
+/// Every directory that [`plugin_directory`] may have chosen earlier.
+fn plugin_directories() -> anyhow::Result<Vec<PathBuf>> {
+    let parents = [
+        Some(home()?.join(HOME_DIRECTORY)),
+        xdg_directory("XDG_DATA_HOME"),
+    ];
+    Ok(parents
+        .into_iter()
+        .flatten()
+        .map(|parent| parent.join("plugins"))
+        .collect())
+}
+
+/// Names the file that should get the `credentials_helper` block.
+fn cli_configuration() -> String {
+    let exists = |name| home().is_ok_and(|home| home.join(name).exists());
+    match xdg_directory("XDG_CONFIG_HOME").map(|config| config.join("tofurc")) {
+        Some(path) if path.exists() && !exists(".tofurc") && !exists(".terraformrc") => {
+            files::shown(&path)
+        }
+        _ => "~/.terraformrc or ~/.tofurc".to_owned(),
+    }
+}
+
+fn has_configuration(directory: &Path) -> bool {
+    let entries = fs::read_dir(directory).into_iter().flatten().flatten();
+    entries.map(|entry| entry.file_name()).any(|name| {
+        let name = name.as_encoded_bytes();
+        name.ends_with(b".tfrc") || name.ends_with(b".tfrc.json")
+    })
+}
+
+/// The `opentofu` directory under the XDG variable `name`. `None` if the variable is not set,
+/// because `tofu` does not apply the XDG defaults.
+fn xdg_directory(name: &str) -> Option<PathBuf> {
+    Some(env_path::get(name)?.join("opentofu"))
+}
+
+fn home() -> anyhow::Result<PathBuf> {
+    env_path::get("HOME")
+        .ok_or_else(|| message!("HOME is not set", help = "pass --directory DIRECTORY").into())
 }

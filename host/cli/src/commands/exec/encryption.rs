@@ -1,8 +1,10 @@
-//! Sets up the agent and `TF_ENCRYPTION` for the command.
+//! Sets up the agent and `TF_ENCRYPTION` for the command, and warns before and after it runs.
 
+use std::path::Path;
 use std::sync::Arc;
 
 use keyhost::agent::{Agent, Session};
+use keyhost::tofu::diagnosis::{self, Finding};
 use keyhost::tofu::{self, Access, Invocation, Migration, Mode, OtherMethod, guard};
 use keyhost_config::inputs::Inputs;
 use keyhost_config::outline::Outline;
@@ -10,18 +12,19 @@ use keyhost_config::source::ConfigError;
 use keyhost_config::target::TargetName;
 use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::message::message;
+use keyhost_secrets::terminal;
 use keyhost_secrets::threads::side_by_side;
 use zeroize::Zeroizing;
 
 use crate::cli::{Exec, Global};
 use crate::global::unwrap_config_error;
-use crate::{files, stderr};
+use crate::{advice, files, stderr};
 
 /// How the command's states are encrypted.
 pub(super) struct Setup {
     pub(super) agent: Arc<Agent>,
     /// The configuration of the module in which the command starts.
-    pub(super) module: Arc<Session>,
+    module: Arc<Session>,
     pub(super) invocation: Invocation,
     pub(super) migration: Migration,
     /// Whether the command inherits the variables that hold secrets.
@@ -134,13 +137,13 @@ impl Setup {
     /// Whether the generated `TF_ENCRYPTION` provides keys. It does not if it is absent, only lets
     /// the agent check modules (`Encryption::probe`), or only makes `tofu` fail
     /// ([`tofu::refusal`]).
-    pub(super) fn provides_keys(&self) -> bool {
+    fn provides_keys(&self) -> bool {
         let is_refusal = |text: &Zeroizing<String>| text.starts_with("keyhost_error");
         self.module.has_targets() && self.variable.as_ref().is_some_and(|text| !is_refusal(text))
     }
 
     /// Whether the purpose of the command is to run `tofu` on a state.
-    pub(super) fn expects_tofu(&self, command: &Exec) -> bool {
+    fn expects_tofu(&self, command: &Exec) -> bool {
         self.invocation.is_tofu()
             || self.invocation.mode == Mode::Wrapper && command.addresses.is_empty()
     }
@@ -188,5 +191,82 @@ impl Setup {
             // `tofu` fail instead of writing an unencrypted state.
             Err(error) => Some(tofu::refusal(&error.to_string())?.into()),
         })
+    }
+}
+
+pub(super) fn warn_before(command: &Exec, setup: &Setup) {
+    let config = setup.module.config();
+    for warning in config.warnings() {
+        setup.agent.warn_once(warning);
+    }
+    if !setup.expects_tofu(command) {
+        return;
+    }
+    for (name, is_written) in [
+        (TargetName::State, command.migrate_to.is_none()),
+        (TargetName::Plan, setup.invocation.saves_plan),
+    ] {
+        if is_written && tofu::is_unencrypted(config, &name) {
+            stderr::warning(&format!("the {name} stays unencrypted, as configured"));
+        }
+    }
+    if setup.migration == Migration::None {
+        show(
+            setup,
+            diagnosis::before_command(&setup.agent, &setup.invocation.directory),
+        );
+    }
+}
+
+pub(super) fn warn_after(command: &Exec, setup: &Setup, exit_code: u8) {
+    let is_unused = match setup.invocation.mode {
+        Mode::Terraform => true,
+        Mode::Wrapper => !setup.agent.was_used(),
+        _ => false,
+    };
+    let is_for_keys =
+        setup.provides_keys() && command.addresses.is_empty() && command.migrate_to.is_none();
+    if exit_code == 0 && is_unused && is_for_keys {
+        stderr::warning("the command requested no key; only tofu reads TF_ENCRYPTION");
+    }
+    // Exit code 2 counts as success, because `tofu plan -detailed-exitcode` uses it to report
+    // changes.
+    let succeeded = exit_code == 0 || exit_code == 2 && setup.invocation.is_tofu();
+    if succeeded {
+        setup.agent.remember_metadata(&setup.invocation);
+    } else {
+        let hidden = diagnosis::hidden_variables(&setup.agent, &setup.invocation);
+        show(setup, hidden);
+    }
+    let mut findings = diagnosis::after_command(&setup.agent, &setup.migration, succeeded);
+    // Do not repeat decryption failures after an interactive shell. Its user saw each one when it
+    // happened, perhaps hours ago.
+    if setup.invocation.mode == Mode::Wrapper && terminal::is_released() {
+        findings.retain(|finding| !matches!(finding, Finding::Unreadable(_)));
+    }
+    show(setup, findings);
+}
+
+fn show(setup: &Setup, findings: impl IntoIterator<Item = Finding>) {
+    let mut events = None;
+    for finding in findings {
+        let mut advice = advice::current();
+        if let Finding::ErroredState(module) = &finding {
+            // A script may have chosen the workspace.
+            let directory = Path::new(".")
+                .join(module)
+                .canonicalize()
+                .unwrap_or_default();
+            let events = events.get_or_insert_with(|| setup.agent.take_events());
+            let own = events.iter().filter(|it| it.directory == directory);
+            let mut workspaces = Vec::from_iter(own.map(|it| &it.workspace));
+            workspaces.dedup();
+            advice = match workspaces[..] {
+                [] => advice,
+                [only] => advice.in_workspace(module, only),
+                _ => advice.in_unknown_workspace(),
+            };
+        }
+        setup.agent.warn_once(&advice.describe(&finding));
     }
 }

@@ -16,7 +16,7 @@ use super::Event;
 use super::environment::Values;
 use super::supervisor::{LeaseState, Supervisor, Update, shutdown_timeout};
 use crate::cli::{Exec, Global};
-use crate::error::{CommandEnded, text};
+use crate::error::{self, CommandEnded};
 use crate::stderr;
 
 /// Manages the leases through the supervisor, or directly once the supervisor has exited.
@@ -130,7 +130,7 @@ impl<'a> LeaseManager<'a> {
         if let Err(error) = self.resume(&latest, &mut leases) {
             stderr::warning(&message!(
                 "cannot take over the leases of {names}, which stay open until they expire",
-                cause = text::explain(&error)
+                cause = error::explain(&error)
             ));
             self.has_lost_lease = true;
         }

@@ -1,17 +1,26 @@
 //! Handles the signals that are forwarded to the command.
 
+use std::io::{self, Read, Write};
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::Sender;
+use std::time::{Duration, Instant};
+use std::{fs, thread};
 
 use anyhow::Context;
-use rustix::process::Signal;
+use keyhost_secrets::process_group;
+use rustix::process::{Pid, Signal, kill_process};
 use signal_hook::consts::{SIGALRM, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2};
 use signal_hook::iterator::Signals;
 
 use super::Event;
 use crate::background;
 
-pub(super) const FORWARDED: [i32; 7] =
-    [SIGALRM, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2];
+const FORWARDED: [i32; 7] = [SIGALRM, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2];
+
+/// How long to wait for a sender that signals keyhost before the rest of its group.
+const DELIVERY_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// Intercepts the [`FORWARDED`] signals, replacing their default actions. A signal that is already
 /// ignored is left alone, so that the command also ignores it, as `nohup` requires.
@@ -44,4 +53,143 @@ pub(super) fn listen(events: Sender<Event>) -> anyhow::Result<()> {
 pub(super) fn ignore() -> anyhow::Result<()> {
     let mut signals = intercept()?;
     background::start(move || signals.forever().for_each(drop))
+}
+
+/// A child process in keyhost's process group that blocks the forwarded signals. If a signal that
+/// keyhost received is pending there, it was sent to the whole group. keyhost waits for the probe's
+/// answer, so the result does not depend on how soon a busy machine runs the probe.
+///
+/// The probe also removes the agent's socket if `keyhost exec` is killed.
+///
+/// Signals from the terminal, and others sent to the whole process group (as `timeout` does), reach
+/// the command directly. Forwarding such a signal would deliver it twice, and `tofu` treats a
+/// second signal as "stop at once" and may lose its state.
+pub(super) struct SignalProbe {
+    /// `None` if the probe failed to start, in which case every signal is forwarded.
+    process: Option<Child>,
+    socket: Option<PathBuf>,
+}
+
+impl SignalProbe {
+    pub(super) fn start(socket: Option<PathBuf>) -> Self {
+        let program = std::env::current_exe();
+        let started = program.and_then(|program| {
+            let mut command = Command::new(program);
+            block_signals(&mut command);
+            command
+                .args(["exec", "--witness"])
+                .arg("--")
+                .args(&socket)
+                .stdin(Stdio::piped())
+                .stdout(Stdio::piped())
+                .stderr(Stdio::null())
+                .spawn()
+        });
+        let process = started.ok();
+        Self { process, socket }
+    }
+
+    /// Sends a signal that this process received to those `processes` that it has not reached.
+    pub(super) fn forward(&mut self, signal: Signal, processes: impl IntoIterator<Item = Pid>) {
+        let has_reached_group = self.has_reached_group(signal);
+        for process in processes {
+            // A process may have left the group, as an interactive shell does.
+            if !has_reached_group || process_group::of(process) != process_group::current() {
+                // Ignore a failure, because the process may have just exited.
+                let _ = kill_process(process, signal);
+            }
+        }
+    }
+
+    fn has_reached_group(&mut self, signal: Signal) -> bool {
+        let Some(probe) = &mut self.process else {
+            return false;
+        };
+        let deadline = Instant::now() + DELIVERY_TIMEOUT;
+        loop {
+            let is_last = Instant::now() >= deadline;
+            match ask(probe, signal) {
+                Some(true) => return true,
+                Some(false) if is_last => return false,
+                Some(false) => thread::sleep(Duration::from_millis(1)),
+                None => {
+                    *self = Self::start(self.socket.take());
+                    return false;
+                }
+            }
+        }
+    }
+}
+
+impl Drop for SignalProbe {
+    fn drop(&mut self) {
+        if let Some(probe) = &mut self.process {
+            let _ = probe.kill();
+            let _ = probe.wait();
+        }
+    }
+}
+
+/// Whether the probe has received `signal` since it was last asked, or `None` if it has died.
+fn ask(probe: &mut Child, signal: Signal) -> Option<bool> {
+    // A stopped probe would never answer.
+    kill_process(Pid::from_child(probe), Signal::CONT).ok()?;
+    let mut byte = [u8::try_from(signal.as_raw()).ok()?];
+    probe.stdin.as_mut()?.write_all(&byte).ok()?;
+    probe.stdout.as_mut()?.read_exact(&mut byte).ok()?;
+    Some(byte == [1])
+}
+
+/// The entry point of the probe process. It answers [`ask`] until its pipes close. The parent has
+/// then died, so it removes `socket`.
+pub(crate) fn run_signal_probe(socket: Option<PathBuf>) -> anyhow::Result<()> {
+    let mut output = io::stdout().lock();
+    let _ = io::stdin().lock().bytes().try_for_each(|signal| {
+        output.write_all(&[take_pending(signal?.into()).into()])?;
+        output.flush()
+    });
+    if let Some(directory) = socket.as_deref().and_then(Path::parent) {
+        let _ = socket.as_ref().map(fs::remove_file);
+        let _ = fs::remove_file(directory.join(keyhost::tofu::terraform::NAME));
+        let _ = fs::remove_dir(directory);
+    }
+    Ok(())
+}
+
+/// Blocks the forwarded signals before the program starts, so that none can terminate it.
+#[allow(unsafe_code)]
+fn block_signals(command: &mut Command) {
+    let set = set_of(&FORWARDED);
+    // SAFETY: `sigprocmask` is async-signal-safe, and only reads `set`.
+    unsafe {
+        command.pre_exec(move || {
+            libc::sigprocmask(libc::SIG_BLOCK, &raw const set, std::ptr::null_mut());
+            Ok(())
+        });
+    }
+}
+
+/// Clears a blocked signal, and returns whether it was pending.
+#[allow(unsafe_code)]
+fn take_pending(signal: i32) -> bool {
+    let (wanted, mut pending, mut taken) = (set_of(&[signal]), set_of(&[]), 0);
+    // SAFETY: every pointer refers to an initialized local variable.
+    unsafe {
+        libc::sigpending(&raw mut pending) == 0
+            && libc::sigismember(&raw const pending, signal) == 1
+            && libc::sigwait(&raw const wanted, &raw mut taken) == 0
+    }
+}
+
+#[allow(unsafe_code)]
+fn set_of(signals: &[i32]) -> libc::sigset_t {
+    // SAFETY: all zeroes is a valid `sigset_t`, and the calls only write to it.
+    unsafe {
+        let mut set = std::mem::zeroed();
+        libc::sigemptyset(&raw mut set);
+        for signal in signals {
+            libc::sigaddset(&raw mut set, *signal);
+        }
+        set
+    }
 }

@@ -1,27 +1,29 @@
 //! `keyhost add`. The signature is verified before the component is compiled or run. The component
 //! store and the configuration are not changed until every check has passed.
 
-mod confirm;
-mod signer;
-mod suite;
+mod checks;
 mod summary;
 mod target;
-mod upgrade;
 
-use anyhow::Context;
+use std::path::Path;
+
+use anyhow::{Context, ensure};
 use keyhost::key_provider::kms::Upgrade;
-use keyhost_config::components::{ComponentSource, store_directory};
-use keyhost_oci::{Artifact, Credentials, GrantPlan, Reference, Store};
+use keyhost_config::components::{ComponentSource, Signer, store_directory};
+use keyhost_config::lookup;
+use keyhost_oci::{Artifact, Credentials, ErrorKind, GrantPlan, Policy, Reference, Store};
 use keyhost_policy::limits::Limit;
+use keyhost_secrets::message::message;
 
-use super::described::{Described, Staged};
-use super::progress;
+use super::{Described, Staged, download_bar};
 use crate::cli::Global;
 use crate::cli::oci::Add;
-use crate::{files, stderr};
+use crate::error::UsageError;
+use crate::files;
+use crate::stderr::{self, ask, confirm, is_interactive};
+use checks::{Candidate, Installed};
 use summary::Summary;
 use target::Target;
-use upgrade::{Candidate, Installed};
 
 const AMBIGUOUS_KMS_GRANTS: &str =
     "cannot tell which block uses which `kms` grant, so nothing was added";
@@ -35,16 +37,16 @@ pub(super) fn run(global: &Global, command: &Add) -> anyhow::Result<()> {
     let limits = previous
         .map(|previous| previous.limits.clone())
         .unwrap_or_default();
-    let policy = signer::policy(command, previous_source, target.directory())?;
+    let policy = signer_policy(command, previous_source, target.directory())?;
 
     let mut artifact = Artifact::resolve(&reference, &Credentials::from_environment())?;
     if !command.allow_unsigned {
-        signer::verify(&mut artifact, &policy)?;
+        verify_signer(&mut artifact, &policy)?;
     }
     let source = ComponentSource::new(artifact.reference().to_string(), policy.signer().cloned());
     let bytes = artifact.component(
         limits.get(Limit::ComponentSize),
-        progress::bar(&reference.name()),
+        download_bar(&reference.name()),
     )?;
     let staged = Staged::new(&bytes)?;
     let component = Described::load(global, &staged.path, &reference.to_string(), &limits)?;
@@ -86,17 +88,17 @@ pub(super) fn run(global: &Global, command: &Add) -> anyhow::Result<()> {
     if command.skip_compliance {
         stderr::warning("the compliance suite was skipped");
     } else {
-        suite::run(global, command, &mut artifact, &staged, &component, &grants)?;
+        checks::run_suite(global, command, &mut artifact, &staged, &component, &grants)?;
     }
     if let Some(replaced) = replaced {
         kms.iter()
-            .try_for_each(|kms| upgrade::check_earlier_values(command, kms))?;
+            .try_for_each(|kms| checks::check_earlier_values(command, kms))?;
         let candidate = Candidate {
             artifact: &mut artifact,
             staged: &staged,
             described: &component,
         };
-        upgrade::check_metadata(
+        checks::check_metadata(
             global,
             command,
             &target,
@@ -107,7 +109,7 @@ pub(super) fn run(global: &Global, command: &Add) -> anyhow::Result<()> {
     if command.dry_run {
         return files::print("Dry run: nothing was added.\n");
     }
-    confirm::grants(name, &mut grants)?;
+    confirm_grants(name, &mut grants)?;
 
     let mut editor = target.editor(name);
     source.write(&mut editor, sha256, previous_source)?;
@@ -142,4 +144,120 @@ pub(super) fn run(global: &Global, command: &Add) -> anyhow::Result<()> {
         });
     }
     Ok(())
+}
+
+/// The signature policy for the signer that the flags name, or else for the signer in the existing
+/// `component` block. The signer never comes from the registry.
+fn signer_policy(
+    command: &Add,
+    previous: Option<&ComponentSource>,
+    directory: &Path,
+) -> anyhow::Result<Policy> {
+    if let Some(path) = &command.key {
+        return Ok(Policy::from_key_file(path)?);
+    }
+    let recorded = previous.and_then(|source| source.signer.as_ref());
+    if let (Some(identity), Some(issuer)) = (
+        &command.certificate_identity,
+        &command.certificate_oidc_issuer,
+    ) {
+        let trusted_root = match (&command.trusted_root, recorded) {
+            (Some(path), _) => Some(portable_path(directory, path)?),
+            (None, Some(Signer::Keyless { trusted_root, .. })) => trusted_root.clone(),
+            (None, _) => None,
+        };
+        let (identity, issuer) = (identity.clone(), issuer.clone());
+        return Ok(Policy::new(
+            &Signer::Keyless {
+                identity,
+                issuer,
+                trusted_root,
+            },
+            directory,
+        )?);
+    }
+    match recorded {
+        Some(_) if command.allow_unsigned => {
+            let message = message!(
+                "--allow-unsigned cannot override the signer in the configuration",
+                help = "remove the `signer` block to stop verifying this component"
+            );
+            Err(UsageError::new(message).into())
+        }
+        Some(signer) => Ok(Policy::new(signer, directory)?),
+        None => Ok(Policy::default()),
+    }
+}
+
+/// Verifies the artifact. If no signer was chosen, the error says which flags are missing.
+fn verify_signer(artifact: &mut Artifact, policy: &Policy) -> keyhost_oci::Result<()> {
+    artifact
+        .verify(policy)
+        .map_err(|error| match (policy.signer(), error.kind()) {
+            (None, ErrorKind::Unsigned) => {
+                error.with_help("pass --allow-unsigned to add it without a signature")
+            }
+            (None, ErrorKind::WrongSigner) => {
+                error.with_help("pass the publisher's --key FILE, or --certificate-identity and --certificate-oidc-issuer")
+            }
+            _ => error,
+        })
+}
+
+/// Makes `path` relative to `directory`, so that it keeps working in other checkouts of the
+/// configuration. An absolute path outside `directory` stays absolute.
+fn portable_path(directory: &Path, path: &Path) -> anyhow::Result<String> {
+    let resolve = |path: &Path| {
+        path.canonicalize()
+            .with_context(|| format!("cannot find {}", files::shown(path)))
+    };
+    let (directory, file) = (resolve(&directory.join("."))?, resolve(path)?);
+    let path = match path.is_absolute() && !file.starts_with(&directory) {
+        true => path.to_owned(),
+        false => lookup::relative_to(&directory, &file),
+    };
+    Ok(path
+        .to_str()
+        .context("the path of the trusted root is not UTF-8")?
+        .to_owned())
+}
+
+/// Prompts for each unconfirmed grant in the plan. Fails if one is declined, or if there is no
+/// terminal to prompt on.
+fn confirm_grants(name: &str, plan: &mut GrantPlan) -> anyhow::Result<()> {
+    let unconfirmed = plan.unconfirmed();
+    let mut missing: Vec<_> = unconfirmed.iter().map(ToString::to_string).collect();
+    missing.extend(plan.needs_host().then(|| "network=HOST".to_owned()));
+    if !missing.is_empty() && !is_interactive() {
+        return Err(UsageError::new(message!(
+            "the grants for \"{name}\" need confirmation",
+            help = "run in a terminal, or pass --grant {}",
+            missing.join(" --grant ")
+        ))
+        .into());
+    }
+    for grant in unconfirmed {
+        ensure!(
+            confirm(&format!("Grant {grant} to \"{name}\"?"))?,
+            "the grant {grant} was declined, so nothing was added"
+        );
+        plan.confirm(&grant)?;
+    }
+    if plan.needs_host() {
+        let reply = ask(&format!(
+            "Hosts that \"{name}\" may contact, separated by spaces: "
+        ))?;
+        for host in reply.split_whitespace() {
+            plan.confirm(&format!("network={host}").parse()?)?;
+        }
+        ensure!(
+            !plan.needs_host(),
+            "no host was granted, so nothing was added"
+        );
+    }
+    let granted: Vec<_> = plan.all().map(ToString::to_string).collect();
+    match granted.is_empty() {
+        true => Ok(()),
+        false => files::print(format!("Granted: {}\n", granted.join(", "))),
+    }
 }

@@ -7,7 +7,7 @@ use keyhost_policy::limits::Limit;
 use keyhost_secrets::message::{Explain, message};
 use keyhost_secrets::shown_text;
 
-use super::progress;
+use super::download_bar;
 use crate::cli::Global;
 use crate::cli::oci::Pull;
 use crate::error::UsageError;
@@ -46,7 +46,7 @@ pub(super) fn run(global: &Global, command: &Pull) -> anyhow::Result<()> {
                     component,
                     config.directory(),
                     &credentials,
-                    progress::bar(name),
+                    download_bar(name),
                 );
                 downloads.push(pulled.map_err(|error| {
                     let error = match error.kind() {

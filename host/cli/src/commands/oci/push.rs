@@ -12,7 +12,7 @@ use keyhost_policy::limits::Limits;
 use keyhost_secrets::file;
 use keyhost_secrets::sha256::Digest;
 
-use super::described::Described;
+use super::Described;
 use crate::cli::Global;
 use crate::cli::oci::Push;
 use crate::error::UsageError;

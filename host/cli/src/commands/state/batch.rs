@@ -10,11 +10,9 @@ use keyhost_secrets::threads::cores;
 use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
-use crate::cli::Format;
-use crate::error::{SeveralFailed, UsageError, text};
-use crate::files;
-use crate::progress;
-use crate::stderr;
+use crate::cli::{Format, StateFiles};
+use crate::error::{self, SeveralFailed, UsageError};
+use crate::{files, progress, stderr};
 
 /// The unparsed contents of a file.
 pub(super) type Bytes = Zeroizing<Vec<u8>>;
@@ -71,7 +69,7 @@ impl<'a> Batch<'a> {
                 let entries = entries.map(|(path, result)| match result {
                     Ok((_, entry)) => entry.clone(),
                     Err(error) => {
-                        json!({ "file": path.display().to_string(), "error": text::one_line(error) })
+                        json!({ "file": path.display().to_string(), "error": error::one_line(error) })
                     }
                 });
                 files::print_json(&entries.collect::<Value>())?;
@@ -109,4 +107,53 @@ pub(super) fn with_bytes<T>(
     work: impl FnOnce(Bytes) -> anyhow::Result<T>,
 ) -> anyhow::Result<T> {
     work(files::read(path)?).with_context(|| format!("{} {failure}", files::name(path)))
+}
+
+/// Some files failed `--check`.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "{changed} of {all} files {be} not {expected}{others}",
+    be = if *changed == 1 { "is" } else { "are" },
+    others = if *unknown == 0 { String::new() } else { format!(", and {unknown} could not be checked") }
+)]
+struct CheckFailed {
+    changed: usize,
+    unknown: usize,
+    all: usize,
+    expected: &'static str,
+}
+
+/// Prints the files that fail `check`, one per line, and fails if there are any. Files that could
+/// not be checked are also reported. Their errors determine the exit code, because the status of
+/// those files is unknown.
+pub(super) fn check(
+    files: &StateFiles,
+    config: Option<&Config>,
+    expected: &'static str,
+    check: impl Fn(&Path) -> anyhow::Result<bool> + Sync,
+) -> anyhow::Result<()> {
+    let mut batch = Batch::new(&files.files, files.jobs)?;
+    if let Some(config) = config {
+        batch.tune_for(config);
+    }
+    let results = batch.map(check);
+    let checked = files.files.iter().zip(&results);
+    let changed = checked.filter(|(_, result)| matches!(result, Ok(false)));
+    let names: Vec<_> = changed.map(|(path, _)| files::shown(path) + "\n").collect();
+    files::print(names.concat())?;
+    let unknown = results.iter().filter(|result| result.is_err()).count();
+    let finished = batch.finish(results);
+    if names.is_empty() {
+        return finished;
+    }
+    let summary = CheckFailed {
+        changed: names.len(),
+        unknown,
+        all: batch.len(),
+        expected,
+    };
+    match finished {
+        Ok(()) => Err(summary.into()),
+        Err(error) => Err(error.context(summary)),
+    }
 }

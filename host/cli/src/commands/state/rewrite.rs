@@ -11,8 +11,8 @@ use keyhost::state::Sealed;
 use keyhost::unit::StatePaths;
 use keyhost_secrets::message::message;
 
+use super::Targets;
 use super::batch::{Batch, Bytes, with_bytes};
-use super::targets::Targets;
 use crate::cli::{Destination, Global, StateFiles};
 use crate::error::UsageError;
 use crate::files::{self, Access};

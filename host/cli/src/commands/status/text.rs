@@ -1,15 +1,26 @@
 //! The text output of `keyhost status`.
 
+use std::path::PathBuf;
+
 use keyhost::TeamError;
+use keyhost::team::{AccessReport, Retirement, Selector, Step};
 use keyhost::tofu::Status;
-use keyhost_secrets::message::{Explain, help_line};
+use keyhost_config::lookup::relative;
+use keyhost_secrets::message::{Explain, help_line, shell_word};
 use keyhost_secrets::shown_text;
 
-use crate::advice;
+use crate::cli::{self, Global};
 use crate::modules::Place;
+use crate::{advice, files};
 
 /// How many of a key's states its heading names.
 const NAMED_STATES: usize = 3;
+
+/// What no search of a checkout can show.
+const ACCESS_LIMITS: [&str; 2] = [
+    "backups, bucket versions, saved plans and copies that were made earlier",
+    "directories that were skipped or not searched, and commits that this clone lacks",
+];
 
 /// The keys of the states that were described without them: each key's rows, and its states.
 #[derive(Default)]
@@ -131,7 +142,7 @@ fn key_rows(status: &Status) -> String {
     text
 }
 
-pub(super) fn format_row(label: &str, value: &str) -> String {
+fn format_row(label: &str, value: &str) -> String {
     let value = shown_text::lines(value).replace('\n', &format!("\n{:13}", ""));
     format!("  {label:9}  {value}\n")
 }
@@ -139,4 +150,86 @@ pub(super) fn format_row(label: &str, value: &str) -> String {
 fn with_version(provider: &str, version: Option<&String>) -> String {
     let version = version.map_or("not recorded", String::as_str);
     format!("{provider}, key version {version}")
+}
+
+/// The output of `keyhost status --check --without`.
+pub(super) fn describe_access(
+    global: &Global,
+    command: &cli::Status,
+    report: &AccessReport,
+) -> String {
+    let mut text = String::new();
+    if !report.who.is_empty() {
+        text += &format!("\naccess of {}\n", report.who);
+    }
+    text.extend(report.keys.iter().map(|it| format_row("key", it)));
+    text.extend(report.findings.iter().map(|it| format_row("access", it)));
+    text += "\nkeyhost cannot judge\n";
+    let limits = report
+        .limits
+        .iter()
+        .map(String::as_str)
+        .chain(ACCESS_LIMITS);
+    text.extend(limits.map(|it| format!("  {it}\n")));
+    if !report.steps.is_empty() {
+        text += "\nThese steps remain:\n";
+        if named_directories(global, command).is_some() {
+            text += "  # If other directories use this configuration too, first repeat this check with all of them.\n";
+        }
+        let lines = report.steps.iter().map(|it| line(global, command, it));
+        text.extend(lines.map(|it| format!("  {it}\n")));
+    }
+    text
+}
+
+/// A step as a line of a shell script.
+fn line(global: &Global, command: &cli::Status, step: &Step) -> String {
+    let team = |selector: &Selector, arguments: String| match advice::current()
+        .select(selector)
+        .command(&format!("keyhost team{arguments}"))
+    {
+        line if line.starts_with("cd ") => format!("({line})"),
+        line => line,
+    };
+    // `rekey` has to cover what `retire` examines.
+    let named = named_directories(global, command);
+    let top = [Retirement::repository(
+        &global.config_path(),
+        global.named_config().is_none(),
+    )];
+    let advice = advice::current().searching(named.unwrap_or(&top));
+    let retired = paths(named.unwrap_or_default());
+    match step {
+        Step::Manual(text) => format!("# {text}"),
+        Step::Team(selector, arguments) => team(selector, words(arguments)),
+        Step::Retire(selector, options) => {
+            team(selector, format!(" retire{}{retired}", words(options)))
+        }
+        Step::RekeyFile(file) => {
+            let file = files::in_shell(&relative(file));
+            advice.command(&format!("keyhost rekey --key-file {file}"))
+        }
+        Step::RekeyModule(directory, options) => {
+            let (options, directory) = (words(options), files::in_shell(directory));
+            advice.command(&format!("keyhost rekey{options} {directory}"))
+        }
+    }
+}
+
+/// The directories to which the user has limited a named configuration.
+fn named_directories<'a>(global: &Global, command: &'a cli::Status) -> Option<&'a [PathBuf]> {
+    let directories = &command.modules.directories[..];
+    (global.named_config().is_some() && directories != [PathBuf::from(".")]).then_some(directories)
+}
+
+fn words(all: &[impl AsRef<str>]) -> String {
+    all.iter()
+        .map(|it| format!(" {}", shell_word(it.as_ref())))
+        .collect()
+}
+
+fn paths(all: &[PathBuf]) -> String {
+    all.iter()
+        .map(|it| format!(" {}", files::in_shell(it)))
+        .collect()
 }

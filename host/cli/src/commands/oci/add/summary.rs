@@ -6,7 +6,7 @@ use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::shown_text;
 
 use crate::commands::inspect::requirement;
-use crate::commands::oci::described::Described;
+use crate::commands::oci::Described;
 
 /// A component's origin and details as labelled lines, which can be printed or compared.
 pub(super) struct Summary {

@@ -10,10 +10,10 @@ use crate::stderr;
 
 /// The versions that the states' key files need, each once, with the advice for its file.
 #[derive(Default)]
-pub(super) struct KeyVersions(BTreeMap<(String, String), (MemberVersion, Advice)>);
+pub(crate) struct KeyVersions(BTreeMap<(String, String), (MemberVersion, Advice)>);
 
 impl KeyVersions {
-    pub(super) fn add(&mut self, versions: &[MemberVersion], advice: &Advice) {
+    pub(crate) fn add(&mut self, versions: &[MemberVersion], advice: &Advice) {
         for version in versions {
             let known = self.0.entry((version.file.clone(), version.subject()));
             let (known, _) = known.or_insert_with(|| (version.clone(), advice.clone()));
@@ -25,7 +25,7 @@ impl KeyVersions {
     }
 
     /// Prints a note for each entry that may need an earlier version.
-    pub(super) fn note_unchecked(&self) {
+    pub(crate) fn note_unchecked(&self) {
         for ((file, subject), (version, advice)) in &self.0 {
             if let Some(reason) = &version.unchecked {
                 stderr::note(&format!(
@@ -37,7 +37,7 @@ impl KeyVersions {
     }
 
     /// A message with advice, if an entry is known to need an earlier version.
-    pub(super) fn outdated(&self) -> Option<Message> {
+    pub(crate) fn outdated(&self) -> Option<Message> {
         let causes = self.0.values().filter_map(|(version, advice)| {
             let steps = [
                 "run `keyhost team rotate` for that file and commit it, then `keyhost rekey` and `keyhost team retire`",
