@@ -5,7 +5,6 @@ mod attributes;
 mod role;
 mod service;
 mod shared_files;
-mod sts;
 mod transport;
 
 use std::collections::BTreeMap;

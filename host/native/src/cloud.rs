@@ -5,8 +5,31 @@ pub mod google;
 
 #[cfg(any(feature = "azure", feature = "google"))]
 mod cache;
-mod token_source;
 #[cfg(any(feature = "azure", feature = "google"))]
 mod worker;
 
-pub use token_source::TokenSource;
+use keyhost_secrets::secret::Secret;
+
+use crate::provider::Result;
+
+/// A source of bearer tokens.
+pub trait TokenSource: Send + Sync {
+    /// Returns a token, which is cached and refreshed before it expires.
+    ///
+    /// # Errors
+    /// If authentication fails or times out.
+    fn token(&self) -> Result<Secret>;
+
+    /// Describes the identity for error messages. It contains no secret.
+    fn identity(&self) -> String;
+
+    /// Returns the names and values of headers to send with the token. They contain no secret.
+    fn headers(&self) -> Vec<(String, String)> {
+        Vec::new()
+    }
+
+    /// Describes each setting that is ignored.
+    fn warnings(&self) -> Vec<String> {
+        Vec::new()
+    }
+}

@@ -2,32 +2,36 @@
 
 mod key_file;
 mod prompt;
-mod search;
-mod source;
 mod ssh_directory;
 mod ssh_key;
 mod unusable;
 
-use std::io::Read;
+use std::collections::BTreeMap;
+use std::io::{self, Read};
 use std::os::unix::ffi::OsStringExt;
-use std::path::PathBuf;
+use std::os::unix::fs::{FileTypeExt, MetadataExt};
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::{env, iter};
+use std::{env, fs, iter, mem};
 
 use age::DecryptError;
+use keyhost_config::run_secret_command;
 use keyhost_secrets::env_path::home;
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::secret::Secret;
+use keyhost_secrets::sha256::Digest;
+use keyhost_secrets::{file, shown_text, terminal};
 
 use super::members::SECRET_PREFIX;
+use super::text::one_line;
 use super::wrapped_key::{WrappedKey, damaged};
 use crate::prompter::{Prompter, default_prompter};
 use crate::provider::{Error, Result};
+use prompt::Decrypted;
+use unusable::Unusable;
+
 pub(super) use key_file::{KeyFile, PrivateKey, Prompt};
 pub use prompt::forget_failed_prompts;
-use search::Search;
-use source::Source;
-use unusable::Unusable;
 
 /// The environment variable that holds private keys.
 const VARIABLE: &str = "KEYHOST_AGE_IDENTITY";
@@ -43,6 +47,11 @@ const EXEC_VARIABLE: &str = "KEYHOST_RUN";
 
 const DEFAULT_FILES: [&str; 2] = [".ssh/id_ed25519", ".ssh/id_rsa"];
 const MAXIMUM_KEY_LENGTH: usize = 1 << 10;
+
+const MAXIMUM_FILE_SIZE: usize = 1 << 20;
+
+/// What each command has printed. Several providers of one process may need the key.
+static OUTPUTS: Decrypted<Secret> = Decrypted::new();
 
 /// Private keys. Each source is read only if the earlier ones cannot decrypt without a prompt.
 pub struct Identities {
@@ -258,4 +267,179 @@ fn read_key(reader: impl Read) -> Result<Secret> {
         .read_to_end(&mut key)
         .map_err(damaged)?;
     Ok(Secret::new(key))
+}
+
+/// One search for a matching key. It tries nothing more once the user has cancelled a prompt.
+struct Search<'p, F> {
+    attempt: F,
+    prompter: &'p Arc<dyn Prompter>,
+    /// The names of the key sources in which a key matched none of the recipients.
+    unmatched: Vec<String>,
+    problems: Vec<Message>,
+    is_cancelled: bool,
+}
+
+impl<'p, T, F: Fn(&PrivateKey) -> Attempt<T>> Search<'p, F> {
+    fn new(attempt: F, prompter: &'p Arc<dyn Prompter>) -> Self {
+        Self {
+            attempt,
+            prompter,
+            unmatched: Vec::new(),
+            problems: Vec::new(),
+            is_cancelled: false,
+        }
+    }
+
+    /// Reads the source called `name` into `loaded`. For an encrypted file, this prompts for the
+    /// passphrase.
+    fn load(
+        &mut self,
+        name: &str,
+        read: impl FnOnce() -> std::result::Result<Secret, Message>,
+        loaded: &mut Option<KeyFile>,
+    ) {
+        if self.is_cancelled {
+            return;
+        }
+        let bytes = read().map_err(Unusable::Other);
+        match bytes.and_then(|bytes| KeyFile::unlock(bytes.expose(), name, self.prompter)) {
+            Ok(file) => *loaded = Some(file),
+            Err(reason) => self.report(name, reason),
+        }
+    }
+
+    /// Tries each key. Returns a result if one matches, or if the wrapped key is damaged.
+    fn try_keys<'a>(
+        &mut self,
+        name: &str,
+        keys: impl Iterator<Item = &'a PrivateKey>,
+    ) -> Option<Result<T>> {
+        for key in keys {
+            if self.is_cancelled {
+                break;
+            }
+            match (self.attempt)(key) {
+                Ok(found) => return Some(found),
+                Err(DecryptError::NoMatchingKeys) => {
+                    if !self.unmatched.iter().any(|other| other == name) {
+                        self.unmatched.push(name.to_owned());
+                    }
+                }
+                Err(
+                    error @ (DecryptError::InvalidHeader
+                    | DecryptError::InvalidMac
+                    | DecryptError::DecryptionFailed),
+                ) => return Some(Err(damaged(error))),
+                Err(error) => self.report(name, error.into()),
+            }
+        }
+        None
+    }
+
+    fn report(&mut self, name: &str, reason: Unusable) {
+        self.is_cancelled |= reason == Unusable::Cancelled;
+        self.problems
+            .push(message!("cannot use {name}: ", then = reason));
+        let needs_terminal = matches!(reason, Unusable::NeedsPrompt | Unusable::PinentryFailed(_));
+        if needs_terminal && terminal::is_released() {
+            self.problems.push(terminal::unavailable());
+        }
+    }
+
+    /// Adds what the public keys in `~/.ssh` and in ssh-agent say about a search that found nothing.
+    fn explain_ssh_keys(&mut self, tags: &[String]) {
+        // A problem means that a key was found, which explains more.
+        if !self.problems.is_empty() {
+            return;
+        }
+        if let Some(problem) = ssh_directory::missing_private_key(tags) {
+            // The user is a recipient, so the advice on becoming one would mislead.
+            self.unmatched.clear();
+            self.problems.push(problem);
+        } else if self.unmatched.is_empty() {
+            self.problems.extend(ssh_directory::unsupported_key());
+        }
+    }
+
+    /// The error for a search that found no key. `advice` applies if the user has keys, but none is
+    /// a recipient. `is_default` says that the user named no key.
+    fn into_error(mut self, advice: Option<&str>, is_default: bool) -> Error {
+        if !self.unmatched.is_empty() && !self.is_cancelled {
+            let names = self.unmatched.join(", ");
+            self.problems.insert(
+                0,
+                message!("none of your keys ({names}) is a recipient").or_help(advice),
+            );
+        }
+        let mut problems = self.problems.into_iter();
+        let removed = (is_default && env::var_os(EXEC_VARIABLE).is_some()).then(|| {
+format!("`keyhost exec` hides {VARIABLE} from its command; pass it --keep-env, or set {FILE_VARIABLE}")
+});
+        let first = match (problems.next(), removed) {
+            (Some(problem), removed) => removed.into_iter().fold(problem, Message::help),
+            (None, removed) => message!("found no private key in ~/.ssh")
+                .help(removed.unwrap_or_else(|| {
+                    format!("set {VARIABLE}, {FILE_VARIABLE} or identity_file")
+                })),
+        };
+        Error::AccessDenied(first.causes(problems).to_string())
+    }
+}
+
+/// A value, a file or a command that has private keys.
+enum Source {
+    Value(&'static str, Secret),
+    File(PathBuf),
+    /// A shell command line.
+    Command(String),
+}
+
+impl Source {
+    fn name(&self) -> String {
+        match self {
+            Self::Value(name, _) => (*name).to_owned(),
+            Self::File(path) => shown_text::path(path),
+            Self::Command(_) => COMMAND_VARIABLE.to_owned(),
+        }
+    }
+
+    fn read(&self) -> std::result::Result<Secret, Message> {
+        match self {
+            Self::Value(_, bytes) => Ok(bytes.clone()),
+            Self::File(path) => read(path).map_err(|error| Message::new(one_line(error))),
+            Self::Command(line) => OUTPUTS.once(Digest::of(line.as_bytes()), || {
+                run_secret_command(line).map_err(|problem| message!("it ", then = problem))
+            }),
+        }
+    }
+
+    /// Whether reading may prompt, as a password manager does until it has printed the key.
+    fn may_prompt(&self) -> bool {
+        matches!(self, Self::Command(line) if !OUTPUTS.has(Digest::of(line.as_bytes())))
+    }
+
+    fn load(&self, prompter: &Arc<dyn Prompter>) -> std::result::Result<KeyFile, Message> {
+        let file = KeyFile::unlock(self.read()?.expose(), &self.name(), prompter);
+        file.map_err(|reason| reason.explain())
+    }
+}
+
+fn read(path: &Path) -> io::Result<Secret> {
+    // A pipe can be read only once, but several providers and modules may name it. So its contents
+    // are cached, by device and inode.
+    static PIPES: Mutex<BTreeMap<(u64, u64), Secret>> = Mutex::new(BTreeMap::new());
+
+    let read = || {
+        file::read_stream(path, MAXIMUM_FILE_SIZE)
+            .map(|mut bytes| Secret::new(mem::take(&mut *bytes)))
+    };
+    let metadata = fs::metadata(path)?;
+    if !metadata.file_type().is_fifo() {
+        return read();
+    }
+    let mut pipes = PIPES.lock().unwrap_or_else(PoisonError::into_inner);
+    let id = (metadata.dev(), metadata.ino());
+    let bytes = pipes.get(&id).cloned().map_or_else(read, Ok)?;
+    pipes.insert(id, bytes.clone());
+    Ok(bytes)
 }

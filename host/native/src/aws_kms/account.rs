@@ -17,9 +17,8 @@ use keyhost_secrets::shown_text;
 use tokio::runtime::{Builder, Runtime};
 
 use super::attributes::Attributes;
-use super::role::Role;
+use super::role::{Role, Roles};
 use super::shared_files::expand;
-use super::sts::Roles;
 use super::{service, transport};
 use crate::files::read_credential;
 use crate::provider::{Error, Result, Settings};

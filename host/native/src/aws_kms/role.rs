@@ -1,20 +1,36 @@
-//! The attributes `assume_role` and `assume_role_with_web_identity`.
+//! The roles of `assume_role` and `assume_role_with_web_identity`, which are assumed through the
+//! AWS Security Token Service.
+//!
+//! <https://docs.aws.amazon.com/STS/latest/APIReference/API_AssumeRole.html>
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 
+use aws_config::{Region, SdkConfig};
+use aws_credential_types::Credentials;
+use aws_credential_types::provider::error::CredentialsError;
+use aws_credential_types::provider::{ProvideCredentials, SharedCredentialsProvider};
+use aws_sdk_sts::Client;
+use aws_sdk_sts::config::Builder;
+use aws_sdk_sts::error::{ProvideErrorMetadata, SdkError};
+use aws_sdk_sts::types::{self, PolicyDescriptorType, Tag};
 use keyhost_policy::duration;
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
+use keyhost_secrets::shown_text;
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::shared_files::expand;
+use crate::files::read_credential;
 use crate::provider::{Error, Result, Settings};
-use crate::remote::{variable, without_unset};
+use crate::remote::{causes, exposed, variable, without_unset};
 
 /// The session lengths that STS accepts, in seconds.
 const DURATIONS: RangeInclusive<i32> = 15 * 60..=12 * 60 * 60;
+
+const DEFAULT_SESSION_NAME: &str = "keyhost";
 
 /// A role to assume.
 #[derive(Default, Deserialize)]
@@ -23,13 +39,13 @@ pub(super) struct Role {
     pub(super) role_arn: String,
     duration: Option<String>,
     #[serde(skip)]
-    pub(super) seconds: Option<i32>,
-    pub(super) external_id: Option<String>,
-    pub(super) policy: Option<String>,
-    pub(super) policy_arns: Option<Vec<String>>,
-    pub(super) session_name: Option<String>,
-    pub(super) tags: BTreeMap<String, String>,
-    pub(super) transitive_tag_keys: Option<Vec<String>>,
+    seconds: Option<i32>,
+    external_id: Option<String>,
+    policy: Option<String>,
+    policy_arns: Option<Vec<String>>,
+    session_name: Option<String>,
+    tags: BTreeMap<String, String>,
+    transitive_tag_keys: Option<Vec<String>>,
     web_identity_token: Option<String>,
     web_identity_token_file: Option<String>,
 }
@@ -92,4 +108,149 @@ impl Role {
 
 fn invalid(name: &str, reason: &str) -> Error {
     Error::Configuration(format!("invalid {name}: {reason}"))
+}
+
+pub(super) struct Roles {
+    /// The value of `sts_region`. Without it, STS is called in the same region as KMS.
+    pub(super) region: Option<String>,
+    pub(super) web_identity: Option<(Role, WebToken)>,
+    pub(super) role: Option<Role>,
+}
+
+impl Roles {
+    pub(super) fn client(&self, config: &SdkConfig, credentials: Option<Credentials>) -> Client {
+        let mut config = Builder::from(config);
+        if let Some(region) = &self.region {
+            config = config.region(Region::new(region.clone()));
+        }
+        if let Some(credentials) = credentials {
+            config = config.credentials_provider(SharedCredentialsProvider::new(credentials));
+        }
+        Client::from_conf(config.build())
+    }
+
+    /// Gets credentials from the web identity or else from `config`, and then applies
+    /// `assume_role`.
+    pub(super) async fn assume(&self, config: &SdkConfig) -> Result<Credentials> {
+        let credentials = match &self.web_identity {
+            Some((role, token)) => self.assume_with_web_identity(config, role, token).await?,
+            None => base_credentials(config).await?,
+        };
+        match &self.role {
+            Some(role) => {
+                self.assume_with_credentials(config, role, credentials)
+                    .await
+            }
+            None => Ok(credentials),
+        }
+    }
+
+    /// Assumes a role with the OIDC token of a CI job or pod.
+    async fn assume_with_web_identity(
+        &self,
+        config: &SdkConfig,
+        role: &Role,
+        token: &WebToken,
+    ) -> Result<Credentials> {
+        let token = match token {
+            WebToken::Inline(token) => exposed(token),
+            WebToken::File(path) => exposed(&read_credential(path)?),
+        };
+        let arn = &role.role_arn;
+        let request = self
+            .client(config, None)
+            .assume_role_with_web_identity()
+            .web_identity_token(token)
+            .role_arn(arn)
+            .role_session_name(session_name(role))
+            .set_duration_seconds(role.seconds)
+            .set_policy(role.policy.clone())
+            .set_policy_arns(policies(role));
+        match request.send().await {
+            Ok(response) => credentials(response.credentials),
+            Err(error) => Err(assume_role_error("the web identity", arn, &error)),
+        }
+    }
+
+    async fn assume_with_credentials(
+        &self,
+        config: &SdkConfig,
+        role: &Role,
+        source: Credentials,
+    ) -> Result<Credentials> {
+        let arn = &role.role_arn;
+        let name = format!("the access key {}", source.access_key_id());
+        let tags = role.tags.iter().map(|(key, value)| {
+            let tag = Tag::builder().key(key).value(value).build();
+            tag.map_err(|error| Error::Configuration(error.to_string()))
+        });
+        let tags = tags.collect::<Result<Vec<_>>>()?;
+        let request = self
+            .client(config, Some(source))
+            .assume_role()
+            .role_arn(arn)
+            .role_session_name(session_name(role))
+            .set_duration_seconds(role.seconds)
+            .set_external_id(role.external_id.clone())
+            .set_policy(role.policy.clone())
+            .set_policy_arns(policies(role))
+            .set_tags((!tags.is_empty()).then_some(tags))
+            .set_transitive_tag_keys(role.transitive_tag_keys.clone());
+        match request.send().await {
+            Ok(response) => credentials(response.credentials),
+            Err(error) => Err(assume_role_error(&name, arn, &error)),
+        }
+    }
+}
+
+/// Resolves credentials through the SDK configuration's provider.
+async fn base_credentials(config: &SdkConfig) -> Result<Credentials> {
+    let provider = config.credentials_provider();
+    let provider = provider.ok_or_else(|| Error::Failed("found no AWS credentials".to_owned()))?;
+    provider.provide_credentials().await.map_err(|error| {
+        if matches!(error, CredentialsError::CredentialsNotLoaded(_)) {
+            let help = "run `aws login`, `aws configure` or `aws sso login`, or set AWS_PROFILE";
+            return Error::Failed(
+                message!("found no AWS credentials", help = "{help}").to_string(),
+            );
+        }
+        let causes = shown_text::sanitize(&causes(&error)[1..].join(": "));
+        Error::Failed(format!("cannot load AWS credentials\n  {causes}"))
+    })
+}
+
+fn session_name(role: &Role) -> String {
+    role.session_name
+        .clone()
+        .or_else(|| variable("AWS_ROLE_SESSION_NAME"))
+        .unwrap_or_else(|| DEFAULT_SESSION_NAME.to_owned())
+}
+
+fn policies(role: &Role) -> Option<Vec<PolicyDescriptorType>> {
+    let policy = |arn: &String| PolicyDescriptorType::builder().arn(arn).build();
+    let policies = role.policy_arns.as_ref()?;
+    Some(policies.iter().map(policy).collect())
+}
+
+fn credentials(issued: Option<types::Credentials>) -> Result<Credentials> {
+    let missing = || Error::Failed("AWS STS returned no credentials".to_owned());
+    let issued = issued.ok_or_else(missing)?;
+    let expiry = issued.expiration.try_into().ok();
+    let token = Some(issued.session_token);
+    let (id, secret) = (issued.access_key_id, issued.secret_access_key);
+    Ok(Credentials::new(id, secret, token, expiry, "role"))
+}
+
+fn assume_role_error<E>(who: &str, arn: &str, error: &SdkError<E>) -> Error
+where
+    E: ProvideErrorMetadata + std::error::Error + 'static,
+{
+    let reason = match (error.message(), error.code(), error.raw_response()) {
+        (Some(message), Some(code), _) => format!("{message} ({code})"),
+        (_, Some(code), _) => code.to_owned(),
+        (_, _, Some(response)) => format!("status {}", response.status().as_u16()),
+        _ => causes(error).pop().unwrap_or_default(),
+    };
+    let reason = shown_text::sanitize(&reason);
+    Error::Failed(format!("{who} cannot assume {arn}\n  {reason}"))
 }

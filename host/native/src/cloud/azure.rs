@@ -5,15 +5,13 @@ mod adapters;
 #[cfg(feature = "azure")]
 mod credentials;
 #[cfg(feature = "azure")]
-mod environment;
-#[cfg(feature = "azure")]
 mod inputs;
 #[cfg(feature = "azure")]
 mod method;
 
 use keyhost_policy::descriptor::{Attribute, AttributeType};
 
-use super::token_source::TokenSource;
+use super::TokenSource;
 use crate::provider::{Result, Settings};
 
 /// The attributes that select credentials.

@@ -3,17 +3,13 @@
 #[cfg(feature = "google")]
 mod credentials;
 #[cfg(feature = "google")]
-mod discovery;
-#[cfg(feature = "google")]
-mod failure;
-#[cfg(feature = "google")]
 mod impersonation;
 #[cfg(feature = "google")]
 mod quota;
 
 use keyhost_policy::descriptor::{Attribute, AttributeType};
 
-use super::token_source::TokenSource;
+use super::TokenSource;
 use crate::provider::{Result, Settings};
 
 /// The attributes that select credentials.
@@ -51,7 +47,7 @@ pub fn attributes() -> Vec<Attribute> {
 #[cfg_attr(not(feature = "google"), expect(unused_variables))]
 pub fn configure(settings: &Settings, _kms_host: &str) -> Result<Box<dyn TokenSource>> {
     #[cfg(feature = "google")]
-    return impersonation::wrap(settings, discovery::find(settings)?);
+    return impersonation::wrap(settings, credentials::find(settings)?);
     #[cfg(not(feature = "google"))]
     Err(crate::provider::Error::Configuration(
         keyhost_secrets::message::message!(

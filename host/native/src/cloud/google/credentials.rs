@@ -1,21 +1,26 @@
-//! Tokens from `google-cloud-auth`, which caches and refreshes them.
+//! Finds credentials in OpenTofu's order. Tokens come from `google-cloud-auth`, which caches and
+//! refreshes them.
 
+use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
 use google_cloud_auth::credentials::{
     AccessTokenCredentials, external_account, external_account_authorized_user, impersonated, mds,
     service_account, user_account,
 };
-use keyhost_http::retry;
+use keyhost_http::{Redactions, retry};
+use keyhost_secrets::env_path::home;
 use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 use serde_json::Value;
 
-use super::{failure, quota};
-use crate::cloud::token_source::TokenSource;
+use super::quota;
+use crate::cloud::TokenSource;
 use crate::cloud::worker::Worker;
-use crate::provider::{Error, Result};
+use crate::files::read_credential;
+use crate::provider::{Error, Result, Settings};
+use crate::remote::{causes, exposed, variable};
 
 const MAX_ATTEMPTS: u32 = 4;
 const LOG_IN: &str = "run `gcloud auth application-default login`, or set GOOGLE_CREDENTIALS";
@@ -25,7 +30,65 @@ type Build =
         Value,
     ) -> std::result::Result<AccessTokenCredentials, google_cloud_auth::build_errors::Error>;
 
-pub(super) struct Credentials {
+/// A word with this many consecutive token characters is redacted. No English word is this long,
+/// and every JWT or access token contains such a sequence.
+const OPAQUE_LENGTH: usize = 24;
+
+pub(super) fn find(settings: &Settings) -> Result<Box<dyn TokenSource>> {
+    let lookup = |attribute: &str, name: &str| match settings.secret(attribute) {
+        Some(value) => Some((value, format!("`{attribute}`"))),
+        None => variable(name).map(|value| (value.into(), name.to_owned())),
+    };
+    if let Some((token, origin)) = lookup("access_token", "GOOGLE_OAUTH_ACCESS_TOKEN") {
+        return Ok(Box::new(AccessToken { token, origin }));
+    }
+    let (json, origin) = if let Some((value, origin)) = lookup("credentials", "GOOGLE_CREDENTIALS")
+    {
+        let text = zeroize::Zeroizing::new(exposed(&value));
+        let text = text.trim_start_matches('\u{feff}').trim();
+        match text.starts_with('{') {
+            true => (text.as_bytes().into(), origin),
+            false => (read(&settings.path(text), &origin)?, origin),
+        }
+    } else if let Some(path) = variable("GOOGLE_APPLICATION_CREDENTIALS") {
+        let origin = "GOOGLE_APPLICATION_CREDENTIALS";
+        (read(Path::new(&path), origin)?, origin.to_owned())
+    } else if let Some(path) = gcloud_login() {
+        (read_credential(&path)?, shown_text::path(&path))
+    } else {
+        return Ok(Box::new(Credentials::from_metadata_server()));
+    };
+    Ok(Box::new(Credentials::from_json(&json, &origin)?))
+}
+
+/// Reads a credentials file. A path that does not exist is never shown, because it may be a mangled
+/// private key instead of a path.
+fn read(path: &Path, origin: &str) -> Result<Secret> {
+    if !path.exists() {
+        return Err(Error::Configuration(
+            message!(
+                "{origin} does not name an existing file",
+                help = "give the path of a JSON credentials file"
+            )
+            .to_string(),
+        ));
+    }
+    read_credential(path)
+}
+
+/// The file that `gcloud auth application-default login` wrote. OpenTofu ignores `CLOUDSDK_CONFIG`,
+/// so the default directory is also tried if that variable's directory has no login.
+fn gcloud_login() -> Option<PathBuf> {
+    let directories = [
+        variable("CLOUDSDK_CONFIG").map(PathBuf::from),
+        home().map(|home| home.join(".config/gcloud")),
+    ];
+    (directories.into_iter().flatten())
+        .map(|directory| directory.join("application_default_credentials.json"))
+        .find(|path| path.exists())
+}
+
+struct Credentials {
     build: Build,
     file: Value,
     identity: String,
@@ -34,7 +97,7 @@ pub(super) struct Credentials {
 }
 
 impl Credentials {
-    pub(super) fn from_metadata_server() -> Self {
+    fn from_metadata_server() -> Self {
         Self {
             build: |_| mds::Builder::default().build_access_token_credentials(),
             file: Value::Null,
@@ -44,7 +107,7 @@ impl Credentials {
         }
     }
 
-    pub(super) fn from_json(json: &Secret, origin: &str) -> Result<Self> {
+    fn from_json(json: &Secret, origin: &str) -> Result<Self> {
         let invalid = |reason| {
             Error::Configuration(format!(
                 "invalid Google credentials in {origin}\n  {reason}"
@@ -139,7 +202,7 @@ async fn fetch(
             Some(credentials) => credentials,
             None => {
                 prepare_tls()?;
-                build(file.clone()).map_err(|error| failure::explain(&error, &file))?
+                build(file.clone()).map_err(|error| explain(&error, &file))?
             }
         };
         attempts += 1;
@@ -148,7 +211,7 @@ async fn fetch(
             Err(error) if error.is_transient() && attempts < MAX_ATTEMPTS => {
                 tokio::time::sleep(retry::backoff(attempts)).await;
             }
-            Err(error) => return Err(failure::explain(&error, &file)),
+            Err(error) => return Err(explain(&error, &file)),
         }
     }
 }
@@ -163,4 +226,71 @@ fn prepare_tls() -> Result<()> {
         return Err(Error::Failed(message.to_owned()));
     }
     Ok(())
+}
+
+/// Makes the errors of `google-cloud-auth` short and safe to print. The original errors quote whole
+/// responses.
+fn explain(error: &(dyn std::error::Error + 'static), file: &Value) -> Error {
+    let mut causes = causes(error);
+    let reason = causes.iter().find_map(|cause| service_reason(cause));
+    let reason = reason.or_else(|| causes.pop()).unwrap_or_default();
+    let mut secrets = Redactions::default();
+    remember_secrets(file, &mut secrets);
+    // `google-cloud-auth` obtains intermediate tokens that keyhost never sees, so any word that
+    // looks like a token is redacted too.
+    let words = reason.split_whitespace().map(|word| {
+        let mut runs = word
+            .split(|character: char| !character.is_alphanumeric() && !"-_+%".contains(character));
+        match runs.any(|run| run.len() >= OPAQUE_LENGTH) || secrets.occur_in(word.as_bytes()) {
+            true => "[redacted]",
+            false => word,
+        }
+    });
+    Error::Failed(secrets.sanitize(&words.collect::<Vec<_>>().join(" ")))
+}
+
+/// The description in a quoted OAuth or Google API error.
+fn service_reason(message: &str) -> Option<String> {
+    let (body, _) = message.split_once("body=<")?.1.rsplit_once('>')?;
+    let body: Value = serde_json::from_str(body).ok()?;
+    let parts = [
+        &body["error"],
+        &body["error_description"],
+        &body["error"]["message"],
+    ];
+    let parts: Vec<_> = parts.into_iter().filter_map(Value::as_str).collect();
+    (!parts.is_empty()).then(|| parts.join(": "))
+}
+
+fn remember_secrets(file: &Value, secrets: &mut Redactions) {
+    let headers = file["credential_source"]["headers"]
+        .as_object()
+        .into_iter()
+        .flat_map(|headers| headers.values());
+    let fields = ["client_secret", "refresh_token", "private_key"].map(|name| &file[name]);
+    for secret in headers.chain(fields).filter_map(Value::as_str) {
+        secrets.remember(&secret.trim_start_matches("Bearer ").as_bytes().into());
+    }
+    if let Some(source) = file.get("source_credentials") {
+        remember_secrets(source, secrets);
+    }
+}
+
+struct AccessToken {
+    token: Secret,
+    origin: String,
+}
+
+impl TokenSource for AccessToken {
+    fn token(&self) -> Result<Secret> {
+        Ok(self.token.clone())
+    }
+
+    fn identity(&self) -> String {
+        format!("the access token from {}", self.origin)
+    }
+
+    fn headers(&self) -> Vec<(String, String)> {
+        quota::headers(None)
+    }
 }

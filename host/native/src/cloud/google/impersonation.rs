@@ -10,8 +10,8 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::quota;
+use crate::cloud::TokenSource;
 use crate::cloud::cache::TokenCache;
-use crate::cloud::token_source::TokenSource;
 use crate::cloud::worker::REQUEST_TIMEOUT;
 use crate::provider::{Error, Result, Settings};
 use crate::remote::{self, variable};
