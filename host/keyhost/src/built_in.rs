@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use crate::keys::key_provider::provider::external;
 use crate::keys::key_provider::registry::{ProviderType, Registry, descriptor};
-use crate::keys::key_provider::{external, team};
+use crate::keys::team;
+
 pub(crate) use crate::kms::provider_type as kms_type;
 
 impl Default for Registry {

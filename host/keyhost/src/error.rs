@@ -1,29 +1,34 @@
-//! The library's error type.
-
-mod explain;
-mod help;
+//! The library's error type, with its messages and general help.
 
 use keyhost_config::reference::Address;
 use keyhost_config::source::ConfigError;
 use keyhost_policy::host_name::HostName;
 use keyhost_sandbox::component::Refused;
 use keyhost_sandbox::engine::EngineError;
-use keyhost_sandbox::plugins::error::CallError;
-use keyhost_secrets::message::{Explain, Message};
+use keyhost_sandbox::fault::Fault;
+use keyhost_sandbox::plugins::error::{CallError, ErrorKind};
+use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_storage::StorageError;
 use serde::{Deserialize, Serialize};
 
 use crate::keys::envelope::EnvelopeError;
 use crate::keys::ephemeral::given::AttributeError;
-use crate::keys::key_provider::metadata::MetadataError;
-use crate::keys::key_provider::team::error::TeamError;
-use crate::keys::key_provider::weakness::{KeyError, Weakness};
+use crate::keys::key_provider::graph::weakness::{KeyError, Weakness};
+use crate::keys::key_provider::metadata::{MetadataError, listed};
+use crate::keys::team::error::TeamError;
 use crate::opentofu::rekey::RekeyError;
 use crate::opentofu::runner::error::TofuError;
 use crate::opentofu::unit::UnitError;
 
 /// A result with the library's [`Error`].
 pub type Result<T> = std::result::Result<T, Error>;
+
+const CHECK_ACCESS: &str =
+    "check that you may decrypt with this key provider, and that it supports all of its settings";
+
+const AUTHOR: &str = "report this to the component's author";
+
+const RESTORE: &str = "check that this is the right file; if it is damaged, restore a backup";
 
 /// The category of an [`Error`], according to what is at fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,6 +39,21 @@ pub enum Blame {
     Component,
     /// Anything else.
     Other,
+}
+
+impl Blame {
+    /// Returns advice for any error of this category.
+    pub fn help(self) -> Option<&'static str> {
+        match self {
+            Self::Configuration => {
+                Some("correct the configuration, then check it with `keyhost doctor`")
+            }
+            Self::Component => {
+                Some("check the path, and that the file is a keyhost component of the right kind")
+            }
+            Self::Other => None,
+        }
+    }
 }
 
 /// A failed operation. It displays as a summary, an indented line per cause and optional `help:`
@@ -210,19 +230,6 @@ pub enum Error {
     Team(#[from] TeamError),
 }
 
-/// Creates an error that has only a message, like the errors that the agent sends to its clients.
-pub(crate) fn failure(message: impl Explain) -> Error {
-    Error::Other {
-        message: message.explain(),
-        blame: Blame::Other,
-    }
-}
-
-/// Like [`failure`], for an error of a type that never has advice.
-pub(crate) fn plain_failure(error: impl std::error::Error) -> Error {
-    failure(Message::new(error))
-}
-
 impl Error {
     /// Returns the category of this error.
     pub fn blame(&self) -> Blame {
@@ -256,5 +263,166 @@ impl Error {
             }
             _ => Blame::Other,
         }
+    }
+
+    /// Returns advice for this kind of error. If the message has its own `help:` line, show that
+    /// instead.
+    pub fn help(&self) -> Option<&'static str> {
+        Some(match self {
+            Self::NoKey { cause, .. } | Self::StorageKey(cause) => return cause.help(),
+            _ if self.blame() != Blame::Other => return self.blame().help(),
+            Self::Unusable { cause, .. } | Self::Call { cause, .. } => match cause {
+                CallError::Guest {
+                    kind: ErrorKind::InvalidMetadata,
+                    ..
+                } => RESTORE,
+                CallError::Guest {
+                    kind: ErrorKind::Contract,
+                    ..
+                }
+                | CallError::Descriptor(_)
+                | CallError::Fault(Fault::Trap { .. }) => AUTHOR,
+                _ => "check the block's settings; `--log debug` shows the component's log",
+            },
+            Self::Contract { .. } => AUTHOR,
+            Self::Envelope(_)
+            | Self::Metadata { .. }
+            | Self::Native {
+                cause: keyhost_native::Error::Metadata(_),
+                ..
+            } => RESTORE,
+            Self::Weak { .. } | Self::Key { .. } => {
+                "check the key provider's settings; if they are correct, report this to the component's author"
+            }
+            Self::Native { .. } => "check the key provider's settings and credentials",
+            Self::Closed { attempts, .. }
+                if let [(_, cause)] = &attempts[..]
+                    && let Some(help) = cause.help() =>
+            {
+                help
+            }
+            Self::Closed { .. } => {
+                "check the passphrase or key; if it was changed, add the old method as a fallback"
+            }
+            Self::Seal { .. } | Self::Unproven { .. } => "check the method's settings",
+            Self::Recovery(_) => "`keyhost state inspect` lists a file's recovery keys",
+            _ => return None,
+        })
+    }
+}
+
+impl Explain for Error {
+    fn explain(&self) -> Message {
+        match self {
+            Self::Config(error) => error.explain(),
+            Self::Attribute(error) => Message::new(error),
+            Self::Refused { place, cause } => message!("{place}: ", then = cause),
+            Self::Engine(error) => Message::new(error),
+            Self::Unusable { user, cause } => message!("{user} cannot be used", cause = cause),
+            Self::Call {
+                user,
+                action,
+                cause,
+            } => message!("{user} failed to {action}", cause = cause),
+            Self::Ended { user } => message!(
+                "{user} expired while its values were in use",
+                help = "give it a longer lifetime"
+            ),
+            Self::Lease(text) => Message::parse(text),
+            Self::Contract { address, breach } => message!(
+                "the component \"{}\" violated the contract for {address}",
+                address.kind(),
+                cause = Message::parse(breach)
+            ),
+            Self::Metadata { address, cause } => message!("{address}: ", then = cause),
+            Self::Weak { address, weakness } => message!(
+                "the key from the component \"{}\" for {address} may not encrypt new data\n  {weakness}",
+                address.kind()
+            ),
+            Self::PublicKeys(address) => message!(
+                "{address} cannot protect the store\n  anyone with its public keys could replace the store's key",
+                help = "use a passphrase or a symmetric KMS key in the storage block's method"
+            ),
+            Self::Native { address, cause } => message!("{address}: ", then = cause),
+            Self::Key { address, cause } => {
+                message!("cannot compute the key for {address}", cause = cause)
+            }
+            Self::ChangedKey { address } => message!(
+                "the key of {address} has changed",
+                help = "restore the old passphrase, or use the new one in a key provider with another name"
+            ),
+            Self::Storage(error) => error.explain(),
+            Self::StorageKey(cause) => message!(
+                "cannot decrypt the store's key, which may belong to another configuration",
+                cause = cause
+            ),
+            Self::DamagedStorage => message!(
+                "the store's key is damaged",
+                help = "restore the store from a backup, or delete it and store the tokens again"
+            ),
+            Self::Token { host, problem } => message!(
+                "the token for {host} cannot be ",
+                then = Message::parse(problem)
+            ),
+            Self::Envelope(error) => error.explain(),
+            Self::Plain => message!(
+                "the file is not encrypted, and the configuration has no unencrypted method",
+                help = "encrypt it with `keyhost state encrypt`, or add an `unencrypted` fallback"
+            ),
+            Self::Method(text) => Message::parse(text),
+            Self::Closed {
+                attempts,
+                metadata_keys,
+            } => explain_attempts(attempts, metadata_keys),
+            Self::NoKey { method, cause } => message!("{method} has no key", cause = cause),
+            Self::Seal { method, cause } => {
+                message!("{method} failed to encrypt", cause = Message::parse(cause))
+            }
+            Self::Unproven { method } => message!("{method} cannot decrypt what it just encrypted"),
+            Self::Other { message, .. } => message.clone(),
+            #[allow(deprecated)]
+            Self::Run { message, .. } => Message::parse(message),
+            Self::Unrecoverable(cause) => message!(
+                "refusing to encrypt with a key that you cannot recover",
+                cause = cause
+            )
+            .or_help(Some(CHECK_ACCESS)),
+            Self::Recovery(cause) => message!("recovery failed", cause = Message::parse(cause)),
+            Self::Unit(error) => error.explain(),
+            Self::Tofu(error) => error.explain(),
+            Self::Rekey(error) => error.explain(),
+            Self::Team(error) => error.explain(),
+        }
+    }
+}
+
+/// Creates an error that has only a message, like the errors that the agent sends to its clients.
+pub(crate) fn failure(message: impl Explain) -> Error {
+    Error::Other {
+        message: message.explain(),
+        blame: Blame::Other,
+    }
+}
+
+/// Like [`failure`], for an error of a type that never has advice.
+pub(crate) fn plain_failure(error: impl std::error::Error) -> Error {
+    failure(Message::new(error))
+}
+
+fn explain_attempts(attempts: &[(String, Error)], keys: &[String]) -> Message {
+    let causes = (attempts.iter()).map(|(method, error)| message!("{method}: ", then = error));
+    let message = message!("no configured method can decrypt the data", causes = causes);
+    let lists_keys = attempts.iter().any(|(_, error)| {
+        matches!(
+            error,
+            Error::Metadata {
+                cause: MetadataError::Missing { .. },
+                ..
+            }
+        )
+    });
+    match lists_keys || keys.is_empty() {
+        true => message,
+        false => message.cause(&format!("stored metadata: {}", listed(keys))),
     }
 }

@@ -2,6 +2,7 @@
 //!
 //! This tree uses neither of the other two. It reaches KMS components through [`crate::built_in`].
 
+pub(crate) mod cache;
 pub mod clock;
 pub mod credentials;
 pub mod envelope;
@@ -10,10 +11,12 @@ pub mod external_key_provider;
 pub mod file;
 pub mod log_file;
 pub mod lone_component;
+mod program;
 pub mod readers;
 pub mod recovery;
 pub mod state;
 pub mod storage;
+pub(crate) mod team;
 
 pub(crate) mod callbacks;
 pub(crate) mod configured;

@@ -190,10 +190,10 @@ pub use keyhost_policy::log::{LogSink, NoLog};
 pub use keyhost_sandbox::component::cache::Cache;
 pub use keyhost_secrets::secret::{KeyPair, Secret};
 pub use keys::callbacks::Callbacks;
-pub use keys::key_provider::team::error::TeamError;
 pub use keys::loaded::request;
 #[doc(hidden)]
 pub use keys::method::read_external_answer;
+pub use keys::team::error::TeamError;
 pub use keys::{
     clock, credentials, envelope, ephemeral, external_key_provider, file, log_file, lone_component,
     readers, recovery, state, storage,

@@ -14,10 +14,10 @@ const RENDERER: [&str; 2] = [
 const ADAPTERS: [&str; 19] = [
     "compliance/src/check.rs",
     "host/config/src/source.rs",
-    "host/keyhost/src/error/explain.rs",
-    "host/keyhost/src/keys/envelope/contents.rs",
-    "host/keyhost/src/keys/key_provider/team/error.rs",
+    "host/keyhost/src/error.rs",
+    "host/keyhost/src/keys/envelope.rs",
     "host/keyhost/src/keys/log_file.rs",
+    "host/keyhost/src/keys/team/error.rs",
     "host/keyhost/src/kms/credentials.rs",
     "host/keyhost/src/kms/error.rs",
     "host/keyhost/src/opentofu/agent/protocol.rs",

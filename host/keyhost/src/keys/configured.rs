@@ -7,10 +7,10 @@ use keyhost_sandbox::plugins::component::{Component, Given};
 use keyhost_sandbox::plugins::ephemeral_resource::Lease;
 use keyhost_sandbox::plugins::error::CallError;
 
-use crate::keys::ephemeral::outputs::Outputs;
-use crate::keys::key_provider::block::Block;
-use crate::keys::key_provider::graph::DerivationGraph;
-use crate::keys::key_provider::secret_strings::SecretStrings;
+use super::ephemeral::outputs::Outputs;
+use super::key_provider::graph::DerivationGraph;
+use super::key_provider::graph::block::Block;
+use super::key_provider::graph::secret_strings::SecretStrings;
 
 /// A component and the inputs for calling it.
 #[derive(Clone)]

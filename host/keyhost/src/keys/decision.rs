@@ -136,13 +136,6 @@ fn has_team(providers: &KeyProviders<'_>) -> bool {
     providers.blocks.team_of(&TargetName::State).is_some()
 }
 
-impl KeyProviders<'_> {
-    /// Calls [`decide`] for a module on its own, without a migration.
-    pub(crate) fn decide(&self, name: &TargetName) -> Result<Decision, ConfigError> {
-        decide(self, name, &Circumstances::default(), &Migration::None)
-    }
-}
-
 impl Decision {
     /// The key that writes a state or plan.
     pub(crate) fn writer(&self) -> &Key {

@@ -3,11 +3,7 @@
 pub mod metadata;
 pub mod output;
 
-pub(crate) mod block;
-pub(crate) mod cache;
-pub(crate) mod confirm;
-pub(crate) mod derived;
-pub(crate) mod external;
+pub(crate) mod checks;
 pub(crate) mod graph;
 pub(crate) mod key_version;
 pub(crate) mod prefetch;
@@ -15,32 +11,495 @@ pub(crate) mod provider;
 pub(crate) mod registry;
 pub(crate) mod remote;
 pub(crate) mod resolve;
-pub(crate) mod round_trip;
-pub(crate) mod secret_attribute;
-pub(crate) mod secret_strings;
 pub(crate) mod selection;
-pub(crate) mod team;
-pub(crate) mod weakness;
 
-mod chain;
-mod component;
-mod compute;
-mod disclosure;
+pub(super) mod chain;
 mod key_cache;
-mod native;
-mod new_key;
-mod providers;
-mod sources;
-mod stored_key;
-mod user;
 
-#[doc(hidden)]
-pub use external::response::is_external_response;
+use std::sync::Arc;
+
+use keyhost_config::Config;
+use keyhost_config::reference::Address;
+use keyhost_config::source::ConfigError;
+use keyhost_config::target::TargetName;
+use keyhost_policy::log::LogSink;
+use keyhost_sandbox::component::cache::Cache;
+use keyhost_secrets::message::message;
+use keyhost_secrets::secret::KeyPair;
+use keyhost_secrets::threads::side_by_side;
+
+use super::callbacks::{Callbacks, User};
+use super::decision::{Circumstances, Decision, decide};
+use super::loaded::Components;
+use super::migration::Migration;
+use super::recovery::RecoveryIdentity;
+use super::team::{self, TeamProvider, Teams, Unlocked};
+use crate::error::{Error, Result};
+use chain::{Chain, Evaluation, Node, Strength};
+use checks::confirm::{confirm_all, confirm_chain};
+use checks::round_trip::{self, Recovery};
+use checks::{disclosure, passphrase};
+use key_cache::KeyCache;
+use metadata::{MetadataError, Purpose, StoredMetadata};
+use output::{DecryptionKey, Output};
+use provider::Request;
+use remote::RemoteKeys;
+use resolve::ProviderBlocks;
+
+pub use graph::weakness::{KeyError, Weakness};
 pub use keyhost_native::{Error as ProviderError, KeyProvider, NewKey, Settings};
 pub use keyhost_policy::descriptor::{Attribute, AttributeType};
-pub use providers::KeyProviders;
+#[doc(hidden)]
+pub use provider::external::is_external_response;
 pub use registry::Registry;
-pub use weakness::{KeyError, Weakness};
+
+/// The key providers of one configuration. Threads can share them.
+pub struct KeyProviders<'a> {
+    pub(crate) config: &'a Config,
+    pub(crate) blocks: ProviderBlocks<'a>,
+    pub(crate) keys: KeyCache,
+    pub(crate) teams: Teams,
+    pub(crate) user: User,
+    /// If set, stored keys are decrypted with this identity, not with the key providers.
+    recovery_identity: Option<RecoveryIdentity>,
+    /// The agent, which is asked before any provider.
+    pub(crate) remote: Option<Arc<dyn RemoteKeys>>,
+}
+
+impl<'a> KeyProviders<'a> {
+    /// The key providers of a configuration.
+    pub fn new(config: &'a Config, cache: Cache, log: Arc<dyn LogSink>) -> Self {
+        Self {
+            config,
+            blocks: ProviderBlocks::new(config, Components::new(config, cache, log)),
+            keys: KeyCache::default(),
+            teams: Teams::default(),
+            user: User::default(),
+            recovery_identity: None,
+            remote: None,
+        }
+    }
+
+    /// Uses the native provider types of `registry` instead of the default ones.
+    #[must_use]
+    pub fn with_registry(mut self, registry: Registry) -> Self {
+        self.blocks.registry = registry;
+        self
+    }
+
+    /// Decrypts states and plans with a [recovery](crate::recovery) identity. New keys still come
+    /// from the key providers.
+    #[must_use]
+    pub fn with_recovery_identity(self, recovery_identity: Option<RecoveryIdentity>) -> Self {
+        Self {
+            recovery_identity,
+            ..self
+        }
+    }
+
+    /// Also decrypts data from the retired generations of a team key, and plans from any generation
+    /// before the current one. This is off by default, because a former member could have forged
+    /// such data.
+    #[must_use]
+    pub fn allow_retired(mut self, allows_retired: bool) -> Self {
+        self.teams.allows_retired = allows_retired;
+        self
+    }
+
+    /// Shares the unlocked team keys with other providers of the same user.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_unlocked(mut self, unlocked: Unlocked) -> Self {
+        self.teams.unlocked = unlocked;
+        self
+    }
+
+    /// Sets the user interface.
+    #[must_use]
+    pub fn with_callbacks(mut self, callbacks: Arc<dyn Callbacks>) -> Self {
+        self.user.callbacks = callbacks;
+        self
+    }
+
+    /// Generates a key, and verifies that this user can recover it from its metadata.
+    ///
+    /// # Errors
+    /// [`Error::Unrecoverable`] or [`Error::Contract`] if the key does not round-trip, and
+    /// [`Error::Weak`] if an attacker could know it.
+    pub fn new_key(&self, address: &Address) -> Result<Output> {
+        match self.generate(address)? {
+            (output, Recovery::Verified) => Ok(output),
+            (_, Recovery::Denied(cause) | Recovery::OneWay(cause)) => {
+                Err(Error::Unrecoverable(Box::new(cause)))
+            }
+        }
+    }
+
+    /// As [`KeyProviders::new_key`], but every call returns the same key.
+    ///
+    /// # Errors
+    /// As for [`KeyProviders::new_key`].
+    pub fn session_key(&self, address: &Address) -> Result<Output> {
+        self.keys.session_key(address, || self.new_key(address))
+    }
+
+    /// A new key as from [`KeyProviders::new_key`], and the key of existing data if `purpose`
+    /// has its metadata.
+    ///
+    /// # Errors
+    /// [`Error`] if either key is unavailable.
+    pub fn provide_recoverable(&self, address: &Address, purpose: &Purpose) -> Result<Output> {
+        self.with_decryption_key(address, purpose, || self.new_key(address))
+    }
+
+    /// As [`KeyProviders::provide_recoverable`], but also succeeds for a user who may encrypt and
+    /// not decrypt. [`KeyProviders::encrypt_only`] reports that case.
+    ///
+    /// # Errors
+    /// [`Error`] if either key is unavailable.
+    pub fn provide(&self, address: &Address, purpose: &Purpose) -> Result<Output> {
+        self.with_decryption_key(address, purpose, || Ok(self.generate(address)?.0))
+    }
+
+    /// Why this user cannot recover a key that was generated for `address`, if that is the case.
+    pub fn encrypt_only(&self, address: &Address) -> Option<String> {
+        self.keys.encrypt_only(address)
+    }
+
+    /// Describes how the new key and the key of existing data are derived.
+    ///
+    /// # Errors
+    /// [`Error`] if the configuration or the metadata is invalid.
+    pub fn explain(
+        &self,
+        address: &Address,
+        purpose: &Purpose,
+    ) -> Result<(String, Option<String>)> {
+        let chain = self.chain(address)?;
+        let explain = |request| {
+            let evaluation = chain.evaluate(request, Strength::Any, |node, inputs, graph| {
+                node.provider.explain(request, inputs, graph).map(Arc::new)
+            })?;
+            Ok::<_, Error>(evaluation.graph.explain(evaluation.key()))
+        };
+        let stored = purpose.stored().map(Request::Stored);
+        Ok((explain(Request::New)?, stored.map(explain).transpose()?))
+    }
+
+    /// The key of existing data.
+    ///
+    /// # Errors
+    /// [`Error`] if a provider of the chain cannot recover its key.
+    pub fn decryption_key(
+        &self,
+        address: &Address,
+        stored: &StoredMetadata,
+    ) -> Result<DecryptionKey> {
+        if let Some(identity) = &self.recovery_identity {
+            return identity
+                .unwrap_key(stored, &self.user.prompter())
+                .map_err(|reason| Error::Recovery(reason.to_string()));
+        }
+        if let Some(remote) = &self.remote
+            && let Some(key) = remote.stored_key(address, stored)?
+        {
+            return Ok(key);
+        }
+        self.local_stored_key(address, stored)
+    }
+
+    /// As [`KeyProviders::decryption_key`], for a key that will also protect new data. Refuses a
+    /// key that an attacker who wrote the metadata could know.
+    ///
+    /// # Errors
+    /// [`Error::Weak`] or [`Error::PublicKeys`] if the key is refused.
+    pub fn lasting_key(&self, address: &Address, stored: &StoredMetadata) -> Result<DecryptionKey> {
+        self.blocks.refuse_team(address)?;
+        if let Some(remote) = &self.remote
+            && let Some(key) = remote.lasting_key(address, stored)?
+        {
+            return Ok(key);
+        }
+        let chain = self.chain(address)?;
+        if let Some(forgeable) = chain.forgeable_provider() {
+            return Err(Error::PublicKeys(forgeable.clone()));
+        }
+        self.share(
+            address,
+            self.evaluate_stored(&chain, stored, Strength::Required)?,
+        )
+    }
+
+    /// As [`KeyProviders::decryption_key`], for a key that another program will receive. Refuses a
+    /// key that would make guessing the passphrase cheap, alone or together with an earlier key.
+    ///
+    /// # Errors
+    /// [`Error::Metadata`] if the key is refused.
+    pub fn shared_decryption_key(
+        &self,
+        address: &Address,
+        stored: &StoredMetadata,
+    ) -> Result<DecryptionKey> {
+        let Some(identity) = &self.recovery_identity else {
+            return self.shared_provider_key(address, stored);
+        };
+        // Fall back to the configured provider, because `tofu` also reads states that have already
+        // been re-encrypted for another recovery key.
+        identity
+            .unwrap_key(stored, &self.user.prompter())
+            .or_else(|reason| {
+                let key = self.shared_provider_key(address, stored);
+                let key = key.map_err(|_| Error::Recovery(reason.to_string()))?;
+                let is_own = self.keys.session_metadata(address).as_ref() == Some(stored);
+                if !is_own && self.user.is_new_warning(reason.to_string()) {
+                    self.user.callbacks.warn(
+                        &message!(
+                            "the recovery identity does not decrypt the data, so keyhost used the configured key",
+                            cause = reason,
+                            help = "test a recovery key with `keyhost status --recovery-identity FILE`"
+                        )
+                        .to_string(),
+                    );
+                }
+                Ok(key)
+            })
+    }
+
+    /// Refuses the metadata of a plan unless it uses the current generation of the team key. A
+    /// former member could forge a plan for an earlier generation, and a refused plan is easy to
+    /// create again. The check is skipped if retired generations are allowed, or a recovery
+    /// identity is set.
+    ///
+    /// # Errors
+    /// [`TeamError`](crate::TeamError) if the metadata is refused.
+    #[doc(hidden)]
+    pub fn check_plan(&self, address: &Address, stored: &StoredMetadata) -> Result<()> {
+        let is_explicit = self.teams.allows_retired || self.has_recovery_identity();
+        match self.blocks.team_behind(address).filter(|_| !is_explicit) {
+            Some(team) => TeamProvider::new(self, &team)?.check_plan(stored),
+            None => Ok(()),
+        }
+    }
+
+    /// Runs `generate`, and meanwhile confirms the provider's secrets by reading their sources
+    /// again. Returns the result of `generate` only if the secrets are confirmed.
+    ///
+    /// # Errors
+    /// The errors of `generate`, and [`Error::Config`] for a secret that
+    /// differs from its source or is an unresolved reference to a password manager.
+    pub fn confirmed<T: Send>(
+        &self,
+        address: &Address,
+        generate: impl FnOnce(&Address) -> Result<T> + Send,
+    ) -> Result<T> {
+        if self.is_remote() {
+            return generate(address);
+        }
+        let chain = self.chain(address)?;
+        passphrase::refuse_references(self.config, &chain)?;
+        let (key, confirmed) = side_by_side(
+            || generate(address),
+            || confirm_chain(self, address, &chain),
+        );
+        key.and_then(|key| confirmed.map(|()| key))
+    }
+
+    /// Confirms the secrets that were read so far against their sources, for a program that cannot
+    /// prompt later. Secrets of providers that only decrypt are skipped.
+    ///
+    /// # Errors
+    /// [`Error::Config`] for a secret that differs from its source.
+    pub fn confirm(&self) -> Result<()> {
+        confirm_all(self)
+    }
+
+    /// Whether a provider's only possible use is as a member of a team key: the configuration has a
+    /// team key, but the provider is otherwise unused and has no team key in its chain. Its secrets
+    /// may belong to another member, so this user need not have them.
+    #[doc(hidden)]
+    pub fn is_only_member(&self, address: &Address) -> bool {
+        let mut all = self.config.addresses(address.plugin());
+        all.any(|other| self.blocks.is_team(other))
+            && self.blocks.team_behind(address).is_none()
+            && (self.config.providers_in_use()).is_ok_and(|used| !used.contains(address))
+    }
+
+    /// Shares the unlocked team keys and the record of PBKDF2 salts with `other`. The two
+    /// configurations may use the same passphrase, so a salt must keep one iteration count across
+    /// both.
+    pub(crate) fn sharing_with(mut self, other: &KeyProviders<'_>) -> Self {
+        self.keys.disclosed = Arc::clone(&other.keys.disclosed);
+        self.teams.unlocked = other.teams.unlocked.clone();
+        self
+    }
+
+    /// Providers with the same settings for another configuration, without an agent or a compile
+    /// cache.
+    pub(crate) fn for_config<'b>(&self, config: &'b Config) -> KeyProviders<'b> {
+        KeyProviders::new(
+            config,
+            Cache::none(),
+            Arc::clone(&self.blocks.components.log),
+        )
+        .with_registry(self.blocks.registry.clone())
+        .with_callbacks(Arc::clone(&self.user.callbacks))
+        .sharing_with(self)
+    }
+
+    pub(crate) fn has_recovery_identity(&self) -> bool {
+        self.recovery_identity.is_some()
+    }
+
+    /// Why some configured recipients of a chain get no copy of new keys.
+    pub(crate) fn skipped_recipients(&self, address: &Address) -> Result<Vec<String>> {
+        if let Some(remote) = &self.remote
+            && let Some(reasons) = remote.skipped_recipients(address)?
+        {
+            return Ok(reasons);
+        }
+        let chain = self.chain(address)?;
+        let nodes = chain.nodes();
+        Ok(nodes
+            .flat_map(|node| node.provider.skipped_recipients())
+            .collect())
+    }
+
+    /// Generates a key and runs the round-trip check on it. Every new key comes from this function.
+    pub(crate) fn generate(&self, address: &Address) -> Result<(Output, Recovery)> {
+        if let Some(remote) = &self.remote
+            && let Some(output) = remote.new_key(address)?
+        {
+            return Ok((output, Recovery::Verified));
+        }
+        let chain = self.chain(address)?;
+        passphrase::warn_about_stray_bytes(self, &chain);
+        let new = chain.evaluate(Request::New, Strength::Required, |node, inputs, graph| {
+            node.provider
+                .provide(Request::New, inputs, graph)
+                .map(Arc::new)
+        })?;
+        let key = new.compute(&self.keys.derived)?;
+        let recovery = round_trip::check(self, address, &new, &key)?;
+        if let Recovery::Denied(cause) | Recovery::OneWay(cause) = &recovery {
+            self.keys.mark_encrypt_only(address, cause);
+        }
+        // Record the new key's salts. A salt that was already used with another iteration count is
+        // not an error here, because only stored metadata lets an attacker choose these parameters.
+        let _ = self
+            .keys
+            .disclosed
+            .record(&new.graph.derivations(new.key()));
+        let mut output = Output {
+            keys: KeyPair {
+                encryption_key: key,
+                decryption_key: None,
+            },
+            metadata: new.metadata,
+        };
+        team::recovery::add_entry(self, &chain, &mut output)?;
+        Ok((output, recovery))
+    }
+
+    /// Calls [`decide`] for a module on its own, without a migration.
+    pub(crate) fn decide(&self, name: &TargetName) -> std::result::Result<Decision, ConfigError> {
+        decide(self, name, &Circumstances::default(), &Migration::None)
+    }
+
+    pub(super) fn is_remote(&self) -> bool {
+        self.remote
+            .as_ref()
+            .is_some_and(|remote| remote.is_available())
+    }
+
+    /// A provider and every provider that it refers to.
+    pub(super) fn chain(&self, address: &Address) -> Result<Chain<'_>> {
+        Chain::new(self.config, address, |address| self.node(address))
+    }
+
+    fn node(&self, address: &Address) -> Result<Node<'_>> {
+        let team = || Ok(Arc::new(TeamProvider::new(self, address)?) as _);
+        self.blocks.node(address, &self.user.prompter(), team)
+    }
+
+    /// Runs `new_key` and, if `purpose` has stored metadata, adds the key of the existing data. The
+    /// two keys are requested separately, so that stored metadata cannot influence the new key.
+    fn with_decryption_key(
+        &self,
+        address: &Address,
+        purpose: &Purpose,
+        new_key: impl FnOnce() -> Result<Output> + Send,
+    ) -> Result<Output> {
+        let Purpose::Decrypt(stored) = purpose else {
+            return new_key();
+        };
+        let (new, old) = side_by_side(new_key, || self.decryption_key(address, stored));
+        let old = old?;
+        let mut output = new?;
+        output.keys.decryption_key = Some(old.key);
+        Ok(output)
+    }
+
+    /// Requests the key from the provider itself, bypassing any agent or recovery identity.
+    pub(super) fn local_stored_key(
+        &self,
+        address: &Address,
+        stored: &StoredMetadata,
+    ) -> Result<DecryptionKey> {
+        self.finish(self.evaluate_stored(&self.chain(address)?, stored, Strength::Any)?)
+    }
+
+    fn shared_provider_key(
+        &self,
+        address: &Address,
+        stored: &StoredMetadata,
+    ) -> Result<DecryptionKey> {
+        if let Some(remote) = &self.remote
+            && let Some(key) = remote.stored_key(address, stored)?
+        {
+            return Ok(key);
+        }
+        let chain = self.chain(address)?;
+        let evaluation = self.evaluate_stored(&chain, stored, Strength::Any)?;
+        let checked = disclosure::check_cost(&evaluation.graph.derivations(evaluation.key()));
+        checked.map_err(|cause| refused(address, cause))?;
+        self.share(address, evaluation)
+    }
+
+    fn evaluate_stored(
+        &self,
+        chain: &Chain<'_>,
+        stored: &StoredMetadata,
+        strength: Strength,
+    ) -> Result<Evaluation> {
+        passphrase::warn_about_stray_bytes(self, chain);
+        let (request, fingerprints) = (Request::Stored(stored), chain.fingerprints(stored));
+        chain.evaluate(request, strength, |node, inputs, graph| {
+            let provide = || node.provider.provide(request, inputs, graph);
+            self.keys.response(node, &fingerprints, provide)
+        })
+    }
+
+    fn share(&self, address: &Address, evaluation: Evaluation) -> Result<DecryptionKey> {
+        let recorded = self
+            .keys
+            .disclosed
+            .record(&evaluation.graph.derivations(evaluation.key()));
+        recorded.map_err(|cause| refused(address, cause))?;
+        self.finish(evaluation)
+    }
+
+    fn finish(&self, evaluation: Evaluation) -> Result<DecryptionKey> {
+        Ok(DecryptionKey {
+            key: evaluation.compute(&self.keys.derived)?,
+            metadata_keys: evaluation.metadata.into_keys().collect(),
+        })
+    }
+}
+
+fn refused(address: &Address, cause: MetadataError) -> Error {
+    let address = address.clone();
+    Error::Metadata { address, cause }
+}
 
 #[cfg(test)]
 mod tests;

@@ -11,16 +11,16 @@ use keyhost_secrets::secret::{KeyPair, Secret};
 use keyhost_secrets::sha256::Digest;
 use serde_json::{Map, Value};
 
-use crate::keys::configured::Configured;
-use crate::keys::ephemeral::outputs::Outputs;
-use crate::keys::key_provider::block::Block;
-use crate::keys::key_provider::graph::{DerivationGraph, KeyHandle};
-use crate::keys::key_provider::weakness::KeyError;
-use crate::keys::key_provider::{metadata, secret_attribute};
+use super::configured::Configured;
+use super::ephemeral::outputs::Outputs;
+use super::key_provider::graph::block::{self, Block};
+use super::key_provider::graph::weakness::KeyError;
+use super::key_provider::graph::{DerivationGraph, KeyHandle};
+use super::key_provider::metadata;
 
-pub use crate::keys::key_provider::derived::DerivedKeys;
 #[doc(hidden)]
-pub use crate::keys::key_provider::graph::outline::Outline;
+pub use super::key_provider::graph::Outline;
+pub use super::key_provider::graph::derived::DerivedKeys;
 
 /// A decoded configuration block, including its secrets.
 #[derive(Clone, Debug, Default)]
@@ -164,7 +164,7 @@ impl<'a> LoneComponent<'a> {
         graph: &mut DerivationGraph,
     ) -> Result<Block, CallError> {
         let secrets = &settings.secrets;
-        let keys = secret_attribute::read_all(graph, self.descriptor, secrets, str::to_owned);
+        let keys = block::read_secrets(graph, self.descriptor, secrets, str::to_owned);
         let mut keys = keys.map_err(|(name, problem)| {
             guest_error(ErrorKind::InvalidConfiguration, format!("{name} {problem}"))
         })?;

@@ -1,24 +1,30 @@
 //! Encrypts and decrypts data with a `method` of the `encryption` block.
 
-mod aes_gcm;
 mod external;
-mod keys;
 
+use keyhost_config::decode::KeySource;
 use keyhost_config::method::Method;
+use keyhost_config::reference::Address;
 use keyhost_config::target::NamedMethod;
+use keyhost_secrets::crypto::{CryptoError, aead};
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 
+use super::key_provider::KeyProviders;
+use super::key_provider::checks::round_trip::Recovery;
+use super::key_provider::metadata::{StoredMetadata, listed};
+use super::key_provider::output::{DecryptionKey, Output};
 use crate::error::{Error, Result};
+
 pub use external::read_external_answer;
-pub(crate) use keys::{KeyLookup, NewKey, new_key};
 
 /// Decrypts `data`. On failure, `data` is unchanged, so that another method can be tried.
 pub(crate) fn open(method: &Method, data: &mut Vec<u8>, find: KeyLookup<'_>) -> Result<Secret> {
-    let key = |source| keys::stored(source, find);
+    let key = |source| stored_key(source, find);
     match method {
         Method::Unencrypted => Err(Error::Method("the data is encrypted".to_owned())),
         Method::Unknown(kind) => Err(unknown(kind)),
-        Method::AesGcm { keys, aad } => aes_gcm::open(data, aad, || key(keys)),
+        Method::AesGcm { keys, aad } => open_aes_gcm(data, aad, || key(keys)),
         Method::External(external) => {
             let key = external.keys.as_ref().map(key).transpose()?;
             let key = key.as_ref().map(|(key, _)| key);
@@ -40,7 +46,7 @@ pub(crate) fn seal(
             return Err(Error::Method("this method does not encrypt".to_owned()));
         }
         Method::Unknown(kind) => return Err(unknown(kind)),
-        Method::AesGcm { aad, .. } => aes_gcm::seal(plaintext, new_key, aad),
+        Method::AesGcm { aad, .. } => seal_aes_gcm(plaintext, new_key, aad),
         Method::External(external) => external::seal(&plaintext, new_key, external),
     };
     let method = address.clone();
@@ -53,4 +59,117 @@ pub(crate) fn seal(
 
 fn unknown(kind: &str) -> Error {
     Error::Method(format!("unknown method type \"{kind}\""))
+}
+
+/// A new key for encrypting a single file.
+#[derive(Default)]
+pub(crate) struct NewKey {
+    /// The encryption key, or `None` if the method takes no key.
+    key: Option<Secret>,
+    /// The key that a reader of the file will get, if there is one.
+    decryption_key: Option<Secret>,
+    pub(crate) metadata: StoredMetadata,
+}
+
+/// For a key that is known to be recoverable.
+impl From<&Output> for NewKey {
+    fn from(output: &Output) -> Self {
+        let key = Some(output.keys.encryption_key.clone());
+        Self {
+            decryption_key: key.clone(),
+            key,
+            metadata: output.metadata.clone(),
+        }
+    }
+}
+
+/// Obtains a new key, if the method takes one.
+pub(crate) fn new_key(source: Option<&KeySource>, providers: &KeyProviders<'_>) -> Result<NewKey> {
+    Ok(match source {
+        None => NewKey::default(),
+        Some(KeySource::Literal(pair)) => NewKey {
+            key: Some(pair.encryption_key.clone()),
+            decryption_key: pair.decryption_key.clone(),
+            metadata: StoredMetadata::new(),
+        },
+        Some(KeySource::Provider(address)) => {
+            let (output, recovery) =
+                providers.confirmed(address, |address| providers.generate(address))?;
+            let key = output.keys.encryption_key;
+            NewKey {
+                decryption_key: match recovery {
+                    Recovery::Verified | Recovery::Denied(_) => Some(key.clone()),
+                    Recovery::OneWay(_) => None,
+                },
+                key: Some(key),
+                metadata: output.metadata,
+            }
+        }
+    })
+}
+
+/// Looks up a key provider's key for existing data.
+pub(crate) type KeyLookup<'a> = &'a dyn Fn(&Address) -> Result<DecryptionKey>;
+
+/// Returns the key for existing data, and a description of it for error messages.
+fn stored_key(source: &KeySource, find: KeyLookup<'_>) -> Result<(Secret, String)> {
+    match source {
+        KeySource::Literal(pair) => {
+            let key = pair.decryption_key.clone();
+            let missing = || Error::Method("the literal keys have no decryption_key".to_owned());
+            Ok((key.ok_or_else(missing)?, "the literal key".to_owned()))
+        }
+        KeySource::Provider(address) => {
+            let found = find(address)?;
+            let mut name = format!("the key of {address}");
+            if !found.metadata_keys.is_empty() {
+                name += &format!(" (metadata {})", listed(&found.metadata_keys));
+            }
+            Ok((found.key, name))
+        }
+    }
+}
+
+/// Decrypts `data`. `key` returns the key and a description of it for error messages.
+fn open_aes_gcm(
+    data: &mut Vec<u8>,
+    aad: &[u8],
+    key: impl FnOnce() -> Result<(Secret, String)>,
+) -> Result<Secret> {
+    // Check the length first, to avoid a needless key derivation.
+    let (length, minimum) = (data.len(), aead::OVERHEAD);
+    if length < minimum {
+        return Err(Error::Method(
+            message!(
+                "the encrypted data is too short: {length} bytes, but the minimum is {minimum}",
+                help = "the file is damaged; restore it from a backup"
+            )
+            .to_string(),
+        ));
+    }
+    let (key, name) = key()?;
+    aead::open_in_place(&key, data, aad).map_err(|error| {
+        Error::Method(match error {
+            CryptoError::AuthenticationFailed => {
+                format!("wrong passphrase, key or aad, or changed data; tried {name}")
+            }
+            other => other.to_string(),
+        })
+    })?;
+    Ok(Secret::new(std::mem::take(data)))
+}
+
+/// Encrypts `plaintext`. Returns `None` if the decryption key is missing or differs from the
+/// encryption key, because the result could then not be decrypted.
+fn seal_aes_gcm(
+    plaintext: Secret,
+    new_key: &NewKey,
+    aad: &[u8],
+) -> std::result::Result<Option<Vec<u8>>, String> {
+    let key = new_key.key.as_ref();
+    let Some(key) = key.filter(|key| new_key.decryption_key.as_ref() == Some(key)) else {
+        return Ok(None);
+    };
+    let sealed = aead::seal_in_place(key, plaintext.into_bytes(), aad);
+    sealed.map(Some).map_err(|cause| cause.to_string())
 }

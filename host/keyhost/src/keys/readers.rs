@@ -5,15 +5,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter;
 
-pub use keyhost_native::Recipient;
 use keyhost_secrets::shown_text::sanitize;
 use serde::Serialize;
 
-use crate::keys::envelope::Envelope;
-use crate::keys::external_key_provider::metadata::unwrap;
-use crate::keys::key_provider::metadata::StoredMetadata;
-use crate::keys::key_provider::team::metadata::GenerationRef;
-use crate::keys::key_provider::team::trace::Trace;
+use super::envelope::Envelope;
+use super::external_key_provider::metadata::unwrap;
+use super::key_provider::metadata::StoredMetadata;
+use super::team::metadata::GenerationRef;
+use super::team::trace::Trace;
+
+pub use keyhost_native::Recipient;
 
 /// The name of the metadata entry that holds the data key, encrypted to the recovery recipients.
 pub const RECOVERY_KEY: &str = "keyhost.recovery";

@@ -16,16 +16,16 @@ use keyhost_native::Prompter;
 #[cfg(feature = "age")]
 use keyhost_native::age::{Identities, Recipients};
 use keyhost_secrets::message::{Explain, Message, message};
+
+use super::cache::Cache;
+use super::callbacks::{Callbacks, Unattended, prompter};
+use super::key_provider::metadata::StoredMetadata;
+use super::key_provider::output::{DecryptionKey, Output};
+use super::readers::{RECOVERY_KEY, Recipient};
+use super::team::trace::Trace;
+use crate::error::{Error, Result};
 #[cfg(not(feature = "age"))]
 use unavailable::{Identities, Recipients};
-
-use crate::error::{Error, Result};
-use crate::keys::callbacks::{Callbacks, Unattended, prompter};
-use crate::keys::key_provider::cache::Cache;
-use crate::keys::key_provider::metadata::StoredMetadata;
-use crate::keys::key_provider::output::{DecryptionKey, Output};
-use crate::keys::key_provider::team::trace::Trace;
-use crate::keys::readers::{RECOVERY_KEY, Recipient};
 
 /// The maximum size of the recovery entry in the metadata, in bytes. It fits a team of 500 RSA
 /// keys.

@@ -1,7 +1,6 @@
 //! Host services for credentials helpers and ephemeral resources: the secrets and keys of their
 //! blocks, and the encrypted store.
 
-mod stable_key;
 mod storage_key;
 
 use std::sync::Arc;
@@ -11,15 +10,21 @@ use keyhost_config::decode::Decoded;
 use keyhost_config::reference::Address;
 use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
+use keyhost_secrets::sha256::Digest;
 use keyhost_storage::{SealedStorage, Storage};
+use serde::{Deserialize, Serialize};
 
+use super::configured::Configured;
+use super::key_provider::KeyProviders;
+use super::key_provider::graph::DerivationGraph;
+use super::key_provider::graph::block::{Block, InputReader};
+use super::key_provider::metadata::StoredMetadata;
+use super::key_provider::provider::Request;
+use super::loaded::Loaded;
 use crate::error::{Error, Result};
-use crate::keys::configured::Configured;
-use crate::keys::key_provider::KeyProviders;
-use crate::keys::key_provider::block::{Block, InputReader};
-use crate::keys::key_provider::graph::DerivationGraph;
-use crate::keys::key_provider::provider::Request;
-use crate::keys::loaded::Loaded;
+
+/// The bucket of key records, indexed by key provider address.
+const BUCKET: &str = "keys";
 
 /// The key providers and store of a configuration.
 pub(crate) struct Services<'a> {
@@ -69,11 +74,7 @@ impl<'a> Services<'a> {
         if self.providers.blocks.registered(address).is_none() {
             self.config().component(address)?;
         }
-        stable_key::get(
-            &self.providers,
-            &self.sealed_for_reading(stable_key::BUCKET)?,
-            address,
-        )
+        stable_key(&self.providers, &self.sealed_for_reading(BUCKET)?, address)
     }
 
     /// Loads a block's component and decodes the block.
@@ -120,4 +121,49 @@ impl<'a> Services<'a> {
         })?;
         Ok(configured)
     }
+}
+
+#[derive(Serialize, Deserialize)]
+struct KeyRecord {
+    metadata: StoredMetadata,
+    /// The key's SHA-256 digest. It is safe to record, because the store is encrypted.
+    digest: String,
+}
+
+/// Returns the key, and whether this call created it.
+///
+/// A key provider generates a new key on every call, but can recover an earlier one from its
+/// metadata. The host therefore stores the first key's metadata, along with the key's digest to
+/// detect a changed passphrase.
+fn stable_key(
+    providers: &KeyProviders<'_>,
+    storage: &SealedStorage,
+    address: &Address,
+) -> Result<(Secret, bool)> {
+    let (bucket, name) = (storage.bucket(BUCKET), address.to_string());
+    let mut record = bucket.get(&name)?;
+    if record.is_none() {
+        let output = providers.confirmed(address, |address| providers.new_key(address))?;
+        let key = output.keys.encryption_key;
+        let new = KeyRecord {
+            metadata: output.metadata,
+            digest: Digest::of(key.expose()).to_string(),
+        };
+        let new = serde_json::to_vec(&new).map_err(|_| Error::DamagedStorage)?;
+        if bucket.set_if_absent(&name, &new)? {
+            return Ok((key, true));
+        }
+        // Another process won the race, so use its key.
+        record = bucket.get(&name)?;
+    }
+    let record = record.ok_or(Error::DamagedStorage)?;
+    let record: KeyRecord =
+        serde_json::from_slice(record.expose()).map_err(|_| Error::DamagedStorage)?;
+    let key = providers.decryption_key(address, &record.metadata)?.key;
+    if Digest::of(key.expose()).to_string() != record.digest {
+        return Err(Error::ChangedKey {
+            address: address.clone(),
+        });
+    }
+    Ok((key, false))
 }

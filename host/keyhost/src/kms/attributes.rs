@@ -8,8 +8,8 @@ use keyhost_policy::descriptor::{Attribute, AttributeType};
 use keyhost_secrets::secret::Secret;
 use serde_json::{Map, Value};
 
+use super::credentials::scheme::Scheme;
 use super::error::Error;
-use super::scheme::Scheme;
 
 pub(super) const DEFAULT_KEY_LENGTH: u16 = 32;
 

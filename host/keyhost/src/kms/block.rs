@@ -7,8 +7,8 @@ use keyhost_policy::kms::Service;
 use serde_json::Value;
 
 use super::component::KmsComponent;
-use super::fields::unquoted;
-use super::fixed::keys_in_body;
+use super::description::fields::unquoted;
+use super::description::fixed::keys_in_body;
 use super::protocol::Protocol;
 use super::provider::block_error;
 

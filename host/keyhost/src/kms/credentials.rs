@@ -1,5 +1,10 @@
 //! The credentials of a KMS block.
 
+pub(super) mod login;
+mod rsa;
+pub(super) mod scheme;
+pub(super) mod signer;
+
 use std::collections::BTreeMap;
 use std::path::{self, PathBuf};
 use std::sync::{Arc, Mutex};
@@ -16,10 +21,10 @@ use keyhost_secrets::sha256::Digest;
 
 use super::attributes::{is_set, string};
 use super::error::Error;
-use super::login::Login;
-use super::scheme::Scheme;
-use super::signer::Signer;
-use crate::keys::key_provider::cache::lock;
+use crate::keys::cache::lock;
+use login::Login;
+use scheme::Scheme;
+use signer::Signer;
 
 type TokenCache = Arc<Mutex<Option<Token>>>;
 

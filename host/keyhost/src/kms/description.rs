@@ -1,14 +1,19 @@
 //! Validates the service that a component describes.
 
+pub(super) mod endpoints;
+pub(super) mod fields;
+pub(super) mod fixed;
+pub(super) mod key_field;
+
 use keyhost_policy::kms::Service;
 use keyhost_secrets::crypto::encoding::Encoding;
 use serde_json::{Map, Value};
 
-use super::endpoints::Endpoints;
+use super::credentials::signer;
 use super::error::{Error, Rule};
-use super::fields::{self, normalize};
 use super::interface::Interface;
-use super::{fixed, key_field, signer};
+use endpoints::Endpoints;
+use fields::normalize;
 
 /// The allowed pairs of names for a JSON object that encloses the fields of the wrap request and of
 /// the unwrap request. A service might log any other.

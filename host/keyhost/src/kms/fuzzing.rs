@@ -3,10 +3,13 @@
 use keyhost_policy::kms::Service;
 use keyhost_secrets::secret::Secret;
 
-pub use super::endpoints::Endpoints;
+use super::credentials::login;
+use super::description;
 use super::interface::{self, Current};
-pub use super::response::parse_all as response;
-use super::{body, description, login};
+use super::protocol::body;
+
+pub use super::description::endpoints::Endpoints;
+pub use super::protocol::response::parse_all as response;
 
 /// Parses the two JSON results of a component. If the host accepts them, returns the service and
 /// the bodies of both requests.

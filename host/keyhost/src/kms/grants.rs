@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use super::block::{self, BlockAttributes};
 use super::component::KmsComponent;
-use super::fixed::keys_in_body;
+use super::description::fixed::keys_in_body;
 use super::protocol::Protocol;
 
 /// A component's grants, and the subset that one block may use.

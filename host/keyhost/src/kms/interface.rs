@@ -11,10 +11,12 @@ use keyhost_sandbox::plugins::error::CallError;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-use super::endpoints::Endpoints;
+use super::attributes;
+use super::credentials::scheme::Scheme;
+use super::description::endpoints::Endpoints;
+use super::description::{fixed, key_field};
 use super::error::{Error, Rule};
-use super::scheme::Scheme;
-use super::{attributes, fixed, key_field};
+
 pub(super) use first::First;
 
 /// The parts of an unwrap request that come from stored metadata.

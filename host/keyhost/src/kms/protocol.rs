@@ -1,5 +1,10 @@
 //! Wrapping and unwrapping a data key, independent of how requests are sent.
 
+pub(super) mod body;
+pub(super) mod http;
+pub(super) mod reason;
+pub(super) mod response;
+
 use keyhost_policy::kms::Service;
 use keyhost_sandbox::plugins::component::{Component, Given, Usage};
 use keyhost_sandbox::plugins::error::{CallError, ErrorKind};
@@ -7,16 +12,15 @@ use keyhost_secrets::crypto::encoding::{self, Encoding};
 use keyhost_secrets::crypto::random;
 use keyhost_secrets::secret::Secret;
 
-use super::body;
-use super::endpoints::Endpoints;
+use super::credentials::scheme::Scheme;
+use super::description::endpoints::Endpoints;
+use super::description::fixed::{self, ApprovedValues};
+use super::description::key_field;
 use super::error::Error;
-use super::fixed::{self, ApprovedValues};
 use super::interface::{self, StoredParts};
-use super::key_field;
-use super::response::Response;
-use super::scheme::Scheme;
+use crate::keys::key_provider::graph::weakness::MINIMUM_LENGTH;
 use crate::keys::key_provider::metadata;
-use crate::keys::key_provider::weakness::MINIMUM_LENGTH;
+use response::Response;
 
 /// Sends requests to a KMS.
 pub trait Transport {

@@ -9,12 +9,12 @@ use keyhost_secrets::secret::Secret;
 
 use super::attributes;
 use super::component::KmsComponent;
+use super::credentials::scheme::Scheme;
 use super::credentials::{Credentials, Source};
 use super::error::{Error, Rule};
 use super::grants::BlockGrants;
-use super::http::HttpTransport;
 use super::protocol::Protocol;
-use super::scheme::Scheme;
+use super::protocol::http::HttpTransport;
 use crate::keys::key_provider::registry::ProviderType;
 use crate::keys::loaded::Loaded;
 

@@ -1,5 +1,8 @@
 //! The summary that `keyhost pin` shows for a KMS component, and the grants that it writes.
 
+mod summary;
+pub(super) mod upgrade;
+
 use keyhost_config::Config;
 use keyhost_config::components::ComponentConfig;
 use keyhost_config::reference::Address;
@@ -11,11 +14,11 @@ use serde_json::Value;
 
 use super::block::{self, BlockAttributes};
 use super::component::KmsComponent;
+use super::credentials::login;
 use super::error::{Error, Rule};
 use super::grants::{self, BlockGrants};
 use super::protocol::Protocol;
 use super::provider::block_error;
-use super::{login, summary};
 
 /// The services to which a component's blocks send data keys.
 #[derive(Debug)]

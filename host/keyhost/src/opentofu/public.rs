@@ -25,9 +25,9 @@ pub mod agent {
 #[doc = include_str!("../../examples/custom_provider.rs")]
 /// ```
 pub mod tofu {
-    #[doc(hidden)]
-    pub use crate::keys::key_provider::team::versions::MemberVersion;
     pub use crate::keys::migration::{Migration, OtherMethod};
+    #[doc(hidden)]
+    pub use crate::keys::team::versions::MemberVersion;
     pub use crate::opentofu::agent::invocation::{Invocation, Mode};
     pub use crate::opentofu::agent::protocol::Callback;
     pub use crate::opentofu::compat::names;

@@ -40,14 +40,14 @@ use crate::error::{Error, Result, failure};
 use crate::keys::decision::{Circumstances, Key, decide};
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::output::Output;
-use crate::keys::key_provider::team::Team;
-use crate::keys::key_provider::team::copies::KeptCopy;
-use crate::keys::key_provider::team::file::KeyFile;
-use crate::keys::key_provider::team::recovery::unrecoverable;
-use crate::keys::key_provider::team::versions::MemberVersion;
 use crate::keys::migration::{Migration, OtherMethod};
 use crate::keys::readers::Readers;
 use crate::keys::state::fallbacks;
+use crate::keys::team::copies::KeptCopy;
+use crate::keys::team::file::KeyFile;
+use crate::keys::team::recovery::unrecoverable;
+use crate::keys::team::versions::{MemberVersion, member_versions};
+use crate::keys::team::{Team, require_own_access};
 use local_copy::LocalCopy;
 use snapshot::{Snapshot, take_snapshot};
 use spare_copy::SpareCopy;
@@ -224,7 +224,7 @@ impl Module<'_> {
             .map(|address| Team::load(providers, &address))
             .transpose()?;
         let versions =
-            |team: &Arc<Team>| team.member_versions(providers, &self.runner.key_versions);
+            |team: &Arc<Team>| member_versions(team, providers, &self.runner.key_versions);
         Ok(Rekeyed {
             member_versions: team.as_ref().map(versions).unwrap_or_default(),
             has_forgeable_fallback: team.is_some() && !fallbacks::forgeable(providers).is_empty(),
@@ -257,7 +257,7 @@ impl Module<'_> {
             check_own_block(&unit, address, None)?;
         }
         let key = agent.encryption_key(&session, address)?;
-        providers.require_own_access(address)?;
+        require_own_access(providers, address)?;
         if let Some(warning) = uncommitted_generation(providers, address) {
             agent.warn_once(&warning.to_string());
         }

@@ -18,12 +18,12 @@ use super::runner::process::Observed;
 use super::server::same_key::warn_about_inputs;
 use crate::error::Result;
 use crate::keys::key_provider::key_version::KeyVersion;
-use crate::keys::key_provider::team::Team;
-use crate::keys::key_provider::team::versions::MemberVersion;
 use crate::keys::migration::Migration;
 use crate::keys::readers::{RECOVERY_KEY, Readers};
 use crate::keys::state::drift::Drift;
 use crate::keys::state::fallbacks;
+use crate::keys::team::versions::{MemberVersion, member_versions};
+use crate::keys::team::{Team, require_own_access};
 use added_fields::has_added_fields;
 
 /// The encryption of one state.
@@ -106,15 +106,15 @@ impl Module<'_> {
             && status.method.is_some()
             && !providers.has_recovery_identity()
         {
-            let access = providers.require_own_access(team);
+            let access = require_own_access(providers, team);
             status
                 .problems
                 .extend(access.err().map(|error| error.to_string()));
         }
         // This comes after the unlock, which may have obtained a KMS's credentials.
         if let (Some(address), Some(team)) = (&address, &mut status.team) {
-            team.member_versions = Team::load(providers, address)?
-                .member_versions(providers, &self.runner.key_versions);
+            let loaded = Team::load(providers, address)?;
+            team.member_versions = member_versions(&loaded, providers, &self.runner.key_versions);
             let problems = team
                 .member_versions
                 .iter()

@@ -32,15 +32,15 @@ use keyhost_secrets::message::{Message, message};
 
 use crate::error::Result;
 use crate::keys::key_provider::KeyProviders;
-use crate::keys::key_provider::team::TeamBlock;
-use crate::keys::key_provider::team::contents::Contents;
-use crate::keys::key_provider::team::file::KeyFile;
-use crate::keys::key_provider::team::keys::PrivateKeys;
-use crate::keys::key_provider::team::metadata::GenerationRef;
-use crate::keys::key_provider::team::recovery::unrecoverable;
+use crate::keys::team::TeamBlock;
+use crate::keys::team::contents::Contents;
+use crate::keys::team::file::KeyFile;
+use crate::keys::team::keys::PrivateKeys;
+use crate::keys::team::metadata::GenerationRef;
+use crate::keys::team::recovery::unrecoverable;
 
-pub use crate::keys::key_provider::team::file::MAXIMUM_SIZE;
-pub use crate::keys::key_provider::team::unlock::Unlocked;
+pub use crate::keys::team::Unlocked;
+pub use crate::keys::team::file::MAXIMUM_SIZE;
 pub use access::{Access, AccessReport, Step, Who};
 pub use changes::Outcome;
 pub use cleanup::Cleanup;

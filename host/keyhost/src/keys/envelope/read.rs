@@ -13,11 +13,80 @@ use serde::de::{Error, IgnoredAny, MapAccess, Visitor};
 use serde_json::value::RawValue;
 use zeroize::Zeroizing;
 
-use super::contents::{
-    Contents, Envelope, EnvelopeError, Identity, Kind, MAXIMUM_METADATA_ENTRIES, VERSION, is_plan,
+use super::{
+    Contents, Envelope, EnvelopeError, Identity, Kind, MAXIMUM_METADATA_ENTRIES, VERSION, encoding,
+    is_plan,
 };
-use super::encoding;
 use crate::keys::key_provider::metadata::StoredMetadata;
+
+/// The maximum size of a value that is copied out of the file, in bytes: the metadata, or a string
+/// with escapes. OpenTofu writes far smaller ones.
+const MAXIMUM_COPY_SIZE: usize = 16 << 20;
+
+pub(super) fn contents(
+    mut bytes: Zeroizing<Vec<u8>>,
+) -> Result<(Contents, Option<Identity>), EnvelopeError> {
+    if bytes.trim_ascii().is_empty() {
+        return Err(EnvelopeError::Empty);
+    }
+    if bytes.starts_with("\u{feff}".as_bytes()) {
+        return Err(EnvelopeError::ByteOrderMark);
+    }
+    if let [0xff, 0xfe, _, 0, ..] | [0xfe, 0xff, 0, ..] | [b'{', 0, _, 0, ..] | [0, b'{', 0, ..] =
+        bytes[..]
+    {
+        return Err(EnvelopeError::Utf16);
+    }
+    let parsed = (!is_plan(&bytes)).then(|| parse(&bytes)).transpose()?;
+    let mut bytes = std::mem::take(&mut *bytes);
+    let (identity, metadata, data) = match parsed {
+        None => return Ok((Contents::Plain(Kind::Plan, Secret::new(bytes)), None)),
+        Some(Parsed::State(identity)) => {
+            return Ok((
+                Contents::Plain(Kind::State, Secret::new(bytes)),
+                Some(identity),
+            ));
+        }
+        Some(Parsed::Envelope {
+            identity,
+            metadata,
+            data,
+        }) => (identity, metadata, data),
+    };
+    let decoded = match data {
+        EncodedData::InFile(range) => encoding::decode_in_place(&mut bytes, range).map(|()| bytes),
+        EncodedData::Unescaped(text) => STANDARD.decode(text).ok(),
+    };
+    let envelope = Envelope {
+        identity,
+        metadata,
+        encrypted_data: decoded.ok_or_else(|| not_base64("encrypted_data"))?,
+    };
+    Ok((Contents::Encrypted(envelope), None))
+}
+
+pub(super) fn identity(plaintext: &[u8]) -> Result<Identity, EnvelopeError> {
+    let identity = Document::read(plaintext).and_then(|document| document.into_state(plaintext));
+    identity.map_err(|_| EnvelopeError::Content(Kind::State))
+}
+
+/// Whether a file contains only an encrypted state or plan. An envelope counts as unencrypted if it
+/// also has plaintext state fields, or its data is too short to hold a nonce and a tag. This needs
+/// no key, and authenticates nothing.
+pub fn is_encrypted(bytes: Zeroizing<Vec<u8>>) -> Result<bool, EnvelopeError> {
+    match Contents::of(bytes) {
+        Ok(Contents::Plain(..)) | Err(EnvelopeError::Mixed) => Ok(false),
+        Ok(Contents::Encrypted(envelope)) => Ok(!envelope.is_hollow()),
+        Err(error) => Err(error),
+    }
+}
+
+/// Whether an envelope that OpenTofu accepts has a field that OpenTofu does not write. That includes
+/// a duplicate, and another spelling of a name.
+pub(crate) fn has_added_fields(bytes: &[u8]) -> bool {
+    // A file ends early while `tofu` writes it.
+    Document::read(bytes).map_or_else(|error| !error.is_eof(), |it| it.has_other_fields)
+}
 
 /// The top-level fields of an envelope or an unencrypted state. The presence of `serial` or
 /// `lineage` distinguishes a state's envelope from a plan's.
@@ -132,10 +201,6 @@ fn read_unique<'de, T: Deserialize<'de>, A: MapAccess<'de>>(
     Ok(())
 }
 
-/// The maximum size of a value that is copied out of the file, in bytes: the metadata, or a string
-/// with escapes. OpenTofu writes far smaller ones.
-const MAXIMUM_COPY_SIZE: usize = 16 << 20;
-
 /// A JSON string, which is copied only if it has escapes.
 #[derive(Default)]
 struct JsonString<'a>(Cow<'a, str>);
@@ -233,89 +298,6 @@ enum EncodedData {
     /// An unescaped copy of data that had JSON escapes. This is rare, because OpenTofu never
     /// escapes base64.
     Unescaped(Vec<u8>),
-}
-
-impl Contents {
-    /// Parses the bytes of a file.
-    pub fn of(bytes: Zeroizing<Vec<u8>>) -> Result<Self, EnvelopeError> {
-        Ok(Self::with_identity(bytes)?.0)
-    }
-
-    /// Like [`Contents::of`], and also returns the identity of an unencrypted state, so that
-    /// encrypting it needs no second parse.
-    #[doc(hidden)]
-    pub fn with_identity(
-        mut bytes: Zeroizing<Vec<u8>>,
-    ) -> Result<(Self, Option<Identity>), EnvelopeError> {
-        if bytes.trim_ascii().is_empty() {
-            return Err(EnvelopeError::Empty);
-        }
-        if bytes.starts_with("\u{feff}".as_bytes()) {
-            return Err(EnvelopeError::ByteOrderMark);
-        }
-        if let [0xff, 0xfe, _, 0, ..]
-        | [0xfe, 0xff, 0, ..]
-        | [b'{', 0, _, 0, ..]
-        | [0, b'{', 0, ..] = bytes[..]
-        {
-            return Err(EnvelopeError::Utf16);
-        }
-        let parsed = (!is_plan(&bytes)).then(|| parse(&bytes)).transpose()?;
-        let mut bytes = std::mem::take(&mut *bytes);
-        let (identity, metadata, data) = match parsed {
-            None => return Ok((Self::Plain(Kind::Plan, Secret::new(bytes)), None)),
-            Some(Parsed::State(identity)) => {
-                return Ok((Self::Plain(Kind::State, Secret::new(bytes)), Some(identity)));
-            }
-            Some(Parsed::Envelope {
-                identity,
-                metadata,
-                data,
-            }) => (identity, metadata, data),
-        };
-        let decoded = match data {
-            EncodedData::InFile(range) => {
-                encoding::decode_in_place(&mut bytes, range).map(|()| bytes)
-            }
-            EncodedData::Unescaped(text) => STANDARD.decode(text).ok(),
-        };
-        let envelope = Envelope {
-            identity,
-            metadata,
-            encrypted_data: decoded.ok_or_else(|| not_base64("encrypted_data"))?,
-        };
-        Ok((Self::Encrypted(envelope), None))
-    }
-}
-
-impl Identity {
-    /// Reads the serial and lineage of an unencrypted state.
-    ///
-    /// # Errors
-    /// [`EnvelopeError::Content`] if it is not a JSON object, or a field has the wrong type.
-    pub(crate) fn of_state(plaintext: &[u8]) -> Result<Self, EnvelopeError> {
-        let identity =
-            Document::read(plaintext).and_then(|document| document.into_state(plaintext));
-        identity.map_err(|_| EnvelopeError::Content(Kind::State))
-    }
-}
-
-/// Whether a file contains only an encrypted state or plan. An envelope counts as unencrypted if it
-/// also has plaintext state fields, or its data is too short to hold a nonce and a tag. This needs
-/// no key, and authenticates nothing.
-pub fn is_encrypted(bytes: Zeroizing<Vec<u8>>) -> Result<bool, EnvelopeError> {
-    match Contents::of(bytes) {
-        Ok(Contents::Plain(..)) | Err(EnvelopeError::Mixed) => Ok(false),
-        Ok(Contents::Encrypted(envelope)) => Ok(!envelope.is_hollow()),
-        Err(error) => Err(error),
-    }
-}
-
-/// Whether an envelope that OpenTofu accepts has a field that OpenTofu does not write. That includes
-/// a duplicate, and another spelling of a name.
-pub(crate) fn has_added_fields(bytes: &[u8]) -> bool {
-    // A file ends early while `tofu` writes it.
-    Document::read(bytes).map_or_else(|error| !error.is_eof(), |it| it.has_other_fields)
 }
 
 fn parse(bytes: &[u8]) -> Result<Parsed, EnvelopeError> {

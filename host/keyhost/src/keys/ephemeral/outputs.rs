@@ -5,7 +5,7 @@ use keyhost_sandbox::plugins::ephemeral_resource::{Opened, Part};
 use keyhost_secrets::secret::Secret;
 use serde_json::{Map, Value};
 
-use crate::keys::key_provider::secret_strings::SecretStrings;
+use crate::keys::key_provider::graph::secret_strings::SecretStrings;
 
 /// The outputs of an open resource.
 #[derive(Clone, Debug, Default)]

@@ -31,7 +31,7 @@ fn try_lock_description(file: &File) -> bool {
     // SAFETY: the descriptor is open, and `lock` outlives the call.
     let result = unsafe { libc::fcntl(file.as_raw_fd(), libc::F_OFD_SETLK, &raw const lock) };
     // The ordinary lock reports the same conflicts, and stands in where these locks are missing.
-    result == 0 || super::locked::try_lock_shared(file)
+    result == 0 || super::try_lock_shared(file)
 }
 
 #[cfg(all(test, target_os = "linux"))]

@@ -16,22 +16,22 @@ use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::threads;
 use serde_json::json;
 
-use super::block::InputReader;
-use super::derived::DerivedKeys;
+use super::graph::block::InputReader;
+use super::graph::derived::DerivedKeys;
+use super::graph::weakness::{KeyError, Weakness};
 use super::graph::{DerivationGraph, Input, KeyHandle};
 use super::metadata::StoredMetadata;
 use super::provider::{Provider, Request, Response, Trust};
-use super::weakness::{KeyError, Weakness};
 use crate::error::{Error, Result};
 
 /// How many independent providers are called in parallel. Each may wait for a remote service.
 const MAXIMUM_THREADS: usize = 8;
 
 /// One block of a chain.
-pub(super) struct Node<'a> {
-    pub(super) address: Address,
-    pub(super) metadata_key: String,
-    pub(super) provider: Arc<dyn Provider + 'a>,
+pub(crate) struct Node<'a> {
+    pub(crate) address: Address,
+    pub(crate) metadata_key: String,
+    pub(crate) provider: Arc<dyn Provider + 'a>,
     pub(super) descriptor: Arc<Descriptor>,
     /// The attributes from which the key is derived.
     pub(super) decoded: Decoded,
@@ -39,7 +39,7 @@ pub(super) struct Node<'a> {
 
 impl Node<'_> {
     /// Whether the block contributes a secret of its own, besides the keys of other providers.
-    pub(super) fn adds_secret(&self) -> bool {
+    pub(crate) fn adds_secret(&self) -> bool {
         let Decoded { secrets, keys, .. } = &self.decoded;
         keys.is_empty() || !secrets.is_empty() || self.references().count() < keys.len()
     }
@@ -56,7 +56,7 @@ impl Node<'_> {
 }
 
 /// A provider and every provider that it refers to.
-pub(super) struct Chain<'a> {
+pub(crate) struct Chain<'a> {
     config: &'a Config,
     root: Address,
     /// The nodes, grouped so that each refers only to nodes of earlier levels.
@@ -71,7 +71,7 @@ pub(super) enum Strength {
 }
 
 /// The derivation graph of a chain's key.
-pub(super) struct Evaluation {
+pub(crate) struct Evaluation {
     root: Address,
     pub(super) graph: DerivationGraph,
     keys: BTreeMap<Address, KeyHandle>,
@@ -120,7 +120,7 @@ impl<'a> Chain<'a> {
         })
     }
 
-    pub(super) fn nodes(&self) -> impl Iterator<Item = &Node<'a>> {
+    pub(crate) fn nodes(&self) -> impl Iterator<Item = &Node<'a>> {
         self.levels.iter().flatten()
     }
 

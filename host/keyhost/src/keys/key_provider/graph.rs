@@ -2,18 +2,29 @@
 //! components apply to them. A component only requests these operations, as a `Recipe`.
 //! Only this graph applies them to the bytes of secrets.
 
-mod explain;
-pub(crate) mod outline;
+pub(crate) mod block;
+pub(crate) mod derived;
+pub(crate) mod secret_strings;
+mod sources;
+pub(crate) mod weakness;
 
 use std::collections::BTreeSet;
 
+use keyhost_policy::limits::with_commas;
 use keyhost_sandbox::derivation::Key;
 use keyhost_sandbox::recipe::{Operation, Recipe};
-use keyhost_secrets::crypto::kdf::Kdf;
+use keyhost_secrets::crypto::encoding;
+use keyhost_secrets::crypto::kdf::{Algorithm, Kdf};
 use keyhost_secrets::secret::Secret;
+use keyhost_secrets::sha256::Digest;
+use keyhost_secrets::shown_text;
 
-use super::sources::Sources;
-use super::weakness::{MINIMUM_LENGTH, Weakness, stretches};
+use derived::{DerivedKeys, Job};
+use sources::Sources;
+use weakness::{KeyError, MINIMUM_LENGTH, Weakness, stretches};
+
+/// The maximum number of entries in a description, since a component can nest operations deeply.
+const MAXIMUM_EXPLAINED_ENTRIES: u32 = 200;
 
 /// A handle to a key: the index of its entry in a [`DerivationGraph`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,21 +36,21 @@ pub(crate) type Input = (String, KeyHandle);
 /// A chain's secrets and the keys derived from them. Entries refer only to earlier entries.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct DerivationGraph {
-    pub(super) entries: Vec<Entry>,
+    entries: Vec<Entry>,
     /// Whether the salts come from stored metadata.
     is_stored: bool,
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Entry {
-    pub(super) origin: Origin,
+struct Entry {
+    origin: Origin,
     /// Why the key may not encrypt new data, or `None` if it may.
     weakness: Option<Weakness>,
     sources: Sources,
 }
 
 #[derive(Clone, Debug)]
-pub(super) enum Origin {
+enum Origin {
     /// A key from the configuration or a native provider, and its description.
     Given(Secret, String),
     /// A passphrase and its description. Only PBKDF2 and Argon2id accept it as input.
@@ -244,6 +255,239 @@ impl DerivationGraph {
         } = self.entries[key.0].clone();
         self.add(origin, weakness, sources)
     }
+
+    /// Computes a key, or returns a passphrase, for a component that has the `secrets` grant.
+    pub(crate) fn reveal(&self, key: KeyHandle, derived: &DerivedKeys) -> Result<Secret, KeyError> {
+        match &self.entries[key.0].origin {
+            Origin::Passphrase(text, _) => Ok(text.clone()),
+            _ => self.compute_key(key, derived),
+        }
+    }
+
+    /// Computes a key and its dependencies. Independent derivations run in parallel.
+    pub(crate) fn compute_key(
+        &self,
+        target: KeyHandle,
+        derived: &DerivedKeys,
+    ) -> Result<Secret, KeyError> {
+        let mut computed = Computed(vec![None; self.entries.len()]);
+        for level in self.levels(target) {
+            let mut derivations = Vec::new();
+            let mut jobs = Vec::new();
+            for entry in &level {
+                if let Origin::Derived(password, derivation) = &self.entries[*entry].origin {
+                    jobs.push(self.job(*password, derivation, &computed)?);
+                    derivations.push(*entry);
+                }
+            }
+            for (entry, key) in derivations.into_iter().zip(derived.derive(&jobs)?) {
+                computed.0[entry] = Some(key);
+            }
+            for entry in level {
+                computed.0[entry] = match &self.entries[entry].origin {
+                    Origin::Given(key, _) | Origin::Concealed(key) => Some(key.clone()),
+                    Origin::Xor(a, b) => Some(xor(computed.key(*a)?, computed.key(*b)?)?),
+                    Origin::Passphrase(..) | Origin::Derived(..) => continue,
+                };
+            }
+        }
+        computed.key(target.0).cloned()
+    }
+
+    /// Groups the graph indices of the key `target` and of its dependencies into levels, each in
+    /// index order. A derivation depends only on earlier levels, but an XOR may also depend on its
+    /// own level.
+    fn levels(&self, target: KeyHandle) -> Vec<Vec<usize>> {
+        let inputs = |entry: usize| match self.entries[entry].origin {
+            Origin::Derived(password, _) => vec![password],
+            Origin::Xor(a, b) => vec![a, b],
+            _ => Vec::new(),
+        };
+        let mut needed = vec![false; target.0 + 1];
+        needed[target.0] = true;
+        for entry in (0..needed.len()).rev() {
+            if needed[entry] {
+                inputs(entry).iter().for_each(|input| needed[*input] = true);
+            }
+        }
+        let mut level_of = vec![0; needed.len()];
+        let mut levels: Vec<Vec<usize>> = Vec::new();
+        for entry in (0..needed.len()).filter(|entry| needed[*entry]) {
+            let input_level = inputs(entry).into_iter().map(|input| level_of[input]).max();
+            let is_derived = matches!(self.entries[entry].origin, Origin::Derived(..));
+            let level = input_level.unwrap_or(0) + usize::from(is_derived);
+            level_of[entry] = level;
+            levels.resize_with(levels.len().max(level + 1), Vec::new);
+            levels[level].push(entry);
+        }
+        levels
+    }
+
+    fn job(&self, password: usize, kdf: &Kdf, computed: &Computed) -> Result<Job, KeyError> {
+        let password = match &self.entries[password].origin {
+            Origin::Passphrase(text, _) if stretches(kdf) => text,
+            _ => computed.key(password)?,
+        };
+        if password.len() < MINIMUM_LENGTH {
+            return Err(KeyError::Password(password.len()));
+        }
+        Ok((kdf.clone(), password.clone()))
+    }
+
+    /// Describes a key's derivation for the user.
+    pub(crate) fn explain(&self, key: KeyHandle) -> String {
+        self.explain_entry(key.0, &mut { MAXIMUM_EXPLAINED_ENTRIES })
+    }
+
+    fn explain_entry(&self, entry: usize, budget: &mut u32) -> String {
+        let Some(remaining) = budget.checked_sub(1) else {
+            return "…".to_owned();
+        };
+        *budget = remaining;
+        match &self.entries[entry].origin {
+            Origin::Given(_, name) | Origin::Passphrase(_, name) => name.clone(),
+            Origin::Concealed(_) => "bytes that the component chose".to_owned(),
+            Origin::Xor(a, b) => format!(
+                "the XOR of {} and {}",
+                self.explain_entry(*a, budget),
+                self.explain_entry(*b, budget)
+            ),
+            Origin::Derived(input, kdf) => {
+                let input = self.explain_entry(*input, budget);
+                format!("{}, of {input}", describe(&kdf.algorithm))
+            }
+        }
+    }
+
+    /// Describes a key precisely enough to compare it with another without deriving either.
+    pub(crate) fn outline(&self, key: KeyHandle) -> Outline {
+        let (mut summaries, mut work) = (Vec::<Summary>::new(), 0_u64);
+        let mut size = size_of_val(&self.entries[..]);
+        for entry in &self.entries {
+            summaries.push(match &entry.origin {
+                Origin::Given(secret, _)
+                | Origin::Passphrase(secret, _)
+                | Origin::Concealed(secret) => Summary {
+                    digest: *Digest::of(secret.expose()).as_bytes(),
+                    length: secret.len(),
+                    has_chosen_bytes: matches!(entry.origin, Origin::Concealed(_)),
+                    meets_minimums: secret.len() >= MINIMUM_LENGTH,
+                    unequal_lengths: None,
+                },
+                Origin::Derived(input, kdf) => {
+                    let input = summaries[*input];
+                    let text = format!("{:?} {kdf:?}", input.digest);
+                    let weakness = Weakness::of(kdf, true).or(Weakness::of_rounding(kdf));
+                    work = work.saturating_add(kdf.work());
+                    size += kdf.size();
+                    Summary {
+                        digest: *Digest::of(text.as_bytes()).as_bytes(),
+                        length: kdf.length as usize,
+                        meets_minimums: input.meets_minimums && weakness.is_none(),
+                        ..input
+                    }
+                }
+                Origin::Xor(a, b) => {
+                    let (a, b) = (summaries[*a], summaries[*b]);
+                    Summary {
+                        // The order of the operands changes neither the key nor its digest.
+                        digest: std::array::from_fn(|index| a.digest[index] ^ b.digest[index]),
+                        length: a.length,
+                        has_chosen_bytes: a.has_chosen_bytes || b.has_chosen_bytes,
+                        meets_minimums: a.meets_minimums && b.meets_minimums,
+                        unequal_lengths: (a.unequal_lengths.or(b.unequal_lengths))
+                            .or((a.length != b.length).then_some((a.length, b.length))),
+                    }
+                }
+            });
+        }
+        let summary = summaries[key.0];
+        Outline {
+            digest: Digest::of(&summary.digest),
+            length: summary.length,
+            derivations: self.derivations(key).into_iter().cloned().collect(),
+            has_chosen_bytes: summary.has_chosen_bytes,
+            meets_minimums: summary.meets_minimums,
+            unequal_lengths: summary.unequal_lengths,
+            work,
+            size,
+        }
+    }
+}
+
+/// The keys computed so far, indexed by graph entry.
+struct Computed(Vec<Option<Secret>>);
+
+impl Computed {
+    /// Returns the key of an entry. Dependencies are computed first, so an entry without a key must
+    /// be a passphrase, which cannot be used as a key.
+    fn key(&self, entry: usize) -> Result<&Secret, KeyError> {
+        self.0[entry].as_ref().ok_or(KeyError::Passphrase)
+    }
+}
+
+fn xor(a: &Secret, b: &Secret) -> Result<Secret, KeyError> {
+    let combined = encoding::xor(a, b).map_err(|_| KeyError::Lengths(a.len(), b.len()))?;
+    if a == b {
+        return Err(KeyError::Zeros);
+    }
+    Ok(combined)
+}
+
+fn describe(algorithm: &Algorithm) -> String {
+    match algorithm {
+        Algorithm::Pbkdf2 { iterations, hash } => {
+            let iterations = with_commas((*iterations).into());
+            format!("PBKDF2-{}, {iterations} iterations", hash.name())
+        }
+        Algorithm::Argon2id {
+            memory_kib,
+            iterations,
+            parallelism,
+        } => {
+            let memory = with_commas((*memory_kib).into());
+            format!("Argon2id, {memory} KiB, t={iterations}, p={parallelism}")
+        }
+        Algorithm::Hkdf { info, hash } => {
+            let info = shown_text::sanitize(&String::from_utf8_lossy(info));
+            format!("HKDF-{}, info {info:?}", hash.name())
+        }
+        other => format!("{other:?}"),
+    }
+}
+
+/// The outline of a key that is derived from test secrets. Its digest would allow fast guesses of a
+/// real passphrase.
+#[doc(hidden)]
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Outline {
+    /// Equal for keys with the same secrets and derivations.
+    pub digest: Digest,
+    /// The length of the key, in bytes.
+    pub length: usize,
+    /// The derivations that the key depends on.
+    pub derivations: Vec<Kdf>,
+    /// Whether the key depends on bytes that the component chose.
+    pub has_chosen_bytes: bool,
+    /// Whether every cost and length is sufficient for new data.
+    pub meets_minimums: bool,
+    /// The lengths of two keys that are combined although they differ, so that there is no key.
+    pub unequal_lengths: Option<(usize, usize)>,
+    /// The cost of every derivation that the component requested, in PBKDF2 iterations.
+    pub work: u64,
+    /// The approximate memory that those derivations hold, in bytes.
+    pub size: usize,
+}
+
+/// What [`Outline`] needs to know about each entry of the graph.
+#[derive(Clone, Copy)]
+struct Summary {
+    digest: [u8; 32],
+    length: usize,
+    has_chosen_bytes: bool,
+    meets_minimums: bool,
+    unequal_lengths: Option<(usize, usize)>,
 }
 
 #[cfg(test)]

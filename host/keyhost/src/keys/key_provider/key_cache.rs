@@ -6,14 +6,14 @@ use std::sync::{Arc, Mutex};
 use keyhost_config::reference::Address;
 use keyhost_secrets::sha256::Digest;
 
-use super::cache::{Cache, lock};
 use super::chain::Node;
-use super::derived::DerivedKeys;
-use super::disclosure::Disclosed;
+use super::checks::disclosure::Disclosed;
+use super::graph::derived::DerivedKeys;
 use super::metadata::StoredMetadata;
 use super::output::Output;
 use super::provider::Response;
 use crate::error::{Error, Result};
+use crate::keys::cache::{Cache, lock};
 
 /// The keys that were derived, unwrapped or generated so far.
 #[derive(Default)]

@@ -14,13 +14,10 @@ use keyhost_config::reference::Address;
 use keyhost_secrets::message::Explain;
 use serde_json::Value;
 
-use super::cache::Cache;
-use super::native::NativeProvider;
-use super::providers::KeyProviders;
+use super::KeyProviders;
+use super::provider::native::NativeProvider;
 use crate::error::Error;
-
-#[cfg(test)]
-mod tests;
+use crate::keys::cache::Cache;
 
 /// The longest version that is shown, in bytes. Oracle's, which are OCIDs, have over 100.
 const MAXIMUM_LENGTH: usize = 255;
@@ -77,7 +74,7 @@ fn transit_version(ciphertext: &str) -> Option<String> {
 
 /// Why a stored version was not compared with the current one.
 #[derive(Clone, Debug, thiserror::Error)]
-pub(super) enum Unchecked {
+pub(crate) enum Unchecked {
     #[error("it does not record its key version")]
     Unrecorded,
     #[error("this configuration does not have the block")]
@@ -113,29 +110,27 @@ impl From<Error> for Unchecked {
 pub(crate) struct CurrentVersions(Arc<Cache<String, Result<String, Unchecked>>>);
 
 impl CurrentVersions {
-    pub(super) fn get(&self, provider: Arc<NativeProvider>) -> Result<String, Unchecked> {
+    pub(crate) fn get(&self, provider: Arc<NativeProvider>) -> Result<String, Unchecked> {
         let service = provider.inner.service();
         (self.0).get_or_try_insert(&service, || Ok::<_, Unchecked>(ask(provider)))?
     }
 }
 
-impl KeyProviders<'_> {
-    /// The provider of a KMS block, unless using it could prompt the user.
-    pub(super) fn silent_provider(
-        &self,
-        address: &Address,
-    ) -> Result<Arc<NativeProvider>, Unchecked> {
-        let configured = || self.blocks.configured_native(address);
-        if let Some(provider) = configured().filter(|it| it.has_answered.load(Ordering::Relaxed)) {
-            return Ok(provider);
-        }
-        if self.config.runs_command(address) {
-            return Err(Unchecked::MayPrompt);
-        }
-        self.node(address)?;
-        let provider = configured().filter(|provider| !provider.inner.may_prompt());
-        provider.ok_or(Unchecked::MayPrompt)
+/// The provider of a KMS block, unless using it could prompt the user.
+pub(crate) fn silent_provider(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+) -> Result<Arc<NativeProvider>, Unchecked> {
+    let configured = || providers.blocks.configured_native(address);
+    if let Some(provider) = configured().filter(|it| it.has_answered.load(Ordering::Relaxed)) {
+        return Ok(provider);
     }
+    if providers.config.runs_command(address) {
+        return Err(Unchecked::MayPrompt);
+    }
+    providers.node(address)?;
+    let provider = configured().filter(|provider| !provider.inner.may_prompt());
+    provider.ok_or(Unchecked::MayPrompt)
 }
 
 fn ask(provider: Arc<NativeProvider>) -> Result<String, Unchecked> {
@@ -159,3 +154,6 @@ fn version_of_new_key(provider: &NativeProvider) -> Result<String, Unchecked> {
     let new = (provider.inner.new_key()).map_err(|error| Unchecked::failed(&error))?;
     (KeyVersion::of(&new.metadata).recorded()).ok_or(Unchecked::Unnamed)
 }
+
+#[cfg(test)]
+mod tests;

@@ -7,7 +7,7 @@ use keyhost_secrets::message::{Explain, Message, message};
 use serde_json::Value;
 use serde_json::value::RawValue;
 
-use super::weakness::{MINIMUM_ITERATIONS, Weakness};
+use super::graph::weakness::{MINIMUM_ITERATIONS, Weakness};
 
 /// Stored metadata by metadata key: a provider's address, or its `encrypted_metadata_alias`. Each
 /// value is JSON, preserved byte for byte.
@@ -203,7 +203,7 @@ fn with_native_limits(
 }
 
 /// The metadata stored under `key`.
-pub(super) fn require<'a>(key: &str, stored: &'a StoredMetadata) -> Result<&'a str, MetadataError> {
+pub(crate) fn require<'a>(key: &str, stored: &'a StoredMetadata) -> Result<&'a str, MetadataError> {
     let text = stored.get(key).ok_or_else(|| MetadataError::Missing {
         key: key.to_owned(),
         found: stored.keys().cloned().collect(),

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use keyhost_config::reference::Address;
 use keyhost_config::source::ConfigError;
 
+use super::KeyProviders;
 use super::chain::{Chain, Strength};
 use super::metadata::StoredMetadata;
 use super::provider::Request;
-use super::providers::KeyProviders;
 use super::resolve::Implementation;
 
 /// Derives and caches the key for `guess`, the metadata that a later request is expected to have.

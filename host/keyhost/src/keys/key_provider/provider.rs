@@ -1,5 +1,9 @@
 //! The interface through which a chain calls every key provider, sandboxed or native.
 
+pub(super) mod component;
+pub(crate) mod external;
+pub(super) mod native;
+
 use keyhost_sandbox::derivation::Key;
 use keyhost_sandbox::recipe::Recipe;
 use keyhost_secrets::secret::Secret;
@@ -18,7 +22,7 @@ pub(crate) enum Request<'a> {
 }
 
 /// A configured `key_provider` block.
-pub(super) trait Provider: Send + Sync {
+pub(crate) trait Provider: Send + Sync {
     /// Handles a request. `inputs` are the block's secrets and the keys that it refers to.
     fn provide(
         &self,
@@ -79,20 +83,20 @@ pub(crate) enum Trust {
 }
 
 /// A provider's response.
-pub(super) struct Response {
-    pub(super) key: ProvidedKey,
+pub(crate) struct Response {
+    pub(crate) key: ProvidedKey,
     /// The metadata to store, if the provider keeps any.
-    pub(super) metadata: Option<String>,
+    pub(crate) metadata: Option<String>,
 }
 
 /// A key, or the instructions to compute it.
-pub(super) enum ProvidedKey {
+pub(crate) enum ProvidedKey {
     Bytes { key: Secret, description: String },
     Recipe { recipe: Recipe, key: Key },
 }
 
 impl ProvidedKey {
-    pub(super) fn add_to(
+    pub(crate) fn add_to(
         &self,
         graph: &mut DerivationGraph,
         inputs: &[Input],
@@ -108,7 +112,7 @@ impl ProvidedKey {
 
     /// Whether this key is small enough to cache. A hostile component's recipe can take many
     /// megabytes.
-    pub(super) fn is_small(&self) -> bool {
+    pub(crate) fn is_small(&self) -> bool {
         !matches!(self, Self::Recipe { recipe, .. } if recipe.size() > 16 << 10)
     }
 }

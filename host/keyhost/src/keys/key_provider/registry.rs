@@ -7,7 +7,7 @@ use std::sync::Arc;
 use keyhost_native::{KeyProvider, Prompter, Result, Settings};
 use keyhost_policy::descriptor::{Attribute, Descriptor};
 
-use super::team;
+use crate::keys::team;
 
 /// Native key provider types by name. The default holds the built-in ones.
 ///

@@ -11,16 +11,16 @@ use keyhost_policy::descriptor::Descriptor;
 use keyhost_policy::kind::PluginKind;
 use serde_json::{Map, Value};
 
-use super::cache::Cache;
 use super::chain::Node;
-use super::component::{CheckedBlocks, ComponentProvider};
-use super::native::NativeProvider;
 use super::provider::Provider;
+use super::provider::component::{CheckedBlocks, ComponentProvider};
+use super::provider::native::NativeProvider;
 use super::registry::{ProviderType, Registry};
-use super::team::error::TeamError;
 use crate::built_in;
 use crate::error::{Error, Result};
+use crate::keys::cache::Cache;
 use crate::keys::loaded::{Components, Loaded};
+use crate::keys::team::error::TeamError;
 
 /// The implementation of a block's type.
 pub(crate) enum Implementation {
@@ -30,7 +30,7 @@ pub(crate) enum Implementation {
 
 /// The blocks of one configuration: the type of each, and the providers that are loaded so far.
 pub(crate) struct ProviderBlocks<'a> {
-    pub(super) config: &'a Config,
+    pub(crate) config: &'a Config,
     pub(crate) components: Components<'a>,
     pub(super) registry: Registry,
     natives: Cache<Address, Arc<NativeProvider>>,
@@ -85,7 +85,7 @@ impl<'a> ProviderBlocks<'a> {
     }
 
     /// Whether a block derives its key locally, without any request.
-    pub(super) fn is_offline(&self, address: &Address) -> bool {
+    pub(crate) fn is_offline(&self, address: &Address) -> bool {
         let component = || self.config.component(address);
         self.derives_keys(address) && component().is_ok_and(|it| it.grants.network.is_empty())
     }
@@ -206,7 +206,7 @@ impl<'a> ProviderBlocks<'a> {
     }
 
     /// Evaluates the block of a native provider.
-    pub(super) fn settings(&self, address: &Address, native: &ProviderType) -> Result<Settings> {
+    pub(crate) fn settings(&self, address: &Address, native: &ProviderType) -> Result<Settings> {
         let decoded = self.config.decode(address, &native.descriptor)?;
         if let Some((name, _)) = decoded.keys.first() {
             let message = format!("{address} is native, and cannot take another provider's key");

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use keyhost_config::reference::Address;
 use serde_json::Value;
 
-use super::providers::KeyProviders;
+use super::KeyProviders;
 
 /// A server, namespace or account that a provider takes from the environment.
 pub(crate) struct Setting {
@@ -92,79 +92,83 @@ pub(crate) struct Selection<'a> {
     pub(crate) settings: Vec<(Address, &'static Setting)>,
 }
 
-impl<'a> KeyProviders<'a> {
-    /// The inputs of these providers, and of those that they take keys from. A team key does not
-    /// depend on its members.
-    pub(crate) fn selection(&self, addresses: &[Address]) -> Selection<'a> {
-        let (config, mut selection) = (self.config, Selection::default());
-        let chains = addresses.iter().flat_map(|it| config.providers_behind(it));
-        for address in BTreeSet::from_iter(chains) {
-            let (attributes, settings) = self.selectors(&address);
-            let selects = |name: &str| attributes.is_empty() || attributes.contains(&name);
-            (selection.variables).extend(config.variables_of(&address, selects));
-            let is_replaced = |it: &Setting| it.attributes.iter().any(|it| self.sets(&address, it));
-            let settings = settings.iter().filter(|it| !is_replaced(it));
-            (selection.settings).extend(settings.map(|it| (address.clone(), it)));
+/// The inputs of these providers, and of those that they take keys from. A team key does not
+/// depend on its members.
+pub(crate) fn of<'a>(providers: &KeyProviders<'a>, addresses: &[Address]) -> Selection<'a> {
+    let (config, mut selection) = (providers.config, Selection::default());
+    let chains = addresses.iter().flat_map(|it| config.providers_behind(it));
+    for address in BTreeSet::from_iter(chains) {
+        let (attributes, settings) = selectors(providers, &address);
+        let selects = |name: &str| attributes.is_empty() || attributes.contains(&name);
+        (selection.variables).extend(config.variables_of(&address, selects));
+        let is_replaced =
+            |it: &Setting| it.attributes.iter().any(|it| sets(providers, &address, it));
+        let settings = settings.iter().filter(|it| !is_replaced(it));
+        (selection.settings).extend(settings.map(|it| (address.clone(), it)));
+    }
+    selection
+}
+
+/// Names the providers of a key, with the key file or the service of each that has one.
+pub(crate) fn describe(providers: &KeyProviders<'_>, address: &Address) -> String {
+    let chain = providers.config.providers_behind(address).into_iter();
+    let describe = |address: Address| {
+        let node = (!providers.blocks.derives_keys(&address)).then(|| providers.node(&address));
+        let service = node.and_then(Result::ok).map(|it| it.provider.service());
+        match service.filter(|it| !it.is_empty() && address.kind() != "external") {
+            Some(service) => format!("{address} ({service})"),
+            None => address.to_string(),
         }
-        selection
-    }
+    };
+    Vec::from_iter(chain.map(describe)).join(" and ")
+}
 
-    /// Names the providers of a key, with the key file or the service of each that has one.
-    pub(crate) fn describe(&self, address: &Address) -> String {
-        let chain = self.config.providers_behind(address).into_iter();
-        let describe = |address: Address| {
-            let node = (!self.blocks.derives_keys(&address)).then(|| self.node(&address));
-            let service = node.and_then(Result::ok).map(|it| it.provider.service());
-            match service.filter(|it| !it.is_empty() && address.kind() != "external") {
-                Some(service) => format!("{address} ({service})"),
-                None => address.to_string(),
-            }
-        };
-        Vec::from_iter(chain.map(describe)).join(" and ")
-    }
-
-    /// The attributes that name a block's key, as opposed to its credentials, and the settings that
-    /// the name is relative to. If no attribute is listed, all of them count.
-    fn selectors(&self, address: &Address) -> (&'static [&'static str], &'static [Setting]) {
-        let component = self.config.component(address);
-        let is_alias = |id: Value| id.as_str().is_some_and(|id| id.starts_with("alias/"));
-        match address.kind() {
-            _ if component.is_ok_and(|it| it.official.is_none()) => (&[], &[]),
-            "age" => (&["recipients", "recipients_file"], &[]),
-            "aws_kms"
-                if self
-                    .plain_value(address, "kms_key_id")
-                    .is_some_and(is_alias) =>
-            {
-                (&[], AWS_ALIAS)
-            }
-            "aws_kms" => (&["kms_key_id", "encryption_context"], &[]),
-            "azure_vault" => (&["vault_uri", "vault_key_name"], &[]),
-            "gcp_kms" => (
-                &["kms_encryption_key", "additional_authenticated_data"],
-                &[],
-            ),
-            "openbao" => (
-                &["address", "namespace", "transit_engine_path", "key_name"],
-                OPENBAO,
-            ),
-            "team" => (&["file"], &[]),
-            _ => (&[], &[]),
+/// The attributes that name a block's key, as opposed to its credentials, and the settings that
+/// the name is relative to. If no attribute is listed, all of them count.
+fn selectors(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+) -> (&'static [&'static str], &'static [Setting]) {
+    let component = providers.config.component(address);
+    let is_alias = |id: Value| id.as_str().is_some_and(|id| id.starts_with("alias/"));
+    match address.kind() {
+        _ if component.is_ok_and(|it| it.official.is_none()) => (&[], &[]),
+        "age" => (&["recipients", "recipients_file"], &[]),
+        "aws_kms" if plain_value(providers, address, "kms_key_id").is_some_and(is_alias) => {
+            (&[], AWS_ALIAS)
         }
+        "aws_kms" => (&["kms_key_id", "encryption_context"], &[]),
+        "azure_vault" => (&["vault_uri", "vault_key_name"], &[]),
+        "gcp_kms" => (
+            &["kms_encryption_key", "additional_authenticated_data"],
+            &[],
+        ),
+        "openbao" => (
+            &["address", "namespace", "transit_engine_path", "key_name"],
+            OPENBAO,
+        ),
+        "team" => (&["file"], &[]),
+        _ => (&[], &[]),
     }
+}
 
-    /// The value of an attribute that is not secret. An invalid block fails when it is used.
-    pub(crate) fn plain_value(&self, address: &Address, name: &str) -> Option<Value> {
-        self.blocks.plain_attributes(address).ok()?.remove(name)
-    }
+/// The value of an attribute that is not secret. An invalid block fails when it is used.
+pub(crate) fn plain_value(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+    name: &str,
+) -> Option<Value> {
+    providers
+        .blocks
+        .plain_attributes(address)
+        .ok()?
+        .remove(name)
+}
 
-    fn sets(&self, address: &Address, name: &str) -> bool {
-        // The empty namespace is the root. Any other empty attribute counts as unset.
-        match name {
-            "namespace" => self
-                .plain_value(address, name)
-                .is_some_and(|it| it.is_string()),
-            _ => self.config.has_value(address, name),
-        }
+fn sets(providers: &KeyProviders<'_>, address: &Address, name: &str) -> bool {
+    // The empty namespace is the root. Any other empty attribute counts as unset.
+    match name {
+        "namespace" => plain_value(providers, address, name).is_some_and(|it| it.is_string()),
+        _ => providers.config.has_value(address, name),
     }
 }

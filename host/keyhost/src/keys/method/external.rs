@@ -4,18 +4,21 @@
 //! <https://opentofu.org/docs/language/state/encryption/#external-experimental-1>
 
 mod request;
-mod response;
 
+use std::borrow::Cow;
 use std::process::Command;
 use std::time::Duration;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use keyhost_config::method::ExternalMethod;
 use keyhost_secrets::secret::Secret;
+use serde::Deserialize;
+use zeroize::Zeroizing;
 
-use super::keys::NewKey;
-use crate::keys::key_provider::external::program::TIMEOUT;
+use super::NewKey;
+use crate::keys::program::{Protocol, TIMEOUT};
 use request::Request;
-use response::PROTOCOL;
 
 /// The absolute limit on a response, in bytes.
 const MAXIMUM_RESPONSE_SIZE: usize = 1 << 30;
@@ -26,6 +29,12 @@ const MAXIMUM_EXPANSION: usize = 64;
 /// The response size that is allowed in addition to [`MAXIMUM_EXPANSION`] times the input, in
 /// bytes.
 const BASE_RESPONSE_SIZE: usize = 64 << 20;
+
+const PROTOCOL: Protocol<Secret> = Protocol {
+    name: "method",
+    magic: "OpenTofu-External-Encryption-Method",
+    parse_body,
+};
 
 /// Encrypts with a program, then decrypts the result as a check. Returns `None` if the plaintext
 /// does not round-trip.
@@ -77,6 +86,31 @@ fn run_with_timeout(
     let request = Request::new(key, payload);
     let response = PROTOCOL.call(command.args(&words[1..]), request, timeout, maximum);
     response.map_err(|error| error.to_string())
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Body<'a> {
+    /// A missing payload counts as empty, as it does in OpenTofu's Go implementation.
+    #[serde(default, borrow)]
+    payload: Option<Cow<'a, str>>,
+}
+
+fn parse_body(body: &[u8]) -> Result<Secret, &'static str> {
+    let body: Option<Body<'_>> = serde_json::from_slice(body)
+        .map_err(|_| "expected a JSON object containing only `payload` after the header")?;
+    let payload = body.and_then(|body| body.payload);
+    let payload = match payload.unwrap_or_default() {
+        Cow::Borrowed(text) => STANDARD.decode(text),
+        // The string had JSON escapes, typically the line breaks of wrapped base64.
+        Cow::Owned(text) => {
+            let mut text = Zeroizing::new(text);
+            text.retain(|character| !matches!(character, '\r' | '\n'));
+            STANDARD.decode(text.as_bytes())
+        }
+    };
+    let payload = payload.map_err(|_| "`payload` is not standard base64 with padding")?;
+    Ok(Secret::new(payload))
 }
 
 #[cfg(test)]

@@ -7,10 +7,10 @@ use serde_json::Value;
 use crate::error::Result;
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::{Purpose, StoredMetadata};
-use crate::keys::key_provider::team::error::TeamError;
-use crate::keys::key_provider::team::{self, Team};
 use crate::keys::readers::Readers;
 use crate::keys::recovery;
+use crate::keys::team::error::TeamError;
+use crate::keys::team::{self, Team};
 
 /// The key derivation settings to compare. Decryption takes them from the metadata, so it succeeds
 /// even if the configuration has changed them.

@@ -6,9 +6,10 @@ use keyhost_secrets::secret::Secret;
 use serde_json::json;
 
 use super::*;
+use crate::kms::credentials::scheme::Scheme;
+use crate::kms::fuzzing;
 use crate::kms::interface::{Current, First};
-use crate::kms::scheme::Scheme;
-use crate::kms::{body, fuzzing};
+use crate::kms::protocol::body;
 
 fn description(changes: Value) -> Value {
     let mut description = json!({

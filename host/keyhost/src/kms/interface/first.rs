@@ -9,11 +9,12 @@ use keyhost_sandbox::plugins::error::CallError;
 use serde_json::Value;
 
 use super::{Interface, StoredParts};
+use crate::kms::attributes;
+use crate::kms::credentials::login;
+use crate::kms::credentials::scheme::Scheme;
 use crate::kms::description::either;
-use crate::kms::endpoints::Endpoints;
+use crate::kms::description::endpoints::Endpoints;
 use crate::kms::error::{Error, Rule};
-use crate::kms::scheme::Scheme;
-use crate::kms::{attributes, login};
 
 /// The only key fields. A component may use the names of the others for ordinary fields.
 const KEY_FIELDS: [&str; 3] = ["plaintext", "value", "data"];

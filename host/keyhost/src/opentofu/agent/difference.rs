@@ -9,9 +9,9 @@ use keyhost_config::origin::Origin;
 use keyhost_config::reference::Address;
 use keyhost_secrets::message::{Message, message};
 
+use crate::keys::cache::lock;
 use crate::keys::key_provider::KeyProviders;
-use crate::keys::key_provider::cache::lock;
-use crate::keys::key_provider::selection::Setting;
+use crate::keys::key_provider::selection::{self, Setting};
 use crate::opentofu::unit::command_line::CommandLine;
 use crate::opentofu::unit::environment::Environment;
 
@@ -59,7 +59,7 @@ impl<'a> Comparison<'a> {
     /// Describes each input of these providers that differs, with advice. No value is shown, because
     /// a passphrase need not be marked as sensitive.
     pub(crate) fn differences(&self, tofu: Tofu<'_>, addresses: &[Address]) -> Vec<Message> {
-        let selection = self.providers.selection(addresses);
+        let selection = selection::of(self.providers, addresses);
         let variables = (selection.variables.iter()).filter_map(|name| self.variable(tofu, name));
         let mut settings = selection.settings.iter();
         let setting = settings.find_map(|(address, setting)| self.setting(address, setting));

@@ -10,7 +10,7 @@ use keyhost_secrets::message::Message;
 use keyhost_secrets::secret::Secret;
 
 use crate::error::{Result, failure};
-use crate::keys::key_provider::cache::lock;
+use crate::keys::cache::lock;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::state::fields::Fields;
 use crate::opentofu::unit::caller::Caller;

@@ -15,7 +15,7 @@ use keyhost_secrets::threads::cores;
 use super::Agent;
 use super::invocation::Invocation;
 use super::session::Session;
-use crate::keys::key_provider::cache::lock;
+use crate::keys::cache::lock;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::prefetch::{prefetch, prefetchable};
 use crate::opentofu::unit::caller::Caller;

@@ -11,7 +11,6 @@ use std::os::unix::net::UnixListener;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
-use base64::Engine;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::file;
 use keyhost_secrets::message::{Explain, Message, message};

@@ -11,7 +11,7 @@ use super::locate::{self, Located};
 use super::users::{SelectedFile, Use};
 use super::{Entry, Gap, Inventory, Location, Skipped, Verdict};
 use crate::error::Result;
-use crate::keys::key_provider::cache::lock;
+use crate::keys::cache::lock;
 use crate::opentofu::paths::{canonical, identity};
 use crate::opentofu::runner::terragrunt::Outputs;
 use crate::opentofu::unit::UnitError;

@@ -4,8 +4,8 @@ use std::path::Path;
 
 use keyhost_config::target::{NamedMethod, TargetName};
 
-use crate::keys::key_provider::team::TeamBlock;
 use crate::keys::migration::{Migration, OtherMethod};
+use crate::keys::team::TeamBlock;
 use crate::opentofu::agent::relatives::relatives_among;
 use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::paths::{canonical, directory_of};

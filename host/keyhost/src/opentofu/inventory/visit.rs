@@ -14,7 +14,7 @@ use keyhost_secrets::threads;
 use super::users::{SelectedFile, Use};
 use super::{Entry, Gap, Inventory, Location, Verdict};
 use crate::error::{Error, Result};
-use crate::keys::key_provider::cache::lock;
+use crate::keys::cache::lock;
 use crate::opentofu::runner::Runner;
 use crate::opentofu::runner::error::TofuError;
 use crate::opentofu::runner::module::Module;

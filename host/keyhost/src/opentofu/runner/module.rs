@@ -24,7 +24,7 @@ use super::scratch::{OVERRIDE_FILE, Scratch, make_absolute};
 use super::variables::variables_file;
 use super::{Launch, Runner};
 use crate::error::{Error, Result};
-use crate::keys::key_provider::cache::lock;
+use crate::keys::cache::lock;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::migration::{Migration, OtherMethod};
 use crate::opentofu::agent::BackendType;

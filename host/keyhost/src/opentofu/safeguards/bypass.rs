@@ -15,7 +15,7 @@ use serde_json::Value;
 
 use super::{diagnosis, guard, plaintext};
 use crate::error::Result;
-use crate::keys::key_provider::cache::lock;
+use crate::keys::cache::lock;
 use crate::keys::migration::Migration;
 use crate::opentofu::agent::Agent;
 use crate::opentofu::agent::invocation::{Invocation, Mode};

@@ -14,8 +14,8 @@ use keyhost_secrets::message::message;
 use keyhost_secrets::{file, shown_text};
 
 use super::{guard, plaintext};
+use crate::keys::cache::lock;
 use crate::keys::envelope::Contents;
-use crate::keys::key_provider::cache::lock;
 use crate::keys::migration::{Migration, OtherMethod};
 use crate::opentofu::agent::Agent;
 use crate::opentofu::agent::invocation::Invocation;

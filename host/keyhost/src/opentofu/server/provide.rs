@@ -15,9 +15,10 @@ use super::checks::{check_backend, check_own_block};
 use super::decrypt::other_key;
 use super::request::Resolved;
 use crate::error::{Error, Result, failure, plain_failure};
+use crate::keys::cache::lock;
 use crate::keys::decision::Key;
-use crate::keys::key_provider::cache::lock;
 use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::keys::team::require_own_access;
 use crate::opentofu::agent::journal::EventKind;
 use crate::opentofu::agent::protocol::{Call, Decryption, HexKey, Keys, Response, Role};
 use crate::opentofu::agent::readers::{check_readers, check_saved_plan, warn_about_readers};
@@ -104,7 +105,7 @@ pub(super) fn provide(
                 || call.plaintext.is_migration
                 || call.keys == Keys::WithParents;
             if *target == TargetName::State && has_other_readers {
-                session.providers().require_own_access(&address)?;
+                require_own_access(session.providers(), &address)?;
             }
             if unit.may_use_other_location(caller) {
                 check_saved_plan(session.providers(), target, stored.as_ref(), &new.metadata)?;

@@ -16,10 +16,10 @@ use serde::de::IgnoredAny;
 
 use super::Server;
 use crate::error::Result;
+use crate::keys::cache::lock;
 use crate::keys::key_provider::KeyProviders;
-use crate::keys::key_provider::cache::lock;
 use crate::keys::key_provider::key_version::CurrentVersions;
-use crate::keys::key_provider::selection::BAO_NAMESPACE;
+use crate::keys::key_provider::selection::{self, BAO_NAMESPACE};
 use crate::keys::migration::Migration;
 use crate::opentofu::agent::difference::{Comparison, effective};
 use crate::opentofu::agent::protocol::{Call, Role};
@@ -176,7 +176,7 @@ fn log_selection(agent: &Agent, unit: &Unit, providers: &KeyProviders<'_>, addre
     let note = |text: String| log.decision(&shown(unit.site.source()), &text);
     let (config, workspace) = (shown(&unit.loaded.path), &unit.workspace);
     note(format!("configuration {config}, workspace {workspace}"));
-    let selection = providers.selection(addresses);
+    let selection = selection::of(providers, addresses);
     for name in selection.variables {
         if let Some(origin) = providers.config.variable_origin(name) {
             note(format!("var.{name} is from {origin}"));
@@ -188,7 +188,10 @@ fn log_selection(agent: &Agent, unit: &Unit, providers: &KeyProviders<'_>, addre
         }
     }
     for address in addresses {
-        note(format!("the key is from {}", providers.describe(address)));
+        note(format!(
+            "the key is from {}",
+            selection::describe(providers, address)
+        ));
     }
 }
 
@@ -340,7 +343,7 @@ fn lost_namespace(
     chains
         .filter(|it| it.kind() == "openbao")
         .find_map(|address| {
-            let own = providers.plain_value(&address, "namespace")?;
+            let own = selection::plain_value(providers, &address, "namespace")?;
             (own.as_str()?.trim_end_matches('/') != theirs).then(|| {
                 message!(
                     "OpenTofu's openbao provider has no `namespace`",

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::iter;
 
 use crate::keys::file::Warning;
-use crate::keys::key_provider::team::contents::{Contents, Holder};
+use crate::keys::team::contents::Contents;
+use crate::keys::team::member::Holder;
 
 /// The result of a command that may change the key file.
 #[non_exhaustive]

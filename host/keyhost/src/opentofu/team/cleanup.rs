@@ -10,8 +10,8 @@ use keyhost_secrets::shown_text::sanitize;
 use super::TeamKey;
 use super::setup::recipients;
 use crate::error::Result;
-use crate::keys::key_provider::team::file::KeyFile;
 use crate::keys::state::fallbacks::{self, Obsolete};
+use crate::keys::team::file::KeyFile;
 
 /// A configuration without its forgeable fallbacks: the fallback methods that accept data from
 /// outside the team.

@@ -11,14 +11,13 @@ use super::changes::Outcome;
 use super::{TeamKey, history};
 use crate::error::{Error, Result};
 use crate::keys::file::{self, Access, LockedFile, Warning};
-use crate::keys::key_provider::team::contents::{Contents, Holder, Member, NamedKey, Removal};
-use crate::keys::key_provider::team::copies;
-use crate::keys::key_provider::team::error::{TeamError, refused};
-use crate::keys::key_provider::team::file::{KeyFile, MAXIMUM_SIZE, format, unreadable};
-use crate::keys::key_provider::team::member::describe_services;
-use crate::keys::key_provider::team::metadata::GenerationRef;
-use crate::keys::key_provider::team::secrets::{self, Secrets};
-use crate::keys::key_provider::team::unlock::Effort;
+use crate::keys::team::contents::{Contents, Removal};
+use crate::keys::team::error::{TeamError, refused};
+use crate::keys::team::file::{KeyFile, MAXIMUM_SIZE, format, unreadable};
+use crate::keys::team::member::{Holder, Member, NamedKey, describe_services};
+use crate::keys::team::metadata::GenerationRef;
+use crate::keys::team::secrets::{self, Secrets};
+use crate::keys::team::{Effort, copies};
 use crate::opentofu::paths::canonical;
 
 /// Keeps other `keyhost team` commands from writing the file.

@@ -12,9 +12,10 @@ use super::changes::{self, Outcome};
 use super::draft::Draft;
 use super::new_member::{Candidate, NewMember, refuse_shared_names};
 use crate::error::Result;
-use crate::keys::key_provider::team::contents::{Contents, Holder, Member, NamedKey};
-use crate::keys::key_provider::team::error::refused;
-use crate::keys::key_provider::team::{recovery, replaced};
+use crate::keys::team::contents::Contents;
+use crate::keys::team::error::refused;
+use crate::keys::team::member::{Holder, Member, NamedKey};
+use crate::keys::team::{recovery, replaced};
 
 impl TeamKey<'_> {
     /// Creates the file. The keys of the `recovery` block become recovery keys too. An existing

@@ -6,9 +6,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::keys::key_provider::team::contents::{Generation, Removal};
-use crate::keys::key_provider::team::metadata::{GenerationRef, Id};
-use crate::keys::key_provider::team::notes::Notes;
+use crate::keys::team::contents::{Generation, Removal};
+use crate::keys::team::metadata::{GenerationRef, Id};
+use crate::keys::team::notes::Notes;
 
 /// The generations that the holders who were removed in `removal` cannot have known. They are
 /// assumed to know all others. The last of `all` must be the current one.

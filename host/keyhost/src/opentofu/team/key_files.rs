@@ -11,8 +11,8 @@ use keyhost_secrets::message::{Explain, Message};
 use memchr::memmem;
 
 use crate::error::Error;
-use crate::keys::key_provider::team::copies;
-use crate::keys::key_provider::team::file::HEADER;
+use crate::keys::team::copies;
+use crate::keys::team::file::HEADER;
 use crate::opentofu::paths::{canonical, resolved};
 use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::lookup::Lookup;

@@ -11,9 +11,10 @@ use super::changes::{self, Outcome};
 use super::draft::Draft;
 use super::remove::{Confirm, confirm_revoked};
 use crate::error::{Error, Result};
-use crate::keys::key_provider::team::contents::{Contents, Generation, Member};
-use crate::keys::key_provider::team::error::{TeamError, refused};
-use crate::keys::key_provider::team::file::KeyFile;
+use crate::keys::team::contents::{Contents, Generation};
+use crate::keys::team::error::{TeamError, refused};
+use crate::keys::team::file::KeyFile;
+use crate::keys::team::member::Member;
 use crate::opentofu::git;
 use plan::Plan;
 

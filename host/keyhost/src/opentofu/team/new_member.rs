@@ -11,11 +11,10 @@ use keyhost_secrets::message::{Explain, message};
 use keyhost_secrets::shown_text;
 
 use crate::error::Result;
-use crate::keys::key_provider::team::contents::{
-    Contents, MAXIMUM_NAME_LENGTH, NamedKey, is_name, is_name_character,
-};
-use crate::keys::key_provider::team::error::refused;
-use crate::keys::key_provider::team::keys::Key;
+use crate::keys::team::contents::Contents;
+use crate::keys::team::error::refused;
+use crate::keys::team::keys::Key;
+use crate::keys::team::member::{MAXIMUM_NAME_LENGTH, NamedKey, is_name, is_name_character};
 
 const HELP: &str = "use an ssh-ed25519, ssh-rsa or age public key";
 

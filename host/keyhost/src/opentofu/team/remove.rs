@@ -9,10 +9,10 @@ use super::TeamKey;
 use super::changes::Outcome;
 use super::draft::Draft;
 use crate::error::Result;
-use crate::keys::key_provider::team::contents::{Contents, Holder, Member, Removal};
-use crate::keys::key_provider::team::error::{TeamError, refused};
-use crate::keys::key_provider::team::replaced;
-use crate::keys::key_provider::team::unlock::{Effort, has_private_key};
+use crate::keys::team::contents::{Contents, Removal};
+use crate::keys::team::error::{TeamError, refused};
+use crate::keys::team::member::{Holder, Member};
+use crate::keys::team::{Effort, has_private_key, replaced};
 
 const ASK_ANOTHER: &str = "have a member who stays run this command";
 

@@ -1,7 +1,6 @@
 //! The other configurations that a change of the key file affects.
 
 use std::collections::BTreeSet;
-use std::io::Read;
 use std::iter;
 use std::path::{Path, PathBuf};
 
@@ -14,10 +13,11 @@ use keyhost_secrets::message::message;
 use super::key_files::search;
 use super::{NewMember, TeamKey};
 use crate::error::Result;
-use crate::keys::key_provider::team::contents::{Contents, Holder, Member};
-use crate::keys::key_provider::team::error::refused;
-use crate::keys::key_provider::team::file::KeyFile;
-use crate::keys::key_provider::team::{FILE_NAME, recovery};
+use crate::keys::team::contents::Contents;
+use crate::keys::team::error::refused;
+use crate::keys::team::file::KeyFile;
+use crate::keys::team::member::{Holder, Member};
+use crate::keys::team::{FILE_NAME, recovery};
 use crate::opentofu::paths::{canonical, identity, repository, resolved, shown};
 use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::lookup::Lookup;

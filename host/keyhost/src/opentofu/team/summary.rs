@@ -4,10 +4,10 @@ use serde::Serialize;
 
 use super::TeamKey;
 use crate::error::{Error, Result};
-use crate::keys::key_provider::team::contents::{Holder, NamedKey};
-use crate::keys::key_provider::team::error::TeamError;
-use crate::keys::key_provider::team::file::KeyFile;
-use crate::keys::key_provider::team::unlock::Effort;
+use crate::keys::team::Effort;
+use crate::keys::team::error::TeamError;
+use crate::keys::team::file::KeyFile;
+use crate::keys::team::member::{Holder, NamedKey};
 
 /// The contents of a key file.
 #[derive(Serialize)]

@@ -16,11 +16,12 @@ use tempfile::TempDir;
 
 use super::draft::Draft;
 use super::{NewMember, TeamKey};
-use crate::keys::key_provider::team::contents::{Generation, MAXIMUM_GENERATIONS, Member};
-use crate::keys::key_provider::team::file::{KeyFile, format};
-use crate::keys::key_provider::team::metadata::GenerationRef;
-use crate::keys::key_provider::team::notes::Notes;
-use crate::keys::key_provider::team::secrets;
+use crate::keys::team::contents::{Generation, MAXIMUM_GENERATIONS};
+use crate::keys::team::file::{KeyFile, format};
+use crate::keys::team::member::Member;
+use crate::keys::team::metadata::GenerationRef;
+use crate::keys::team::notes::Notes;
+use crate::keys::team::secrets;
 use crate::{Cache, Config, Inputs, KeyProviders, NoLog};
 
 const CONFIG: &str = r#"encryption {

@@ -7,9 +7,10 @@ use keyhost_secrets::message::message;
 use super::merge::plan::Plan;
 use super::{TeamKey, changes, history};
 use crate::error::Result;
-use crate::keys::key_provider::team::contents::{Contents, Holder};
-use crate::keys::key_provider::team::error::refused;
-use crate::keys::key_provider::team::file::KeyFile;
+use crate::keys::team::contents::Contents;
+use crate::keys::team::error::refused;
+use crate::keys::team::file::KeyFile;
+use crate::keys::team::member::Holder;
 
 /// The maximum number of violations that an error lists.
 const MAXIMUM_CAUSES: usize = 10;

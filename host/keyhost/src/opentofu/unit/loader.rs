@@ -18,7 +18,7 @@ use super::enclosing::Enclosing;
 use super::lookup::Lookup;
 use super::site::StateVariables;
 use crate::error::Result;
-use crate::keys::key_provider::cache::lock;
+use crate::keys::cache::lock;
 use crate::opentofu::paths::identity;
 
 /// A configuration, evaluated with one set of variables.

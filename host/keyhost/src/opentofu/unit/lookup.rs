@@ -21,7 +21,7 @@ use super::site::Module;
 use super::sparse::{self, Omitted};
 use super::tree::{STACK_DIRECTORY, Tree};
 use crate::error::{Error, Result};
-use crate::keys::key_provider::cache::lock;
+use crate::keys::cache::lock;
 use crate::opentofu::paths::{canonical, directory_of, identity, module_name, repository, shown};
 
 /// The source of a working directory.

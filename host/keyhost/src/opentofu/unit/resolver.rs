@@ -17,8 +17,8 @@ use super::site::{Site, StateVariables};
 use super::sparse::data_directory;
 use super::tree::Tree;
 use crate::error::Result;
+use crate::keys::cache::lock;
 use crate::keys::external_key_provider::metadata::unwrap;
-use crate::keys::key_provider::cache::lock;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::opentofu::paths::{canonical, directory_of, identity, repository, shown};
 

@@ -10,7 +10,7 @@ use keyhost_config::lookup::FILE_NAME;
 use keyhost_secrets::file;
 
 use super::error::UnitError;
-use crate::keys::key_provider::cache::lock;
+use crate::keys::cache::lock;
 use crate::opentofu::git;
 use crate::opentofu::paths::repository;
 

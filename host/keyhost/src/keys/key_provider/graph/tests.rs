@@ -3,11 +3,11 @@ use keyhost_secrets::crypto::HashFunction;
 use keyhost_secrets::crypto::kdf::{Algorithm, Kdf};
 use keyhost_secrets::secret::Secret;
 
+use super::derived::DerivedKeys;
+use super::weakness::KeyError;
 use super::{DerivationGraph, KeyHandle, Weakness};
-use crate::keys::key_provider::derived::DerivedKeys;
-use crate::keys::key_provider::disclosure::check_cost;
+use crate::keys::key_provider::checks::disclosure::check_cost;
 use crate::keys::key_provider::metadata::MetadataError;
-use crate::keys::key_provider::weakness::KeyError;
 
 impl DerivationGraph {
     fn add_steps(

@@ -11,8 +11,8 @@ use keyhost_sandbox::derivation::{Made, Step};
 use keyhost_sandbox::recipe::Recipe;
 
 use crate::keys::key_provider::provider::ProvidedKey;
-use crate::keys::key_provider::team::member::describe_services;
 use crate::keys::key_provider::{KeyProvider, NewKey, ProviderError, Registry};
+use crate::keys::team::member::describe_services;
 use crate::{Cache, Config, Inputs, KeyProviders, NoLog, Secret};
 
 const BLOCKS: &str = r#"

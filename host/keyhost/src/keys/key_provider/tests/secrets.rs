@@ -6,10 +6,10 @@ use keyhost_secrets::crypto::HashFunction;
 use keyhost_secrets::crypto::kdf::{Algorithm, Kdf};
 use keyhost_secrets::secret::Secret;
 
-use crate::keys::key_provider::disclosure::Disclosed;
+use crate::keys::key_provider::checks::disclosure::Disclosed;
 use crate::keys::key_provider::graph::DerivationGraph;
+use crate::keys::key_provider::graph::block::read_secrets;
 use crate::keys::key_provider::metadata::MetadataError;
-use crate::keys::key_provider::secret_attribute::read_all;
 
 /// Why the value of a secret attribute is refused, if it is.
 fn problem(kind: AttributeType, value: String) -> Option<String> {
@@ -21,7 +21,7 @@ fn problem(kind: AttributeType, value: String) -> Option<String> {
     };
     let secrets = [("secret".to_owned(), Secret::new(value.into_bytes()))];
     let mut graph = DerivationGraph::default();
-    let keys = read_all(&mut graph, &descriptor, &secrets, str::to_owned);
+    let keys = read_secrets(&mut graph, &descriptor, &secrets, str::to_owned);
     keys.err().map(|(_, problem)| problem)
 }
 

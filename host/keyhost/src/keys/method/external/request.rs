@@ -80,7 +80,7 @@ mod tests {
     use super::{CHUNK_SIZE, Request};
     use keyhost_secrets::secret::Secret;
 
-    fn read_all(mut request: Request<'_>, step: usize) -> String {
+    fn read_secrets(mut request: Request<'_>, step: usize) -> String {
         let mut text = String::new();
         let mut chunk = vec![0; step];
         while let length @ 1.. = request.read(&mut chunk).expect("a chunk") {
@@ -93,11 +93,11 @@ mod tests {
     fn matches_the_request_that_opentofu_sends() {
         let key = Secret::from(&b"key"[..]);
         assert_eq!(
-            read_all(Request::new(Some(&key), b"payload"), 5),
+            read_secrets(Request::new(Some(&key), b"payload"), 5),
             "{\"key\":\"a2V5\",\"payload\":\"cGF5bG9hZA==\"}\n"
         );
         assert_eq!(
-            read_all(Request::new(None, b"payload"), 1_000),
+            read_secrets(Request::new(None, b"payload"), 1_000),
             "{\"payload\":\"cGF5bG9hZA==\"}\n"
         );
     }
@@ -105,7 +105,7 @@ mod tests {
     #[test]
     fn only_the_last_chunk_is_padded() {
         let payload = vec![255; CHUNK_SIZE * 2 + 1];
-        let text = read_all(Request::new(None, &payload), 10_000);
+        let text = read_secrets(Request::new(None, &payload), 10_000);
         let encoded = text.len() - "{\"payload\":\"\"}\n".len();
         assert_eq!(encoded, (CHUNK_SIZE * 2 + 1).div_ceil(3) * 4);
         assert_eq!(text.find('='), Some(text.len() - 5));

@@ -6,10 +6,11 @@ use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text;
 
 use crate::error::Result;
-use crate::keys::key_provider::team::contents::{Contents, Holder, ProviderKey, Removal};
-use crate::keys::key_provider::team::error::refused;
-use crate::keys::key_provider::team::metadata::Id;
 use crate::keys::readers::{Readers, Recipient};
+use crate::keys::team::contents::{Contents, Removal};
+use crate::keys::team::error::refused;
+use crate::keys::team::member::{Holder, ProviderKey};
+use crate::keys::team::metadata::Id;
 use crate::opentofu::team::history;
 
 /// The default name of a key from a `recovery` block, which says nothing about its owner.

@@ -7,9 +7,9 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::plan::covers;
-use crate::keys::key_provider::team::contents::{Contents, Generation, Removal};
-use crate::keys::key_provider::team::metadata::{GenerationRef, Id};
-use crate::keys::key_provider::team::notes::Notes;
+use crate::keys::team::contents::{Contents, Generation, Removal};
+use crate::keys::team::metadata::{GenerationRef, Id};
+use crate::keys::team::notes::Notes;
 use crate::opentofu::team::history;
 
 /// A generation that has to be retired, because a removed holder may know it.

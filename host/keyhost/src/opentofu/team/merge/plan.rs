@@ -6,7 +6,8 @@
 use std::cmp::Reverse;
 
 use super::generations::{self, Exposure};
-use crate::keys::key_provider::team::contents::{Contents, Holder, Member, Removal};
+use crate::keys::team::contents::{Contents, Removal};
+use crate::keys::team::member::{Holder, Member};
 
 /// The result of a merge, and what has to be checked before it is written.
 pub(crate) struct Plan {

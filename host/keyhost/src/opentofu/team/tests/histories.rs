@@ -16,9 +16,10 @@ use std::sync::LazyLock;
 
 use age::x25519::Identity;
 
-use crate::keys::key_provider::team::contents::{Contents, NamedKey};
-use crate::keys::key_provider::team::keys::Key;
-use crate::keys::key_provider::team::metadata::Id;
+use crate::keys::team::contents::Contents;
+use crate::keys::team::keys::Key;
+use crate::keys::team::member::NamedKey;
+use crate::keys::team::metadata::Id;
 
 const PROVIDERS: [&str; 2] = ["key_provider.static.ci", "key_provider.static.job"];
 

@@ -7,7 +7,7 @@ use std::path::Path;
 use tempfile::TempDir;
 
 use super::{BOB, SAFE, with_providers, with_team};
-use crate::keys::key_provider::team::file::KeyFile;
+use crate::keys::team::file::KeyFile;
 use crate::opentofu::team::{NewMember, TeamKey};
 
 const OLD: &str = "00112233445566778899aabbccddeeff";

@@ -15,10 +15,10 @@ use tempfile::TempDir;
 
 use super::{Change, Credentials, KEYS, Layer, PROVIDERS, Version, Who, index_of};
 use crate::keys::key_provider::metadata::{Purpose, StoredMetadata};
-use crate::keys::key_provider::team::contents::{Holder, Member};
-use crate::keys::key_provider::team::file::KeyFile;
-use crate::keys::key_provider::team::metadata::Id;
-use crate::keys::key_provider::team::unlock::Effort;
+use crate::keys::team::Effort;
+use crate::keys::team::file::KeyFile;
+use crate::keys::team::member::{Holder, Member};
+use crate::keys::team::metadata::Id;
 use crate::opentofu::team::{NewMember, TeamKey};
 use crate::{Cache, Config, Inputs, KeyProviders, NoLog};
 

@@ -2,9 +2,10 @@
 //! passphrase and a counter.
 
 use super::{Change, Credentials, Layer, PROVIDERS, Version, Who, index_of, named_key};
-use crate::keys::key_provider::team::contents::{Contents, Holder, Member, ProviderKey, Removal};
-use crate::keys::key_provider::team::metadata::GenerationRef;
-use crate::keys::key_provider::team::notes::Notes;
+use crate::keys::team::contents::{Contents, Removal};
+use crate::keys::team::member::{Holder, Member, ProviderKey};
+use crate::keys::team::metadata::GenerationRef;
+use crate::keys::team::notes::Notes;
 use crate::opentofu::team::merge::plan::Plan;
 use crate::opentofu::team::{history, verify};
 

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Version, Who};
-use crate::keys::key_provider::team::metadata::Id;
+use crate::keys::team::metadata::Id;
 
 #[derive(Clone)]
 struct Removal {

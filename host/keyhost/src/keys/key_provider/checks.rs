@@ -1,0 +1,6 @@
+//! Checks that prevent lockouts, and that keep passphrases hard to guess.
+
+pub(crate) mod confirm;
+pub(super) mod disclosure;
+pub(super) mod passphrase;
+pub(crate) mod round_trip;

@@ -1,0 +1,110 @@
+//! Recognizes passphrases that are probably not what the user meant.
+
+use keyhost_config::Config;
+use keyhost_config::reference::Address;
+use keyhost_policy::descriptor::AttributeType;
+use keyhost_secrets::message::message;
+use keyhost_secrets::shown_text::is_invisible;
+
+use crate::error::Result;
+use crate::keys::key_provider::KeyProviders;
+use crate::keys::key_provider::chain::Chain;
+
+/// Prefixes of secret references that another tool should have resolved, each with that tool's
+/// name.
+const REFERENCES: [(&str, &str); 5] = [
+    ("op://", "`op run` or `op read`"),
+    ("keeper://", "`ksm exec`"),
+    ("ref+vault://", "`vals`"),
+    ("ENC[AES256_GCM,", "`sops exec-env`"),
+    ("${{", "GitHub Actions"),
+];
+
+/// Warns once per passphrase about whitespace or invisible characters that are probably unintended.
+/// They are not trimmed, because existing keys depend on them.
+pub(crate) fn warn_about_stray_bytes(providers: &KeyProviders<'_>, chain: &Chain<'_>) {
+    for (address, name, value) in passphrases(chain) {
+        if let Some(problem) = stray_bytes(value)
+            && providers.user.is_new_warning(format!("{address}.{name}"))
+        {
+            let message = message!(
+                "`{name}` {problem}, which becomes part of the key",
+                help = "supply only the passphrase itself; data that is already encrypted still needs the exact old value, as a fallback"
+            );
+            providers
+                .blocks
+                .components
+                .log
+                .warn(&address.to_string(), &message.to_string());
+        }
+    }
+}
+
+pub(crate) fn refuse_references(config: &Config, chain: &Chain<'_>) -> Result<()> {
+    for (address, name, value) in passphrases(chain) {
+        // `docker run --env-file` keeps the quotes around a value, so look past an opening quote.
+        let value = value.trim_start().trim_start_matches(['"', '\'']);
+        if let Some((prefix, tool)) = REFERENCES
+            .iter()
+            .find(|(prefix, _)| value.starts_with(prefix))
+        {
+            let message = format!(
+                "`{name}` is an unresolved {prefix}… reference, which cannot encrypt new data"
+            );
+            let help = format!(
+                "resolve it with {tool}; if data is already encrypted with the reference, keep that in a fallback method"
+            );
+            return Err(config
+                .attribute_error(address, name, message)
+                .help(help)
+                .into());
+        }
+    }
+    Ok(())
+}
+
+/// The block, name and value of every passphrase attribute.
+fn passphrases<'a>(chain: &'a Chain<'_>) -> impl Iterator<Item = (&'a Address, &'a str, &'a str)> {
+    chain.nodes().flat_map(|node| {
+        node.decoded
+            .secrets
+            .iter()
+            .filter_map(move |(name, value)| {
+                let is_passphrase =
+                    node.descriptor.attribute(name)?.kind == AttributeType::Passphrase;
+                is_passphrase.then_some((
+                    &node.address,
+                    name.as_str(),
+                    str::from_utf8(value.expose()).ok()?,
+                ))
+            })
+    })
+}
+
+fn stray_bytes(value: &str) -> Option<&'static str> {
+    let problems = [
+        (
+            value.trim().contains('\n'),
+            "has more than one line (such as the notes of a `pass` entry)",
+        ),
+        (value.starts_with(['\r', '\n']), "starts with a blank line"),
+        (value.ends_with('\n'), "ends with a newline or blank line"),
+        (value.contains('\r'), "contains a carriage return (CR)"),
+        (
+            value.starts_with('\u{feff}'),
+            "starts with a byte order mark",
+        ),
+        (
+            value.starts_with(char::is_whitespace),
+            "starts with whitespace",
+        ),
+        (value.ends_with(char::is_whitespace), "ends with whitespace"),
+        (
+            value.contains(is_invisible),
+            "contains a no-break space or another invisible character",
+        ),
+    ];
+    problems
+        .into_iter()
+        .find_map(|(applies, problem)| applies.then_some(problem))
+}

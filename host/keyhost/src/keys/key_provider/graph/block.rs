@@ -1,0 +1,169 @@
+//! A component's configuration block, with its secrets moved into a derivation graph.
+
+use std::sync::Arc;
+
+use keyhost_config::Config;
+use keyhost_config::decode::{Decoded, KeySource};
+use keyhost_config::reference::Address;
+use keyhost_policy::descriptor::{AttributeType, Descriptor};
+use keyhost_sandbox::call_state::Reveal;
+use keyhost_sandbox::plugins::component::{Component, Given};
+use keyhost_sandbox::plugins::error::CallError;
+use keyhost_sandbox::plugins::key_provider::KeyResponse;
+use keyhost_sandbox::recipe::RevealKey;
+use keyhost_secrets::crypto::encoding;
+use keyhost_secrets::secret::Secret;
+use serde_json::{Map, Value};
+
+use super::derived::DerivedKeys;
+use super::weakness::{KeyError, MINIMUM_LENGTH};
+use super::{DerivationGraph, Input, KeyHandle};
+use crate::error::{Error, Result};
+use crate::keys::key_provider::provider::Request;
+
+/// The longest key, in bytes.
+const MAXIMUM_KEY_LENGTH: usize = 1 << 10;
+
+/// A component's block, after the host has extracted its secrets.
+#[derive(Clone, Default)]
+pub(crate) struct Block {
+    /// The attributes that the component sees.
+    pub(crate) attributes: Map<String, Value>,
+    /// The secret attributes and keys, which the component receives only as handles.
+    pub(crate) keys: Vec<Input>,
+}
+
+impl Block {
+    /// The arguments of a call to the component.
+    pub(crate) fn given(&self, component: &Component, graph: &DerivationGraph) -> Given {
+        let reveal = self.reveal_callback(component, graph);
+        Given {
+            attributes: self.attributes.clone(),
+            keys: self.keys.iter().map(|(name, _)| name.clone()).collect(),
+            reveal: reveal
+                .map(|reveal| -> Reveal { Arc::new(move |made, key| reveal(&made.into(), key)) }),
+        }
+    }
+
+    /// Requests a new key, or the key of stored data, from a key provider component.
+    pub(crate) fn provide(
+        &self,
+        component: &Component,
+        graph: &DerivationGraph,
+        is_new: bool,
+        metadata: Option<&str>,
+    ) -> std::result::Result<KeyResponse, CallError> {
+        let reveal = self.reveal_callback(component, graph);
+        component.provide_recipe(&self.given(component, graph), reveal, is_new, metadata)
+    }
+
+    /// A callback that computes keys during a call, if the component has the `secrets` grant.
+    fn reveal_callback(&self, component: &Component, graph: &DerivationGraph) -> Option<RevealKey> {
+        let graph = component.grants().secrets.then(|| graph.clone())?;
+        let inputs: Vec<_> = self.keys.iter().map(|(_, key)| *key).collect();
+        let derived = DerivedKeys::default();
+        Some(Arc::new(move |recipe, key| {
+            let mut graph = graph.clone();
+            let keys = graph.add_recipe(recipe, &inputs);
+            Ok(graph.reveal(keys[key.index()], &derived)?)
+        }))
+    }
+}
+
+/// Moves the secrets and keys of one block into a derivation graph.
+pub(crate) struct InputReader<'a> {
+    pub(crate) config: &'a Config,
+    pub(crate) address: &'a Address,
+    pub(crate) descriptor: &'a Descriptor,
+    pub(crate) request: Request<'a>,
+    /// Whether another block refers to this one. If so, the description of each input includes this
+    /// block's address.
+    pub(crate) is_nested: bool,
+}
+
+impl InputReader<'_> {
+    /// Adds the block's secrets and keys to `graph`, and returns their handles by attribute name.
+    /// `resolve` returns the key of a provider that the block refers to.
+    pub(crate) fn read(
+        &self,
+        decoded: &Decoded,
+        graph: &mut DerivationGraph,
+        resolve: impl Fn(&Address, &mut DerivationGraph) -> Result<KeyHandle>,
+    ) -> Result<Vec<Input>> {
+        let describe = |name: &str| match self.is_nested {
+            true => format!("`{name}` of {}", self.address),
+            false => format!("`{name}`"),
+        };
+        let inputs = read_secrets(graph, self.descriptor, &decoded.secrets, describe);
+        let mut inputs = inputs.map_err(|(name, problem)| {
+            let message = format!("the attribute \"{name}\" {problem}");
+            self.config.attribute_error(self.address, &name, message)
+        })?;
+        for (name, source) in &decoded.keys {
+            let key = match source {
+                KeySource::Provider(address) => resolve(address, graph)?,
+                KeySource::Literal(pair) => {
+                    let key = match self.request {
+                        Request::New => Some(&pair.encryption_key),
+                        Request::Stored(_) => pair.decryption_key.as_ref(),
+                    };
+                    let key = key.ok_or_else(|| Error::Key {
+                        address: self.address.clone(),
+                        cause: KeyError::NoDecryptionKey,
+                    })?;
+                    graph.add_key(key.clone(), describe(name))
+                }
+            };
+            inputs.push((name.clone(), key));
+        }
+        Ok(inputs)
+    }
+}
+
+/// Reads the secrets of a block. `describe` returns an attribute's name for messages. An error
+/// holds the attribute's name and the problem, but no part of the value. Components receive only
+/// handles to the secrets.
+pub(crate) fn read_secrets(
+    graph: &mut DerivationGraph,
+    descriptor: &Descriptor,
+    secrets: &[(String, Secret)],
+    describe: impl Fn(&str) -> String,
+) -> std::result::Result<Vec<(String, KeyHandle)>, (String, String)> {
+    let mut keys = Vec::new();
+    for (name, text) in secrets {
+        let Some(attribute) = descriptor.attribute(name) else {
+            continue;
+        };
+        let key = read_secret(graph, attribute.kind, text, describe(name));
+        keys.push((
+            name.clone(),
+            key.map_err(|problem| (name.clone(), problem))?,
+        ));
+    }
+    Ok(keys)
+}
+
+fn read_secret(
+    graph: &mut DerivationGraph,
+    kind: AttributeType,
+    text: &Secret,
+    name: String,
+) -> std::result::Result<KeyHandle, String> {
+    if kind == AttributeType::Passphrase {
+        if text.is_empty() {
+            return Err("is empty".to_owned());
+        }
+        if text.len() < MINIMUM_LENGTH {
+            return Err(format!("must be at least {MINIMUM_LENGTH} bytes"));
+        }
+        return Ok(graph.add_passphrase(text.clone(), name));
+    }
+    let key = encoding::decode_hex(text).map_err(|error| format!("is not hexadecimal: {error}"))?;
+    match key.len() {
+        0 => Err("is empty".to_owned()),
+        length if length > MAXIMUM_KEY_LENGTH => {
+            Err(format!("is longer than {MAXIMUM_KEY_LENGTH} bytes"))
+        }
+        _ => Ok(graph.add_key(key, name)),
+    }
+}

@@ -1,0 +1,140 @@
+//! Computes a component's secret output strings from the keys in its derivation graph.
+
+use keyhost_sandbox::derivation::{Key, Made, Text, TextStep};
+use keyhost_secrets::crypto::encoding::{Encoding, encode};
+use keyhost_secrets::crypto::{mac, random};
+use keyhost_secrets::secret::Secret;
+
+use super::derived::DerivedKeys;
+use super::weakness::KeyError;
+use super::{DerivationGraph, KeyHandle};
+
+/// The secret strings of one call. Each is computed on demand.
+pub(crate) struct SecretStrings {
+    graph: DerivationGraph,
+    /// The secrets of the block, by attribute.
+    inputs: Vec<(String, KeyHandle)>,
+    /// The key that each step of `made` produces.
+    keys: Vec<KeyHandle>,
+    made: Made,
+    /// The type of the block. It is part of the HKDF info, so that different types get different
+    /// subkeys.
+    kind: String,
+    /// Whether the component has the `choose_keys` grant, which allows weak keys.
+    chooses_keys: bool,
+}
+
+impl SecretStrings {
+    /// Adds the steps that a component recorded in `made` to the graph that holds its `inputs`.
+    pub(crate) fn new(
+        mut graph: DerivationGraph,
+        inputs: Vec<(String, KeyHandle)>,
+        made: Made,
+        kind: &str,
+        chooses_keys: bool,
+    ) -> Self {
+        let keys: Vec<_> = inputs.iter().map(|(_, key)| *key).collect();
+        Self {
+            keys: graph.add_recipe(&(&made).into(), &keys),
+            graph,
+            inputs,
+            made,
+            kind: kind.to_owned(),
+            chooses_keys,
+        }
+    }
+
+    /// Computes one secret string.
+    pub(crate) fn compute(&self, text: Text) -> Result<Secret, KeyError> {
+        let encode_bytes =
+            |bytes: Vec<u8>, encoding: Encoding| encode(&Secret::new(bytes), encoding);
+        Ok(match &self.made.texts[text.index()] {
+            TextStep::Concealed(number) => self.made.concealed[*number].clone(),
+            TextStep::Random { length, encoding } => {
+                encode_bytes(random::bytes(*length as usize)?, *encoding)
+            }
+            TextStep::Hmac {
+                key,
+                message,
+                hash,
+                encoding,
+            } => {
+                let key = self.key(*key)?;
+                let (needed, found) = (hash.output_length(), key.len());
+                if found < needed {
+                    return Err(KeyError::Hmac { needed, found });
+                }
+                encode_bytes(mac::hmac(&key, message, *hash)?, *encoding)
+            }
+            TextStep::Hkdf {
+                key,
+                info,
+                length,
+                encoding,
+            } => {
+                let info = [b"keyhost ", self.kind.as_bytes(), b" 1\0", info].concat();
+                encode(
+                    &mac::hkdf(&self.key(*key)?, &info, *length as usize)?,
+                    *encoding,
+                )
+            }
+        })
+    }
+
+    /// Computes a key. Without `choose_keys`, it must be strong and depend on every input.
+    fn key(&self, key: Key) -> Result<Secret, KeyError> {
+        let key = self.keys[key.index()];
+        let weakness = self.graph.weakness(key);
+        match weakness.or_else(|| self.graph.missing_input_weakness(key, &self.inputs)) {
+            Some(weakness) if !self.chooses_keys => Err(KeyError::Weak(weakness)),
+            _ => self.graph.compute_key(key, &DerivedKeys::default()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use keyhost_sandbox::derivation::{Made, Step};
+    use keyhost_secrets::secret::Secret;
+
+    use super::{DerivationGraph, KeyError, SecretStrings};
+    use crate::keys::key_provider::graph::weakness::Weakness;
+
+    /// Without this rule, a component could ignore the secret inputs and derive the string from an
+    /// input whose value is public.
+    #[test]
+    fn a_secret_string_depends_on_every_secret_of_its_block() {
+        let mut graph = DerivationGraph::default();
+        let key = |byte| Secret::new(vec![byte; 32]);
+        let inputs = [
+            ("one".to_owned(), graph.add_key(key(1), "`one`".to_owned())),
+            (
+                "other".to_owned(),
+                graph.add_key(key(2), "`other`".to_owned()),
+            ),
+        ];
+        let mut made = Made::default();
+        let [one, other] = [0, 1].map(|number| made.add(Step::Given(number)));
+        let both = made.add(Step::Xor(one, other));
+        let strings = SecretStrings::new(graph, inputs.to_vec(), made, "session", false);
+        let missing = KeyError::Weak(Weakness::Without("other".to_owned()));
+        assert_eq!(strings.key(one), Err(missing));
+        assert_eq!(strings.key(both).map(|key| key.len()), Ok(32));
+    }
+
+    #[test]
+    fn the_choose_keys_grant_allows_a_secret_string_from_a_concealed_key() {
+        let concealed = Secret::new(vec![7; 32]);
+        for (chooses_keys, expected) in [
+            (false, Err(KeyError::Weak(Weakness::Concealed))),
+            (true, Ok(concealed.clone())),
+        ] {
+            let mut made = Made::default();
+            made.concealed.push(concealed.clone());
+            let key = made.add(Step::Concealed(0));
+            let graph = DerivationGraph::default();
+            let strings = SecretStrings::new(graph, Vec::new(), made, "session", chooses_keys);
+            assert_eq!(strings.key(key), expected);
+        }
+    }
+}

@@ -1,0 +1,367 @@
+//! The `team` key provider. Each data key is derived from a secret in a committed file, where that
+//! secret is encrypted for each member. `docs/formats.md` specifies the file and the metadata.
+
+pub(crate) mod contents;
+pub(crate) mod copies;
+pub(crate) mod error;
+pub(crate) mod file;
+pub(crate) mod keys;
+pub(crate) mod member;
+pub(crate) mod metadata;
+pub(crate) mod notes;
+pub(crate) mod recovery;
+pub(crate) mod replaced;
+pub(crate) mod secrets;
+pub(crate) mod trace;
+pub(crate) mod versions;
+
+mod provider;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex};
+
+use keyhost_config::reference::Address;
+use keyhost_native::Error::Metadata;
+use keyhost_policy::descriptor::{Attribute, AttributeType};
+use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::secret::Secret;
+use keyhost_secrets::shown_text;
+use serde_json::Value;
+
+use super::cache::{Cache, lock};
+use super::key_provider::KeyProviders;
+use super::key_provider::registry::ProviderType;
+use super::key_provider::resolve::ProviderBlocks;
+use crate::error::Result;
+use error::TeamError;
+use file::KeyFile;
+use keys::PrivateKeys;
+use member::{Holder, Member, ProviderKey, describe_services};
+use metadata::Id;
+use secrets::Secrets;
+
+pub(super) use provider::TeamProvider;
+
+pub(crate) const NAME: &str = "team";
+
+/// The default name of the key file.
+pub(crate) const FILE_NAME: &str = "keyhost.team";
+
+pub(super) fn attributes() -> Vec<Attribute> {
+    let attribute = |name: &str, kind, description: &str| Attribute {
+        default: (name == "file").then(|| FILE_NAME.into()),
+        ..Attribute::optional(name, kind, description)
+    };
+    vec![
+        attribute(
+            "file",
+            AttributeType::String,
+            "The key file that `keyhost team` manages.",
+        ),
+        attribute(
+            "identity",
+            AttributeType::Passphrase,
+            "The age or SSH private key that unlocks the team key.",
+        ),
+        attribute(
+            "identity_file",
+            AttributeType::String,
+            "A file or pipe with the private key; by default a matching key in ~/.ssh.",
+        ),
+    ]
+}
+
+/// The team keys of one configuration.
+#[derive(Default)]
+pub(crate) struct Teams {
+    files: Cache<Address, Arc<Team>>,
+    pub(crate) unlocked: Unlocked,
+    attempts: Mutex<Attempts>,
+    pub(crate) allows_retired: bool,
+}
+
+impl Teams {
+    /// Forgets the failed unlocks, so that the next request tries again and may prompt.
+    pub(crate) fn forget_failures(&self) {
+        lock(&self.attempts).failed.clear();
+    }
+}
+
+/// The team secrets that one user has unlocked. Clones share them. The mutex is held during an
+/// unlock, so that concurrent requests cause one prompt.
+#[derive(Clone, Default)]
+pub struct Unlocked(Arc<Mutex<BTreeMap<Id, Secret>>>);
+
+/// The unlocks that one configuration has tried with its own credentials. Another configuration, or
+/// the same one in another workspace, may have other credentials.
+#[derive(Default)]
+struct Attempts {
+    succeeded: BTreeSet<Id>,
+    failed: BTreeMap<(Id, Address), TeamError>,
+}
+
+/// A `key_provider "team"` block and its key file. The file is not authenticated until it
+/// is unlocked.
+pub(crate) struct Team {
+    pub(crate) block: TeamBlock,
+    pub(crate) file: KeyFile,
+    secrets: Mutex<Option<Arc<Secrets>>>,
+}
+
+impl Team {
+    /// Reads a block's key file, or returns the cached result.
+    pub(crate) fn load(providers: &KeyProviders<'_>, address: &Address) -> Result<Arc<Self>> {
+        providers.teams.files.get_or_try_insert(address, || {
+            let block = TeamBlock::evaluate(&providers.blocks, address)?;
+            // Watch the file, so that an agent stops using a generation as soon as the file has a
+            // newer one.
+            providers.config.watch(&block.path);
+            Ok(Arc::new(Self {
+                file: KeyFile::read(&block.path)?,
+                secrets: Mutex::default(),
+                block,
+            }))
+        })
+    }
+
+    fn secrets(&self, providers: &KeyProviders<'_>) -> Result<Arc<Secrets>> {
+        let mut cached = lock(&self.secrets);
+        if let Some(secrets) = &*cached {
+            return Ok(Arc::clone(secrets));
+        }
+        let secrets = self.block.unlock(providers, &self.file, Effort::Any)?;
+        Ok(Arc::clone(cached.insert(Arc::new(secrets))))
+    }
+
+    /// Reports each member that is an `age` block whose recipients were edited. Such an edit has no
+    /// effect until the block is added to the team again. Other providers are not checked, because
+    /// that would need their credentials.
+    pub(crate) fn changed_age_members(&self, providers: &KeyProviders<'_>) -> Result<Vec<String>> {
+        let mut problems = Vec::new();
+        for ProviderKey {
+            address, services, ..
+        } in self.file.contents.providers()
+        {
+            let is_declared = providers.config.metadata_key(address).is_ok();
+            if is_declared
+                && providers.blocks.is_age(address)
+                && describe_services(providers, address)? != *services
+            {
+                problems.push(message!(
+                    "the recipients of the member {address} have changed",
+                    help = "run `keyhost team add {address}`"
+                ));
+            }
+        }
+        Ok(problems.iter().map(Message::to_string).collect())
+    }
+}
+
+/// An evaluated `key_provider "team"` block.
+pub(crate) struct TeamBlock {
+    pub(crate) address: Address,
+    pub(crate) path: PathBuf,
+    identity: Option<Secret>,
+    identity_file: Option<PathBuf>,
+}
+
+impl TeamBlock {
+    pub(crate) fn evaluate(blocks: &ProviderBlocks<'_>, address: &Address) -> Result<Self> {
+        let settings = blocks.settings(address, &ProviderType::team())?;
+        let path = |name: &str| {
+            let written = settings.attributes.get(name).and_then(Value::as_str);
+            Some(settings.path(written.filter(|text| !text.is_empty())?))
+        };
+        let empty = || {
+            blocks
+                .config
+                .attribute_error(address, "file", "file is empty".to_owned())
+        };
+        Ok(Self {
+            address: address.clone(),
+            path: path("file").ok_or_else(empty)?,
+            identity: settings.secret("identity"),
+            identity_file: path("identity_file"),
+        })
+    }
+
+    /// The key file's name in messages.
+    pub(crate) fn name(&self) -> String {
+        shown_text::path(&self.path)
+    }
+
+    /// Authenticates a key file and returns its secrets. The secret of the current generation is
+    /// cached, so it is decrypted only once.
+    pub(crate) fn unlock(
+        &self,
+        providers: &KeyProviders<'_>,
+        file: &KeyFile,
+        max_effort: Effort,
+    ) -> Result<Secrets> {
+        let id = file.contents.current().reference.id;
+        let mut unlocked = lock(&providers.teams.unlocked.0);
+        if let Some(secret) = unlocked.get(&id) {
+            return file.open(secret);
+        }
+        let (secret, secrets) = self.attempt(providers, file, max_effort)?;
+        unlocked.insert(id, secret);
+        Ok(secrets)
+    }
+
+    /// Unlocks the file with this configuration's credentials, unless they have failed before.
+    /// Returns the current secret, and all secrets.
+    fn attempt(
+        &self,
+        providers: &KeyProviders<'_>,
+        file: &KeyFile,
+        max_effort: Effort,
+    ) -> Result<(Secret, Secrets)> {
+        let (id, attempts) = (
+            file.contents.current().reference.id,
+            &providers.teams.attempts,
+        );
+        let attempt = (id, self.address.clone());
+        if let Some(error) = lock(attempts).failed.get(&attempt) {
+            return Err(error.clone().into());
+        }
+        let members: Vec<_> = file.contents.members.iter().collect();
+        let secret = self.try_members(providers, &file.name, &members, max_effort);
+        let secret = secret.inspect_err(|error| {
+            if max_effort == Effort::Any {
+                lock(attempts).failed.insert(attempt, error.clone());
+            }
+        })?;
+        let secrets = file.open(&secret)?;
+        lock(attempts).succeeded.insert(id);
+        Ok((secret, secrets))
+    }
+
+    /// Fails if this configuration declares a provider member, but can use the key file only
+    /// because another configuration has unlocked it. Its provider then has another key than the
+    /// member, so its own environment could not read what it writes.
+    fn require_own_access(&self, providers: &KeyProviders<'_>, file: &KeyFile) -> Result<()> {
+        let is_declared = |key: &ProviderKey| {
+            (providers.config.addresses(key.address.plugin())).any(|it| *it == key.address)
+        };
+        let id = file.contents.current().reference.id;
+        let _one_prompt = lock(&providers.teams.unlocked.0);
+        let has_succeeded = lock(&providers.teams.attempts).succeeded.contains(&id);
+        if !has_succeeded && file.contents.providers().any(is_declared) {
+            self.attempt(providers, file, Effort::Any)?;
+        }
+        Ok(())
+    }
+
+    /// Tries the members, cheapest first, until this user can decrypt one member's copy of the
+    /// current secret. The caller must still authenticate the file with it.
+    pub(crate) fn try_members(
+        &self,
+        providers: &KeyProviders<'_>,
+        file: &str,
+        members: &[&Member],
+        max_effort: Effort,
+    ) -> std::result::Result<Secret, TeamError> {
+        let (files, prompter) = (age_files(members), providers.user.prompter());
+        let mut causes = Vec::new();
+        let efforts = [Effort::Silent, Effort::Prompt, Effort::Any].into_iter();
+        for effort in efforts.filter(|effort| *effort <= max_effort) {
+            if effort < Effort::Any && !files.is_empty() {
+                let may_prompt = effort == Effort::Prompt;
+                match private_keys(self).unwrap_secret(&files, may_prompt, &prompter) {
+                    Ok(secret) => return Ok(secret),
+                    Err(Metadata(_)) => return Err(TeamError::Modified(file.to_owned())),
+                    Err(error) if may_prompt => causes.insert(0, error.explain()),
+                    Err(_) => {}
+                }
+            }
+            for member in members {
+                if let Holder::Provider(key) = &member.holder
+                    && Effort::of(&providers.blocks, key) == effort
+                {
+                    match key.unwrap_secret(providers, &member.secret) {
+                        Ok(secret) => return Ok(secret),
+                        Err(error) => causes.push(with_address(key, error.explain())),
+                    }
+                }
+            }
+        }
+        let file = file.to_owned();
+        let is_member = max_effort > Effort::Silent && private_keys(self).belong_to_member(&files);
+        Err(TeamError::Locked {
+            file,
+            reasons: causes.iter().map(Message::to_string).collect(),
+            is_member,
+            causes,
+        })
+    }
+}
+
+/// Fails unless this configuration could unlock the team key behind `address` in a command of
+/// its own. Call it before a state may move to that key.
+pub(crate) fn require_own_access(providers: &KeyProviders<'_>, address: &Address) -> Result<()> {
+    // An enclosing agent may hold variables that this process lacks.
+    let Some(team) = providers
+        .blocks
+        .team_behind(address)
+        .filter(|_| !providers.is_remote())
+    else {
+        return Ok(());
+    };
+    let team = Team::load(providers, &team)?;
+    team.block.require_own_access(providers, &team.file)
+}
+
+/// The cost of unlocking through a member, cheapest first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Effort {
+    /// Needs neither a prompt nor a network request.
+    Silent,
+    /// May prompt, but sends no network request.
+    Prompt,
+    /// May prompt and send network requests.
+    Any,
+}
+
+impl Effort {
+    fn of(blocks: &ProviderBlocks<'_>, key: &ProviderKey) -> Self {
+        let chain = blocks.config.providers_behind(&key.address);
+        if !chain.iter().all(|address| blocks.is_offline(address)) {
+            Self::Any
+        } else if chain.iter().any(|it| blocks.config.runs_command(it)) {
+            Self::Prompt
+        } else {
+            Self::Silent
+        }
+    }
+}
+
+/// Whether this user has the private key of one of the members. May prompt, and fails if that
+/// cannot be determined.
+pub(crate) fn has_private_key(
+    block: &TeamBlock,
+    providers: &KeyProviders<'_>,
+    members: &[Member],
+) -> keyhost_native::Result<bool> {
+    let files = age_files(&Vec::from_iter(members));
+    Ok(!files.is_empty() && private_keys(block).any_fits(&files, &providers.user.prompter())?)
+}
+
+fn private_keys(block: &TeamBlock) -> PrivateKeys {
+    PrivateKeys::of_user(block.identity.clone(), block.identity_file.clone())
+}
+
+fn age_files<'a>(members: &[&'a Member]) -> Vec<&'a [u8]> {
+    let keys = (members.iter()).filter(|member| matches!(member.holder, Holder::Key(_)));
+    keys.map(|member| &member.secret[..]).collect()
+}
+
+fn with_address(key: &ProviderKey, cause: Message) -> Message {
+    match cause.summary().starts_with(&key.address.to_string()) {
+        true => cause,
+        false => message!("{}: ", key.address, then = cause),
+    }
+}
+
+#[cfg(all(test, feature = "age"))]
+mod tests;

@@ -1,0 +1,179 @@
+//! The contents of a team key file: generations, members and recovery keys.
+
+use std::iter;
+use std::sync::Arc;
+
+use keyhost_native::Prompter;
+use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::secret::Secret;
+
+use super::error::refused;
+use super::keys::Key;
+use super::member::{Holder, Member, NamedKey, ProviderKey};
+use super::metadata::GenerationRef;
+use super::notes::Notes;
+use super::trace::Trace;
+use crate::error::Result;
+use crate::keys::readers::Readers;
+use crate::keys::recovery;
+
+pub(crate) const MAXIMUM_MEMBERS: usize = 500;
+pub(crate) const MAXIMUM_RECOVERY_KEYS: usize = 20;
+pub(crate) const MAXIMUM_GENERATIONS: usize = 1_000;
+pub(crate) const MAXIMUM_REMOVALS: usize = 10_000;
+
+#[derive(Clone, Default)]
+pub(crate) struct Contents {
+    /// Oldest first. In a complete key file, the last one is the current generation.
+    pub(crate) generations: Vec<Generation>,
+    pub(crate) members: Vec<Member>,
+    pub(crate) recovery: Vec<NamedKey>,
+}
+
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) struct Generation {
+    pub(crate) reference: GenerationRef,
+    pub(crate) is_retired: bool,
+    /// The removals that started this generation.
+    pub(crate) removed: Vec<Removal>,
+    pub(crate) notes: Notes,
+}
+
+/// The record that a member or recovery key was removed, or a provider's key replaced. It lets a
+/// merge distinguish a removal on one branch from an addition on the other.
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) struct Removal {
+    /// A key's fingerprint, or a provider's address.
+    pub(crate) id: String,
+    pub(crate) name: String,
+}
+
+impl Contents {
+    pub(crate) fn current(&self) -> &Generation {
+        &self.generations[self.generations.len() - 1]
+    }
+
+    pub(crate) fn position(&self, reference: &GenerationRef) -> Option<usize> {
+        self.generations
+            .iter()
+            .position(|it| it.reference == *reference)
+    }
+
+    pub(crate) fn has(&self, reference: &GenerationRef) -> bool {
+        self.position(reference).is_some()
+    }
+
+    /// Whether the two files have a generation in common, and so are versions of one key file.
+    pub(crate) fn is_related_to(&self, other: &Self) -> bool {
+        (self.generations.iter()).any(|it| other.has(&it.reference))
+    }
+
+    /// The removals in the generations that `other` lacks, each with its generation's number.
+    pub(crate) fn removals_since(&self, other: &Self) -> Vec<(u32, &Removal)> {
+        let newer = (self.generations.iter()).filter(|it| !other.has(&it.reference));
+        let removals = newer.flat_map(|it| iter::repeat(it.reference.number).zip(&it.removed));
+        removals.collect()
+    }
+
+    pub(crate) fn member(&self, id: &str) -> Option<&Member> {
+        self.members.iter().find(|it| it.holder.id() == id)
+    }
+
+    /// The word for a generation's status in the file.
+    pub(crate) fn status(&self, generation: &Generation) -> &'static str {
+        match generation.is_retired {
+            true => "retired",
+            false if generation.reference == self.current().reference => "current",
+            false => "accepted",
+        }
+    }
+
+    /// The earlier generations that are not retired.
+    pub(crate) fn accepted(&self) -> impl Iterator<Item = &Generation> {
+        let earlier = &self.generations[..self.generations.len() - 1];
+        earlier.iter().filter(|it| !it.is_retired)
+    }
+
+    pub(crate) fn member_keys(&self) -> impl Iterator<Item = &NamedKey> {
+        self.members.iter().filter_map(|it| match &it.holder {
+            Holder::Key(key) => Some(key),
+            Holder::Provider(_) => None,
+        })
+    }
+
+    pub(crate) fn providers(&self) -> impl Iterator<Item = &ProviderKey> {
+        self.members.iter().filter_map(|it| match &it.holder {
+            Holder::Key(_) => None,
+            Holder::Provider(provider) => Some(provider),
+        })
+    }
+
+    /// All members and recovery keys.
+    pub(crate) fn holders(&self) -> impl Iterator<Item = Holder> {
+        let members = self.members.iter().map(|it| it.holder.clone());
+        members.chain(self.recovery.iter().cloned().map(Holder::Key))
+    }
+
+    /// The IDs of all members and recovery keys.
+    pub(crate) fn ids(&self) -> impl Iterator<Item = String> {
+        let members = self.members.iter().map(|it| it.holder.id());
+        members.chain(self.recovery.iter().map(NamedKey::id))
+    }
+
+    /// The members' public keys, the recovery keys and the current generation, which determine who
+    /// can decrypt a new data key.
+    pub(crate) fn readers(&self) -> Readers {
+        let describe = |key: &NamedKey| key.0.description().clone();
+        Readers {
+            recipients: self.member_keys().map(describe).collect(),
+            recovery: self.recovery.iter().map(describe).collect(),
+            generation: Some(self.current().reference),
+            team_providers: Trace::of_members(self),
+            ..Readers::default()
+        }
+    }
+
+    /// The metadata entry that encrypts a data key to the recovery keys and, with
+    /// `include_members`, to the members' public keys. Returns `None` if it would have no
+    /// recipient.
+    pub(crate) fn recovery_entry(
+        &self,
+        key: &Secret,
+        include_members: bool,
+        prompter: &Arc<dyn Prompter>,
+    ) -> Result<Option<String>> {
+        let members = self.member_keys().filter(|_| include_members);
+        let members: Vec<_> = members.map(|key| &key.0).collect();
+        let recovery: Vec<_> = self.recovery.iter().map(|key| &key.0).collect();
+        if members.is_empty() && recovery.is_empty() {
+            return Ok(None);
+        }
+        let entry =
+            Key::wrap_data_key(&members, &recovery, key, prompter).map_err(|error| error.explain());
+        let entry = entry.and_then(|entry| {
+            recovery::check_size(&entry)
+                .map(|()| entry)
+                .map_err(Message::new)
+        });
+        entry.map(Some).map_err(|cause| {
+            refused(message!(
+                "cannot encrypt a data key to the team's members and recovery keys",
+                cause = cause,
+                help = "install the age plugins of all keys, and do not mix post-quantum keys with others"
+            ))
+        })
+    }
+
+    /// Describes the first limit that the contents exceed, if any.
+    pub(crate) fn exceeded_limit(&self) -> Option<String> {
+        let removals = self.generations.iter().map(|it| it.removed.len()).sum();
+        let counts = [
+            (self.members.len(), MAXIMUM_MEMBERS, "members"),
+            (self.recovery.len(), MAXIMUM_RECOVERY_KEYS, "recovery keys"),
+            (self.generations.len(), MAXIMUM_GENERATIONS, "generations"),
+            (removals, MAXIMUM_REMOVALS, "removals"),
+        ];
+        let (_, maximum, what) = counts.iter().find(|(count, maximum, _)| count > maximum)?;
+        Some(format!("more than {maximum} {what}"))
+    }
+}

@@ -1,0 +1,372 @@
+//! Reads, parses, authenticates and formats a team key file. Errors never quote the input, because
+//! a file that was given by mistake may hold a secret.
+
+use std::collections::BTreeSet;
+use std::io::{self, ErrorKind};
+use std::iter::Peekable;
+use std::path::Path;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use keyhost_config::reference::Address;
+use keyhost_policy::kind::PluginKind;
+use keyhost_secrets::file;
+use keyhost_secrets::secret::Secret;
+use keyhost_secrets::shown_text::{self, is_harmless};
+use zeroize::Zeroizing;
+
+use super::contents::{Contents, Generation, MAXIMUM_REMOVALS, Removal};
+use super::error::TeamError;
+use super::keys::Key;
+use super::member::{Holder, Member, NamedKey, ProviderKey, is_name};
+use super::metadata::GenerationRef;
+use super::notes::{self, Notes};
+use super::secrets::{self, LENGTH, Label, Secrets};
+use crate::error::{Result, failure, plain_failure};
+
+/// The largest key file, in bytes.
+pub const MAXIMUM_SIZE: usize = 8 << 20;
+
+pub(crate) const HEADER: &str = "keyhost team key v1";
+const COMMENT: &str = "# Change this file only with `keyhost team`.";
+
+/// The maximum number of `service` lines of a member that is a key provider. There is one line for
+/// each `key_provider` block in that member's chain.
+const MAXIMUM_SERVICES: usize = 64;
+
+/// A parsed file. Nothing in it is authentic until [`KeyFile::open`] succeeds.
+pub(crate) struct KeyFile {
+    /// The file's name in messages.
+    pub(crate) name: String,
+    pub(crate) contents: Contents,
+    history: Vec<u8>,
+    mac: Vec<u8>,
+    /// The lines that the MAC covers.
+    authenticated: String,
+}
+
+impl KeyFile {
+    pub(crate) fn read(path: &Path) -> Result<Self> {
+        let bytes = file::read(path, MAXIMUM_SIZE).map_err(|error| unreadable(path, &error))?;
+        Ok(Self::parse(&bytes, &shown_text::path(path))?)
+    }
+
+    /// Authenticates the file with its current secret, and returns all secrets.
+    pub(crate) fn open(&self, current: &Secret) -> Result<Secrets> {
+        let modified = || TeamError::Modified(self.name.clone());
+        if !Label::File.verifies(current, &self.authenticated, &self.mac)? {
+            return Err(modified().into());
+        }
+        let history = Label::History.open(current, &self.history)?;
+        let history = history.ok_or_else(modified)?;
+        let earlier = history.expose().chunks(LENGTH).map(Secret::from);
+        let all: Secrets = earlier.chain([current.clone()]).collect();
+        // Check that each generation's ID derives from its secret, so that an attacker who lacks an
+        // earlier secret cannot create a file that lists that generation.
+        let ids = all.iter().map(secrets::id).collect::<Result<Vec<_>>>()?;
+        let generations = self.contents.generations.iter();
+        match generations.map(|it| it.reference.id).eq(ids) {
+            true => Ok(all),
+            false => Err(modified().into()),
+        }
+    }
+
+    /// Parses a key file without authenticating it. `name` is the file's name in messages.
+    pub(crate) fn parse(bytes: &[u8], name: &str) -> std::result::Result<Self, TeamError> {
+        let invalid = |cause: &str, advice| TeamError::Malformed {
+            place: name.to_owned(),
+            cause: cause.to_owned(),
+            advice,
+        };
+        let malformed = |cause: String| invalid(&cause, None);
+        if bytes.len() > MAXIMUM_SIZE {
+            return Err(malformed(format!(
+                "it is larger than {} MiB",
+                MAXIMUM_SIZE >> 20
+            )));
+        }
+        if let [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [0, ..] | [_, 0, ..] = bytes {
+            return Err(invalid("it is encoded as UTF-16", Some("save it as UTF-8")));
+        }
+        let text = str::from_utf8(bytes).map_err(|_| invalid("it is not UTF-8", None))?;
+        let text = text.strip_prefix('\u{feff}').unwrap_or(text);
+        let is_marker = |line: &str| ["<<<<<<<", ">>>>>>>"].iter().any(|it| line.starts_with(it));
+        if lines(text).any(is_marker) {
+            return Err(TeamError::Conflict(name.to_owned()));
+        }
+        let numbered = (1..).zip(text.split('\n').map(trim));
+        let mut parser = Parser {
+            lines: (numbered.filter(|(_, line)| !line.is_empty() && !line.starts_with('#')))
+                .peekable(),
+            number: 0,
+        };
+        if (parser.lines.peek()).is_some_and(|(_, line)| is_other_version(line)) {
+            return Err(invalid(
+                "its version is not supported",
+                Some("upgrade keyhost"),
+            ));
+        }
+        let (mut contents, history, mac) = parser.file().map_err(malformed)?;
+        notes::read(text, &mut contents.generations);
+        let mut covered = lines(text);
+        // The MAC covers all lines but the last, which should be the `mac` line. If a comment
+        // follows, the `mac` line is covered too, so authentication fails.
+        covered.next_back();
+        Ok(Self {
+            name: name.to_owned(),
+            authenticated: authenticated(covered),
+            contents,
+            history,
+            mac,
+        })
+    }
+}
+
+pub(crate) fn unreadable(path: &Path, error: &io::Error) -> TeamError {
+    let file = shown_text::path(path);
+    match error.kind() {
+        ErrorKind::NotFound => TeamError::Missing(file),
+        _ => TeamError::io("read", file, error),
+    }
+}
+
+/// Formats a key file from its contents and the secrets of its generations.
+pub(crate) fn format(contents: &Contents, secrets: &[Secret]) -> Result<String> {
+    let (current, earlier) = secrets.split_last().ok_or_else(|| failure("no secret"))?;
+    let mut text = format!("{HEADER}\n{COMMENT}\n\n");
+    for generation in &contents.generations {
+        let (number, id) = (
+            generation.reference.number,
+            hex::encode(generation.reference.id),
+        );
+        text += &format!("generation {number} {id} {}\n", contents.status(generation));
+        for removal in &generation.removed {
+            text += &format!("  removed {} {}\n", removal.id, removal.name);
+        }
+        text += &generation.notes.format();
+    }
+    text.push('\n');
+    for member in &contents.members {
+        match &member.holder {
+            Holder::Key(key) => text += &format!("member {} {}\n", key.name(), key.0.encoded()),
+            Holder::Provider(provider) => {
+                text += &format!("provider {}\n", provider.address);
+                for service in &provider.services {
+                    text += &format!("  service {service}\n");
+                }
+                let metadata = serde_json::to_string(&provider.metadata).map_err(plain_failure)?;
+                text += &format!("  metadata {metadata}\n");
+            }
+        }
+        text += &format!("  secret {}\n", STANDARD.encode(&member.secret));
+    }
+    for key in &contents.recovery {
+        text += &format!("recovery {} {}\n", key.name(), key.0.encoded());
+    }
+    let earlier: Vec<_> = earlier.iter().map(Secret::expose).collect();
+    let history = Label::History.seal(current, &Zeroizing::new(earlier.concat()))?;
+    text += &format!("\nhistory {}\n", STANDARD.encode(history));
+    let mac = Label::File.mac(current, &authenticated(lines(&text)))?;
+    Ok(text + &format!("mac {}\n", STANDARD.encode(mac)))
+}
+
+/// The trimmed lines that are not empty.
+pub(super) fn lines(text: &str) -> impl DoubleEndedIterator<Item = &str> + Clone {
+    let lines = text.split('\n').map(trim);
+    lines.filter(|line| !line.is_empty())
+}
+
+fn trim(line: &str) -> &str {
+    line.trim_matches([' ', '\t', '\r'])
+}
+
+fn authenticated<'a>(lines: impl Iterator<Item = &'a str>) -> String {
+    lines.flat_map(|line| [line, "\n"]).collect()
+}
+
+/// A parse result. The error becomes the `cause` of [`TeamError::Malformed`].
+type Parsed<T> = std::result::Result<T, String>;
+
+fn is_other_version(header: &str) -> bool {
+    header != HEADER
+        && header
+            .strip_prefix("keyhost team key v")
+            .is_some_and(is_number)
+}
+
+struct Parser<'a, I: Iterator<Item = (usize, &'a str)>> {
+    lines: Peekable<I>,
+    /// The number of the line that was last consumed.
+    number: usize,
+}
+
+impl<'a, I: Iterator<Item = (usize, &'a str)>> Parser<'a, I> {
+    fn file(&mut self) -> Parsed<(Contents, Vec<u8>, Vec<u8>)> {
+        match self.lines.next().map(|(_, line)| line) {
+            Some(HEADER) => {}
+            None => return Err("it is empty".to_owned()),
+            Some(_) => return Err(format!("it does not start with `{HEADER}`")),
+        }
+        let mut contents = Contents::default();
+        // The limits are checked after each entry, so that an oversized file is refused before all
+        // of its keys are parsed.
+        let check = |contents: &Contents| {
+            (contents.exceeded_limit()).map_or(Ok(()), |excess| Err(format!("it has {excess}")))
+        };
+        while self.generation(&mut contents.generations)? {
+            check(&contents)?;
+        }
+        while let Some(member) = self.member()? {
+            contents.members.push(member);
+            check(&contents)?;
+        }
+        if contents.members.is_empty() {
+            return Err(self.expected("a `member` or `provider` line"));
+        }
+        while let Some(fields) = self.take("recovery") {
+            contents.recovery.push(self.key(fields)?);
+            check(&contents)?;
+        }
+        let (history, mac) = (self.base64("history")?, self.base64("mac")?);
+        if self.lines.peek().is_some() {
+            return Err(self.expected("the end of the file"));
+        }
+        check(&contents)?;
+        check_unique(&contents)?;
+        Ok((contents, history, mac))
+    }
+
+    /// Parses one generation and appends it to `all`. Returns whether another must follow, which is
+    /// the case until the current generation is reached.
+    fn generation(&mut self, all: &mut Vec<Generation>) -> Parsed<bool> {
+        let fields: Vec<_> = self.require("generation")?.splitn(3, ' ').collect();
+        let reference = || {
+            Some(GenerationRef {
+                number: fields.first().filter(|it| is_number(it))?.parse().ok()?,
+                id: hex::decode(fields.get(1)?).ok()?.try_into().ok()?,
+            })
+        };
+        let (Some(reference), Some(&status @ ("current" | "accepted" | "retired"))) =
+            (reference(), fields.get(2))
+        else {
+            return Err(self.invalid("expected a number, an ID and a status"));
+        };
+        let (previous, is_current) = (
+            all.last().map(|it| it.reference.number),
+            status == "current",
+        );
+        if previous > Some(reference.number) || is_current && previous == Some(reference.number) {
+            return Err(self.invalid("the generations are out of order"));
+        }
+        let mut removed = Vec::new();
+        while removed.len() <= MAXIMUM_REMOVALS
+            && let Some(fields) = self.take("removed")
+        {
+            let (id, name) = self.printable(fields)?.split_once(' ').unwrap_or_default();
+            if id.is_empty() {
+                return Err(self.invalid("expected a key and a name"));
+            }
+            let (id, name) = (id.to_owned(), name.to_owned());
+            removed.push(Removal { id, name });
+        }
+        all.push(Generation {
+            reference,
+            is_retired: status == "retired",
+            removed,
+            notes: Notes::default(),
+        });
+        Ok(!is_current)
+    }
+
+    fn member(&mut self) -> Parsed<Option<Member>> {
+        let holder = if let Some(fields) = self.take("member") {
+            Holder::Key(self.key(fields)?)
+        } else if let Some(address) = self.take("provider") {
+            Holder::Provider(self.provider(address)?)
+        } else {
+            return Ok(None);
+        };
+        let secret = self.base64("secret")?;
+        Ok(Some(Member { holder, secret }))
+    }
+
+    fn key(&self, fields: &str) -> Parsed<NamedKey> {
+        let (name, text) = fields.split_once(' ').unwrap_or_default();
+        if !is_name(name) {
+            return Err(self.invalid("expected a name and a public key"));
+        }
+        match Key::parse(text).map_err(|reason| self.invalid(&reason.to_string()))? {
+            key if key.encoded() == text => Ok(NamedKey::new(name, key)),
+            _ => Err(self.invalid("expected a public key without options or comment")),
+        }
+    }
+
+    fn provider(&mut self, address: &str) -> Parsed<ProviderKey> {
+        let address = Address::parse(PluginKind::KeyProvider, address);
+        let address = address.map_err(|_| self.invalid("expected key_provider.TYPE.NAME"))?;
+        let mut services = Vec::new();
+        while services.len() < MAXIMUM_SERVICES
+            && let Some(service) = self.take("service")
+        {
+            services.push(self.printable(service)?.to_owned());
+        }
+        let metadata = serde_json::from_str(self.require("metadata")?);
+        Ok(ProviderKey {
+            address,
+            services,
+            metadata: metadata.map_err(|_| self.invalid("expected a JSON object of strings"))?,
+        })
+    }
+
+    fn base64(&mut self, keyword: &str) -> Parsed<Vec<u8>> {
+        let decoded = STANDARD.decode(self.require(keyword)?);
+        decoded.map_err(|_| self.invalid("expected base64"))
+    }
+
+    /// Refuses control characters, because reports show this text and reviewers must see all of it.
+    fn printable(&self, text: &'a str) -> Parsed<&'a str> {
+        match text.chars().all(is_harmless) {
+            true => Ok(text),
+            false => Err(self.invalid("it has a control character")),
+        }
+    }
+
+    /// If the next line starts with `keyword`, consumes it and returns the text after the keyword.
+    fn take(&mut self, keyword: &str) -> Option<&'a str> {
+        let (number, line) = *self.lines.peek()?;
+        let rest = line.strip_prefix(keyword)?.strip_prefix(' ')?;
+        self.lines.next();
+        self.number = number;
+        Some(rest)
+    }
+
+    fn require(&mut self, keyword: &str) -> Parsed<&'a str> {
+        (self.take(keyword)).ok_or_else(|| self.expected(&format!("a `{keyword}` line")))
+    }
+
+    fn expected(&mut self, what: &str) -> String {
+        match self.lines.peek() {
+            Some((number, _)) => format!("line {number}: expected {what}"),
+            None => format!("it is truncated: expected {what}"),
+        }
+    }
+
+    fn invalid(&self, cause: &str) -> String {
+        format!("line {}: {cause}", self.number)
+    }
+}
+
+fn is_number(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+fn check_unique(contents: &Contents) -> Parsed<()> {
+    let (mut generations, mut keys) = (BTreeSet::new(), BTreeSet::new());
+    if !(contents.generations.iter()).all(|it| generations.insert(it.reference.id)) {
+        return Err("it lists a generation twice".to_owned());
+    }
+    match contents.ids().all(|id| keys.insert(id)) {
+        true => Ok(()),
+        false => Err("it lists a key twice".to_owned()),
+    }
+}

@@ -1,0 +1,178 @@
+//! A team's members: public keys, and `key_provider` blocks that encrypt the team's secret.
+
+use std::fmt;
+
+use keyhost_config::reference::Address;
+use keyhost_secrets::secret::Secret;
+use keyhost_secrets::sha256::Digest;
+use keyhost_secrets::shown_text::is_harmless;
+
+use super::contents::Removal;
+use super::keys::Key;
+use super::secrets::Label;
+use crate::error::{Error, Result};
+use crate::keys::key_provider::KeyProviders;
+use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::keys::readers::RECOVERY_KEY;
+
+/// The maximum length, in bytes, of the description of where a member's key provider gets
+/// its keys. A longer description is stored in the key file as its digest.
+const MAXIMUM_SERVICE_LENGTH: usize = 300;
+
+/// The longest name of a key, in bytes.
+pub(crate) const MAXIMUM_NAME_LENGTH: usize = 64;
+
+#[derive(Clone)]
+pub(crate) struct Member {
+    pub(crate) holder: Holder,
+    /// The current secret, encrypted for the holder.
+    pub(crate) secret: Vec<u8>,
+}
+
+impl Member {
+    /// Encrypts the team's secret under a new key of the provider, after checking that this user
+    /// can recover that key.
+    pub(crate) fn for_provider(
+        providers: &KeyProviders<'_>,
+        address: &Address,
+        secret: &Secret,
+    ) -> Result<Self> {
+        let services = describe_services(providers, address)?;
+        let mut output = providers.confirmed(address, |address| providers.new_key(address))?;
+        // Drop the copy of the key that is wrapped for the recovery recipients: a recovery key may
+        // decrypt states, but must not unlock the key file.
+        output.metadata.remove(RECOVERY_KEY);
+        Ok(Self {
+            secret: Label::Member.seal(&output.keys.encryption_key, secret.expose())?,
+            holder: Holder::Provider(ProviderKey {
+                address: address.clone(),
+                services,
+                metadata: output.metadata,
+            }),
+        })
+    }
+}
+
+/// A team member that is a `key_provider` block, with the metadata from which that provider
+/// recovers its key.
+#[derive(Clone)]
+pub(crate) struct ProviderKey {
+    pub(crate) address: Address,
+    /// For each block in this provider's chain (the provider and those that it refers to), the
+    /// block's address and a description of its key source, such as a KMS URL.
+    pub(crate) services: Vec<String>,
+    pub(crate) metadata: StoredMetadata,
+}
+
+impl ProviderKey {
+    pub(crate) fn unwrap_secret(
+        &self,
+        providers: &KeyProviders<'_>,
+        sealed: &[u8],
+    ) -> Result<Secret> {
+        providers.blocks.refuse_team(&self.address)?;
+        let found = providers.local_stored_key(&self.address, &self.metadata)?;
+        Label::Member.open(&found.key, sealed)?.ok_or_else(|| {
+            Error::Method(format!(
+                "{}: its passphrase or key differs from the one in the file",
+                self.address
+            ))
+        })
+    }
+}
+
+/// Describes where each block of a provider's chain gets new keys from.
+pub(crate) fn describe_services(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+) -> Result<Vec<String>> {
+    providers.blocks.refuse_team(address)?;
+    let chain = providers.chain(address)?;
+    let services = chain.nodes().map(|node| {
+        let text = node.provider.service();
+        let is_plain = (1..=MAXIMUM_SERVICE_LENGTH).contains(&text.len())
+            && text.chars().all(is_harmless)
+            && text.trim() == text;
+        match is_plain {
+            true => format!("{} {text}", node.address),
+            false => format!("{} sha256:{}", node.address, Digest::of(text.as_bytes())),
+        }
+    });
+    let mut services: Vec<_> = services.collect();
+    services.sort();
+    Ok(services)
+}
+
+#[derive(Clone)]
+pub(crate) enum Holder {
+    Key(NamedKey),
+    Provider(ProviderKey),
+}
+
+impl Holder {
+    /// A key's fingerprint, or a provider's address.
+    pub(crate) fn id(&self) -> String {
+        match self {
+            Self::Key(key) => key.id(),
+            Self::Provider(provider) => provider.address.to_string(),
+        }
+    }
+
+    pub(crate) fn removal(&self) -> Removal {
+        let (id, name) = (self.id(), self.name());
+        Removal { id, name }
+    }
+
+    pub(crate) fn name(&self) -> String {
+        match self {
+            Self::Key(key) => key.name().to_owned(),
+            Self::Provider(_) => self.id(),
+        }
+    }
+}
+
+impl fmt::Display for Holder {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Key(key) => key.fmt(formatter),
+            Self::Provider(provider) => provider.address.fmt(formatter),
+        }
+    }
+}
+
+/// A public key whose comment is its name.
+#[derive(Clone, Debug)]
+pub(crate) struct NamedKey(pub(crate) Key);
+
+impl NamedKey {
+    pub(crate) fn new(name: &str, key: Key) -> Self {
+        Self(key.with_comment(name))
+    }
+
+    pub(crate) fn id(&self) -> String {
+        self.0.description().fingerprint.clone().unwrap_or_default()
+    }
+
+    pub(crate) fn name(&self) -> &str {
+        self.0.description().comment.as_deref().unwrap_or_default()
+    }
+}
+
+impl fmt::Display for NamedKey {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.description().fmt(formatter)
+    }
+}
+
+pub(crate) fn is_name_character(character: char) -> bool {
+    character.is_alphanumeric() || "@._+-".contains(character)
+}
+
+/// Whether `text` is a valid name for a key. A name must not look like an option or an address on
+/// the command line.
+pub(crate) fn is_name(text: &str) -> bool {
+    (1..=MAXIMUM_NAME_LENGTH).contains(&text.len())
+        && text.chars().all(is_name_character)
+        && !text.starts_with('-')
+        && !text.starts_with("key_provider.")
+}

@@ -1,0 +1,124 @@
+//! Data keys from a team key.
+
+use std::sync::Arc;
+
+use keyhost_config::reference::Address;
+use keyhost_secrets::secret::Secret;
+
+use super::copies::restore_advice;
+use super::error::TeamError;
+use super::metadata::Entry;
+use super::{Team, recovery};
+use crate::error::{Error, Result};
+use crate::keys::key_provider::KeyProviders;
+use crate::keys::key_provider::graph::{DerivationGraph, Input};
+use crate::keys::key_provider::metadata::{self, StoredMetadata};
+use crate::keys::key_provider::provider::{ProvidedKey, Provider, Request, Response, Trust};
+
+pub(crate) struct TeamProvider<'a> {
+    providers: &'a KeyProviders<'a>,
+    pub(super) team: Arc<Team>,
+    metadata_key: &'a str,
+}
+
+impl<'a> TeamProvider<'a> {
+    pub(crate) fn new(providers: &'a KeyProviders<'a>, address: &Address) -> Result<Self> {
+        Ok(Self {
+            providers,
+            team: Team::load(providers, address)?,
+            metadata_key: providers.config.metadata_key(address)?,
+        })
+    }
+
+    /// Refuses the metadata of a plan unless it uses the current generation.
+    pub(crate) fn check_plan(&self, stored: &StoredMetadata) -> Result<()> {
+        let reference = self.entry(stored)?.0.reference;
+        match reference == self.team.file.contents.current().reference {
+            true => Ok(()),
+            false => Err(TeamError::OldPlan(reference.number).into()),
+        }
+    }
+
+    /// The stored entry and the index of its generation. Fails if the generation is unknown, or is
+    /// retired and retired generations are not allowed.
+    pub(super) fn entry(&self, stored: &StoredMetadata) -> Result<(Entry, usize)> {
+        let text = metadata::require(self.metadata_key, stored).map_err(|cause| {
+            let address = self.team.block.address.clone();
+            Error::Metadata { address, cause }
+        })?;
+        let (entry, contents) = (Entry::parse(text)?, &self.team.file.contents);
+        let (number, current) = (entry.reference.number, contents.current().reference.number);
+        let file = self.team.block.name();
+        let error = match contents.position(&entry.reference) {
+            Some(it)
+                if !contents.generations[it].is_retired || self.providers.teams.allows_retired =>
+            {
+                return Ok((entry, it));
+            }
+            Some(_) => TeamError::Retired(number),
+            None if number > current => TeamError::NewerGeneration {
+                file,
+                number,
+                current,
+                advice: restore_advice(&self.team, &entry.reference),
+            },
+            None => TeamError::UnknownGeneration {
+                file,
+                number,
+                advice: restore_advice(&self.team, &entry.reference),
+            },
+        };
+        Err(error.into())
+    }
+
+    pub(super) fn secret(&self, position: usize) -> Result<Secret> {
+        Ok(self.team.secrets(self.providers)?[position].clone())
+    }
+
+    fn response(&self, key: Secret, metadata: Option<String>) -> Response {
+        let (contents, file) = (&self.team.file.contents, self.team.block.name());
+        let description = match contents.members.len() {
+            1 => format!("a key derived from {file}, which has 1 member"),
+            count => format!("a key derived from {file}, which has {count} members"),
+        };
+        Response {
+            key: ProvidedKey::Bytes { key, description },
+            metadata,
+        }
+    }
+}
+
+impl Provider for TeamProvider<'_> {
+    fn provide(&self, request: Request<'_>, _: &[Input], _: &DerivationGraph) -> Result<Response> {
+        let Request::Stored(stored) = request else {
+            recovery::check_block(self.providers.config, &self.team)?;
+            let contents = &self.team.file.contents;
+            let secret = self.secret(contents.generations.len() - 1)?;
+            let entry = Entry::generate(contents.current().reference)?;
+            let metadata = entry.serialize(&secret, None)?;
+            return Ok(self.response(entry.data_key(&secret)?, Some(metadata)));
+        };
+        let (entry, position) = self.entry(stored)?;
+        let secret = self.secret(position)?;
+        entry.verify(&secret, stored)?;
+        let metadata = stored.get(self.metadata_key).cloned();
+        Ok(self.response(entry.data_key(&secret)?, metadata))
+    }
+
+    /// Uses a placeholder key, so that nothing is unlocked.
+    fn explain(&self, _: Request<'_>, _: &[Input], _: &DerivationGraph) -> Result<Response> {
+        Ok(self.response(Secret::new(vec![0; 32]), None))
+    }
+
+    fn trust(&self) -> Trust {
+        Trust::DecryptionKeys
+    }
+
+    fn service(&self) -> String {
+        self.team.block.name()
+    }
+
+    fn reads_recovery_entry(&self) -> bool {
+        true
+    }
+}

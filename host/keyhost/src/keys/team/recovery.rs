@@ -1,0 +1,98 @@
+//! The recovery keys of a team key, which its file lists.
+
+use std::sync::Arc;
+
+use keyhost_config::Config;
+use keyhost_config::reference::Address;
+
+use super::error::TeamError;
+use super::keys::Key;
+use super::trace::Trace;
+use super::{Team, TeamProvider};
+use crate::error::Result;
+use crate::keys::key_provider::KeyProviders;
+use crate::keys::key_provider::chain::Chain;
+use crate::keys::key_provider::output::Output;
+
+/// Adds the recovery entry, which is the new key encrypted with age to the recovery
+/// recipients, to that key's metadata. If the chain has a team key, the recipients come
+/// from the key file, and the MAC in the team key's metadata covers the recovery entry.
+pub(crate) fn add_entry(
+    providers: &KeyProviders<'_>,
+    chain: &Chain<'_>,
+    output: &mut Output,
+) -> Result<()> {
+    let prompter = providers.user.prompter();
+    let mut teams = chain
+        .nodes()
+        .filter(|node| providers.blocks.is_team(&node.address));
+    let Some(node) = teams.next() else {
+        return crate::keys::recovery::wrap(providers.config, output, &prompter);
+    };
+    if let Some(other) = teams.next() {
+        let message = format!(
+            "a key cannot come from both this block and {}",
+            node.address
+        );
+        return Err((providers
+            .config
+            .attribute_error(&other.address, "", message))
+        .into());
+    }
+    let provider = TeamProvider::new(providers, &node.address)?;
+    let include_members = includes_members(chain);
+    let (contents, key) = (&provider.team.file.contents, &output.keys.encryption_key);
+    let mut recovery = contents.recovery_entry(key, include_members, &prompter)?;
+    if include_members {
+        recovery = Trace::record(&Trace::of_members(contents), recovery)?;
+    }
+    let Some(recovery) = recovery else {
+        return Ok(());
+    };
+    let (entry, position) = provider.entry(&output.metadata)?;
+    let text = entry.serialize(&provider.secret(position)?, Some(&recovery))?;
+    output.metadata.insert(node.metadata_key.clone(), text);
+    crate::keys::recovery::insert(output, recovery)
+}
+
+/// Members are recipients only if the team key is the chain's only secret. Otherwise they could use
+/// the recovery entry to bypass the other secret.
+fn includes_members(chain: &Chain<'_>) -> bool {
+    chain.nodes().filter(|node| node.adds_secret()).count() == 1
+}
+
+/// The team key behind the provider at `address`, if no public key gets a copy of its data keys, so
+/// that they are lost with the key file.
+pub(crate) fn unrecoverable(providers: &KeyProviders<'_>, address: &Address) -> Option<Arc<Team>> {
+    let team = Team::load(providers, &providers.blocks.team_behind(address)?).ok()?;
+    let contents = &team.file.contents;
+    let has_recipient = !contents.recovery.is_empty()
+        || contents.member_keys().next().is_some()
+            && includes_members(&providers.chain(address).ok()?);
+    (!has_recipient).then_some(team)
+}
+
+/// Refuses a key in the `recovery` block that the team's key file does not list, so that an old
+/// checkout cannot add a reader.
+pub(crate) fn check_block(config: &Config, team: &Team) -> Result<()> {
+    let contents = &team.file.contents;
+    let is_listed = |key: &Key| {
+        let mut listed = contents.member_keys().chain(&contents.recovery);
+        listed.any(|other| other.0.encoded() == key.encoded())
+    };
+    let keys = block_keys(config)?;
+    let Some(key) = keys.iter().find(|key| !is_listed(key)) else {
+        return Ok(());
+    };
+    let (file, key) = (team.block.name(), key.description().to_string());
+    Err(TeamError::RecoveryBlock { file, key }.into())
+}
+
+/// The keys of the configuration's `recovery` block.
+pub(crate) fn block_keys(config: &Config) -> Result<Vec<Key>> {
+    let Some(block) = config.recovery()? else {
+        return Ok(Vec::new());
+    };
+    Key::of_block(&block.recipients, block.recipients_file.as_deref())
+        .map_err(crate::keys::recovery::invalid)
+}

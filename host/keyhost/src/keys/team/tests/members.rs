@@ -1,0 +1,67 @@
+//! What the file records about provider members, and who may remove a member.
+
+use keyhost_secrets::sha256::Digest;
+
+use super::{BOB, Checkout, KMS, TEAM, address, lock};
+use crate::keys::team::Team;
+use crate::keys::team::member::describe_services;
+
+#[test]
+fn a_service_description_is_stored_as_a_digest_unless_it_is_one_short_printable_line() {
+    let checkout = Checkout::new(&["alice"]);
+    for (service, is_plain) in [
+        ("https://kms.example.com transit/ci", true),
+        ("x", true),
+        ("x".repeat(300).as_str(), true),
+        ("x".repeat(301).as_str(), false),
+        ("", false),
+        ("key\nrecovery mallory", false),
+        ("key\u{202e}name", false),
+        (" key", false),
+        ("key ", false),
+    ] {
+        *lock(&checkout.kms.service) = service.to_owned();
+        let stored = checkout.run(|providers, _| describe_services(providers, &address(KMS)));
+        let expected = match is_plain {
+            true => format!("{KMS} {service}"),
+            false => format!("{KMS} sha256:{}", Digest::of(service.as_bytes())),
+        };
+        assert_eq!(stored.expect("described"), [expected], "{service:?}");
+    }
+}
+
+#[test]
+fn rotation_is_refused_if_a_provider_member_now_uses_another_service() {
+    let checkout = Checkout::new(&["alice", KMS]);
+    checkout.run(|_, key| key.rotate().expect("rotated"));
+    *lock(&checkout.kms.service) = "another server".to_owned();
+    let error = checkout.run(|_, key| key.rotate().err().expect("refused").to_string());
+    assert!(error.contains("cannot give the new secret to"), "{error}");
+}
+
+#[test]
+fn only_an_age_member_with_edited_recipients_is_reported() {
+    let checkout = Checkout::new(&["key_provider.age.operators", KMS]);
+    let problems = || {
+        checkout.run(|providers, _| {
+            let team = Team::load(providers, &address(TEAM)).expect("loaded");
+            team.changed_age_members(providers).expect("compared")
+        })
+    };
+    *lock(&checkout.kms.service) = "another server".to_owned();
+    assert_eq!(problems(), [""; 0]);
+    checkout.write("operators", BOB);
+    let problems = problems();
+    let is_reported = matches!(&problems[..], [it] if it.contains("key_provider.age.operators"));
+    assert!(is_reported, "{problems:?}");
+}
+
+#[test]
+fn a_member_cannot_remove_their_own_key_even_if_a_provider_member_remains() {
+    Checkout::new(&["alice", "bob", KMS]).run(|_, key| {
+        let remove = |name: &str| key.remove(&[name.to_owned()], &|_| true);
+        let error = remove("alice").err().expect("refused").to_string();
+        assert!(error.contains("you cannot remove your own key"), "{error}");
+        remove("bob").expect("removed");
+    });
+}

@@ -1,0 +1,229 @@
+//! Sends KMS requests through the host's HTTP client.
+
+use std::time::{Duration, SystemTime};
+
+use keyhost_http::{Client, Request, Tls};
+use keyhost_native::Settings;
+use keyhost_policy::kms::Service;
+use keyhost_secrets::secret::Secret;
+use keyhost_secrets::{file, shown_text};
+use serde_json::Value;
+
+use super::response::{MAX_RESPONSE, Response};
+use super::{Protocol, Transport, body};
+use crate::kms::attributes::{integer, string};
+use crate::kms::credentials::Credentials;
+use crate::kms::credentials::scheme::Scheme;
+use crate::kms::error::Error;
+
+pub(crate) const JSON: &str = "application/json";
+
+const MAX_PEM: usize = 4 << 20;
+
+/// The largest `timeout_seconds`. OpenTofu kills a key provider after 60 seconds, and the error
+/// should arrive first.
+const MAX_TIMEOUT_SECONDS: u16 = 50;
+
+pub(crate) struct HttpTransport {
+    client: Client,
+    scheme: Scheme,
+    service: Service,
+    wrap_url: String,
+    pub(crate) credentials: Credentials,
+    headers: Vec<(String, String)>,
+    secret_headers: Vec<(String, Secret)>,
+    certificate: Option<String>,
+}
+
+impl HttpTransport {
+    pub(crate) fn new(
+        protocol: &Protocol,
+        credentials: Credentials,
+        settings: &Settings,
+    ) -> Result<Self, Error> {
+        let attributes = &settings.attributes;
+        let mut client = Client::builder()
+            .tls(tls(settings)?)
+            .max_response_size(MAX_RESPONSE);
+        if let Some(seconds) = integer(attributes, "timeout_seconds", 1..=MAX_TIMEOUT_SECONDS)? {
+            client = client.timeout(Duration::from_secs(seconds.into()));
+        }
+        if let Some(retries) = integer(attributes, "max_retries", 0..=10)? {
+            client = client.max_attempts(u32::from(retries) + 1);
+        }
+        Ok(Self {
+            client: client
+                .build()
+                .map_err(|error| Error::Configuration(error.to_string()))?,
+            scheme: protocol.scheme,
+            service: protocol.service.clone(),
+            wrap_url: protocol.destination().to_owned(),
+            credentials,
+            headers: headers(settings, "headers")?,
+            secret_headers: headers(settings, "secret_headers")?,
+            certificate: string(attributes, "tls_certificate_file")
+                .map(|path| shown_text::path(path.as_ref())),
+        })
+    }
+
+    /// Describes the credentials for error messages.
+    pub(crate) fn identity(&self) -> String {
+        let certificate = self
+            .certificate
+            .iter()
+            .map(|path| format!("the client certificate {path}"));
+        let headers = self
+            .secret_headers
+            .first()
+            .map(|_| "`secret_headers`".to_owned());
+        let parts: Vec<_> = self
+            .credentials
+            .identity()
+            .into_iter()
+            .chain(certificate)
+            .chain(headers)
+            .collect();
+        match parts.is_empty() {
+            true => "anonymous (the credentials are unset or empty)".to_owned(),
+            false => parts.join(" and "),
+        }
+    }
+
+    fn send(&self, url: &str, body: &Secret, token: Option<&Secret>) -> Result<Response, Error> {
+        let body = match token {
+            Some(token) if self.scheme == Scheme::BodyToken => &body::with_token(body, token)?,
+            _ => body,
+        };
+        let mut secret_headers = self.secret_headers.clone();
+        let mut secrets: Vec<_> = secret_headers
+            .iter()
+            .map(|(_, value)| value.clone())
+            .collect();
+        secrets.extend(token.cloned());
+        let mut headers = self.public_headers(url);
+        match (&self.credentials, self.scheme, token) {
+            (Credentials::Basic(basic), ..) => {
+                secret_headers.push(("Authorization".to_owned(), basic.header()));
+                secrets.extend(basic.secrets());
+            }
+            (Credentials::Signer(signer), ..) => {
+                let signed = signer.sign(url, body.expose(), SystemTime::now())?;
+                headers.extend(signed.headers);
+                secret_headers.push(("Authorization".to_owned(), signed.authorization));
+                secrets.extend(signed.secrets);
+            }
+            (_, Scheme::BodyToken, _) | (_, _, None) => {}
+            (_, Scheme::Header(name), Some(token)) => {
+                secret_headers.push((name.to_owned(), token.clone()))
+            }
+            (_, _, Some(token)) => {
+                let value = Secret::new([b"Bearer ", token.expose().trim_ascii()].concat());
+                secret_headers.push(("Authorization".to_owned(), value));
+            }
+        }
+        let mut request = Request::post(url).map_err(failed)?.body(body.expose());
+        for (name, value) in &headers {
+            request = request.header(name, value).map_err(failed)?;
+        }
+        for (name, value) in &secret_headers {
+            request = request.secret_header(name, value).map_err(failed)?;
+        }
+        let request = secrets.iter().fold(request, Request::redact);
+        let response = self.client.send(&request).map_err(failed)?;
+        Ok(Response::new(
+            response.status.as_u16(),
+            response.body,
+            secrets,
+        ))
+    }
+
+    /// The headers that hold no secret. A later header replaces an earlier one of the same name, so
+    /// the operator's headers come last.
+    fn public_headers(&self, url: &str) -> Vec<(String, String)> {
+        let media_type = match url == self.wrap_url {
+            true => &self.service.wrap_media_type,
+            false => &self.service.unwrap_media_type,
+        };
+        let mut headers = vec![
+            (
+                "Content-Type".to_owned(),
+                media_type.as_deref().unwrap_or(JSON).to_owned(),
+            ),
+            ("Accept".to_owned(), JSON.to_owned()),
+        ];
+        if let Credentials::Cloud(source) = &self.credentials {
+            headers.extend(source.headers());
+        }
+        headers.extend(self.service.headers.iter().chain(&self.headers).cloned());
+        headers
+    }
+}
+
+impl Transport for HttpTransport {
+    fn post(&self, url: &str, body: &Secret) -> Result<Response, Error> {
+        let token = |rejected| {
+            self.credentials
+                .token(&self.client, rejected)
+                .map_err(failed)
+        };
+        let first = token(None)?;
+        let response = self.send(url, body, first.as_ref())?;
+        // The token may have expired, so retry once with a new one. OpenBao reports an expired
+        // token as 403 rather than 401.
+        if matches!(response.status, 401 | 403) {
+            let renewed = token(first.as_ref())?;
+            if renewed != first {
+                return self.send(url, body, renewed.as_ref());
+            }
+        }
+        Ok(response)
+    }
+}
+
+fn failed(error: impl ToString) -> Error {
+    Error::Transport(error.to_string())
+}
+
+fn tls(settings: &Settings) -> Result<Tls, Error> {
+    let read = |name| {
+        let Some(path) = string(&settings.attributes, name).map(|path| settings.path(path)) else {
+            return Ok(None);
+        };
+        match file::read(&path, MAX_PEM) {
+            Ok(pem) => Ok(Some(Secret::from(pem.as_slice()))),
+            Err(error) => Err(Error::Configuration(format!(
+                "cannot read {name} {}: {error}",
+                shown_text::path(&path)
+            ))),
+        }
+    };
+    let mut tls = Tls::default();
+    tls.ca_certificates = read("tls_ca_file")?;
+    tls.client_identity = match (read("tls_certificate_file")?, read("tls_key_file")?) {
+        (Some(certificate), Some(key)) => Some((certificate, key)),
+        (None, None) => None,
+        _ => {
+            return Err(Error::Configuration(
+                "tls_certificate_file and tls_key_file must be set together".to_owned(),
+            ));
+        }
+    };
+    Ok(tls)
+}
+
+fn headers<T: From<String>>(
+    settings: &Settings,
+    attribute: &str,
+) -> Result<Vec<(String, T)>, Error> {
+    let map = settings
+        .attributes
+        .get(attribute)
+        .and_then(Value::as_object);
+    let header = |(name, value): (&String, &Value)| match value {
+        Value::String(value) => Ok((name.clone(), value.clone().into())),
+        _ => Err(Error::Configuration(format!(
+            "{attribute} must be a map of strings"
+        ))),
+    };
+    map.into_iter().flatten().map(header).collect()
+}

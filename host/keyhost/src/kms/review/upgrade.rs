@@ -1,0 +1,155 @@
+//! Determines how replacing a KMS component affects the blocks that use it.
+
+use keyhost_config::Config;
+use keyhost_config::components::ComponentConfig;
+use keyhost_secrets::message::Explain;
+use keyhost_secrets::shown_text;
+use serde_json::Value;
+
+use super::summary::{self, Row};
+use crate::kms::block::{self, BlockAttributes};
+use crate::kms::component::KmsComponent;
+use crate::kms::description::fields::normalize;
+use crate::kms::grants::{self, BlockGrants};
+use crate::kms::protocol::Protocol;
+
+/// The effect of an upgrade on each block's requests and grants.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Upgrade {
+    /// The changes, for the operator to read.
+    pub summary: String,
+    /// The new value of the `kms` grant, if it changes. A grant that records no block attributes is
+    /// replaced by one grant for each block that uses it, or withdrawn if no block does.
+    pub grant: Option<Value>,
+    /// Whether the new release rejects some block as it is written.
+    pub needs_edit: bool,
+    /// Whether some block will send nothing until the operator runs `keyhost pin`.
+    pub needs_pin: bool,
+    /// Field values that stored metadata may hold from earlier grants, and that the new release
+    /// would no longer send. Data with these values would become unreadable.
+    pub lost_values: Vec<String>,
+}
+
+impl Upgrade {
+    /// Compares the requests of two releases. Reads no secret and sends no request. `old` is absent
+    /// if the installed release is unavailable or is not a KMS component.
+    ///
+    /// Fails if a block works with neither release while some grants are not yet bound to a block's
+    /// attributes, because it is then unknown which of those grants the block uses.
+    pub fn new(
+        config: &Config,
+        configured: &ComponentConfig,
+        old: Option<&KmsComponent>,
+        new: &KmsComponent,
+    ) -> crate::Result<Self> {
+        let current = &configured.kms_grants;
+        let (mut upgrade, mut used, mut required) = (Self::default(), Vec::new(), Vec::new());
+        for address in block::addresses(config, &configured.name) {
+            let describe = |component| {
+                let mut protocol = block::configure(config, address, component)?;
+                let grants = BlockGrants::new(config, address, component, current);
+                grants.approve_earlier_values(&mut protocol);
+                crate::Result::Ok((protocol, grants))
+            };
+            let (before, attributes) = (
+                old.and_then(|old| describe(old).ok()),
+                BlockAttributes::of(config, address),
+            );
+            used.extend(
+                before
+                    .iter()
+                    .map(|(protocol, _)| attributes.grant(protocol)),
+            );
+            let after = match describe(new) {
+                Ok((after, _)) => after,
+                Err(error) if before.is_none() && current.iter().any(grants::is_unbound) => {
+                    return Err(error);
+                }
+                Err(error) => {
+                    let cause = error.explain().without_help();
+                    upgrade.summary +=
+                        &format!("The new requests of {address} are unknown:\n  {cause}\n");
+                    upgrade.needs_edit |= before.is_some();
+                    continue;
+                }
+            };
+            required.push(attributes.grant(&after));
+            upgrade.summary += &match &before {
+                Some((before, _)) if grants::is_same(&before.service, &after.service) => {
+                    format!("The requests of {address} are unchanged.\n")
+                }
+                Some((before, _)) => format!(
+                    "The requests of {address} change:\n{}",
+                    diff(before, &after)
+                ),
+                None => {
+                    let requests = lines(&after).concat();
+                    format!(
+                        "The earlier requests of {address} are unknown. The new ones are:\n{requests}"
+                    )
+                }
+            };
+            let lost = before
+                .iter()
+                .flat_map(|(before, grants)| lost_values(before, grants, &after));
+            upgrade
+                .lost_values
+                .extend(lost.map(|value| format!("{address}: {value}")));
+        }
+        let (all, withdrawn) = grants::bind(&old.unwrap_or(new).without_withheld(current), &used);
+        upgrade.summary += &summary::unbound(&withdrawn);
+        upgrade.needs_pin = required
+            .iter()
+            .any(|required| !grants::is_granted(&all, required));
+        upgrade.grant = grants::changed(current, &all);
+        Ok(upgrade)
+    }
+}
+
+/// Lists the field values of earlier grants that the new release would no longer send. Data with
+/// these values may exist, and becomes unreadable if the new release takes the field from the block
+/// instead of the metadata.
+fn lost_values(before: &Protocol, grants: &BlockGrants, after: &Protocol) -> Vec<String> {
+    let is_stored = |protocol: &Protocol, name: &str| {
+        let mut names = protocol.service.unwrap_field_names.iter();
+        names.any(|other| normalize(other) == normalize(name))
+    };
+    let earlier = grants
+        .earlier(before)
+        .filter(|grant| grant.wrap_url == before.service.wrap_url);
+    let fields = earlier.flat_map(|grant| &grant.wrap_fields);
+    let fields = fields.filter(|field| !before.service.wrap_fields.contains(field));
+    fields
+        .filter(|(name, _)| is_stored(before, name) && !is_stored(after, name))
+        .map(|(name, value)| shown_text::sanitize(&format!("{name} = {value:?}")))
+        .collect()
+}
+
+fn lines(protocol: &Protocol) -> Vec<String> {
+    summary::rows(protocol).iter().map(Row::text).collect()
+}
+
+/// A line diff of the request summaries before and after the upgrade. Unchanged lines are kept, to
+/// show which request a changed field belongs to.
+fn diff(before: &Protocol, after: &Protocol) -> String {
+    let (old, new) = (lines(before), lines(after));
+    let (mut old, mut new) = (&old[..], &new[..]);
+    let mut text = String::new();
+    loop {
+        let (sign, line);
+        (sign, line, old, new) = match (old, new) {
+            ([a, old @ ..], [b, new @ ..]) if a == b => (' ', a, old, new),
+            ([a, old @ ..], _) if !new.contains(a) => ('-', a, old, new),
+            (_, [b, new @ ..]) => ('+', b, old, new),
+            _ => break,
+        };
+        text += &format!("{sign}{}", &line[1..]);
+    }
+    // Also name the changed attributes: long values are shortened, so the lines may not show every
+    // difference.
+    text + &format!(
+        "  changed: {}\n",
+        before.service.differences(&after.service).join(", ")
+    )
+}
