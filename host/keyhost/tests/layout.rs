@@ -39,6 +39,22 @@ fn each_module_of_opentofu_uses_only_those_before_it() {
 }
 
 #[test]
+fn each_module_of_the_config_crate_uses_only_those_before_it() {
+    let layers = [
+        "source",
+        "parse",
+        "load",
+        "language",
+        "blocks",
+        "tofu_module",
+        "edit",
+        "config",
+    ];
+    assert_eq!(children(&root("config")), layers.map(String::from).into());
+    check_layers("config", "", &layers, &[]);
+}
+
+#[test]
 fn relative_and_grouped_paths_are_resolved() {
     let text = "use super::{a, b::{C, D},\n e};\n// crate::comment\npub(crate) fn f() { crate::g::h(super::super::I) }";
     let found = paths(text, Path::new("x/y"));
