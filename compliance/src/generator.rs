@@ -16,5 +16,6 @@ mod words;
 pub(crate) use block::{Block, made_up_secret};
 pub(crate) use budget::Budget;
 pub(crate) use exploration::{Exploration, Trial};
+pub(crate) use keyhost::key_provider::kms::unquoted;
 pub(crate) use probe::{KeySource, Probe, Recipe, Refusal, Response, Salt, Written};
-pub(crate) use request::{Request, unquoted};
+pub(crate) use request::Request;

@@ -17,7 +17,6 @@ const BUDGETS: [u64; 3] = [2_400, 900, 300];
 
 /// The maximum number of the case file's blocks, and of its values for one attribute.
 const MAXIMUM_CASES: usize = 32;
-
 const MAXIMUM_KNOWN_VALUES: usize = 6;
 
 /// The maximum number of blocks in which an attribute without an effect is tried again.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use keyhost::key_provider::kms::unquoted;
 use keyhost::key_provider::kms::{Service, StoredParts};
 use keyhost_secrets::sha256::Digest;
 use serde_json::Value;
@@ -142,11 +143,4 @@ fn header((name, value): &(String, String)) -> (String, String) {
         format!("the header `{}`", name.to_lowercase()),
         value.clone(),
     )
-}
-
-/// A string without its quotes, or the JSON of any other value.
-pub(crate) fn unquoted(value: &Value) -> String {
-    value
-        .as_str()
-        .map_or_else(|| value.to_string(), str::to_owned)
 }

@@ -1,5 +1,6 @@
 //! The values to try for an attribute, the most promising first.
 
+use keyhost::key_provider::kms::neighbours;
 use keyhost_policy::descriptor::{Attribute, AttributeType};
 use serde_json::{Value, json};
 
@@ -124,27 +125,6 @@ fn embed(attribute: &Attribute, current: Option<&Value>, text: String) -> Value 
         *last = text.into();
     }
     value
-}
-
-/// Strings that differ from `text` in one character, which keeps its class so that a name, a number
-/// or a hexadecimal string stays valid.
-fn neighbours(text: &str) -> Vec<String> {
-    let positions = text.match_indices(|character: char| character.is_ascii_alphanumeric());
-    let positions: Vec<_> = positions.map(|(position, _)| position).collect();
-    let middle = positions.get(positions.len() / 2);
-    let chosen = [positions.last(), middle, positions.first()];
-    let change = |position: &usize| {
-        let other = match text.as_bytes()[*position] {
-            b'1' => '2',
-            b'0'..=b'9' => '1',
-            b'a' => 'b',
-            b'A' => 'B',
-            b'b'..=b'z' => 'a',
-            _ => 'A',
-        };
-        format!("{}{other}{}", &text[..*position], &text[position + 1..])
-    };
-    chosen.into_iter().flatten().map(change).collect()
 }
 
 /// Variants of `text` in case, length, script and punctuation.

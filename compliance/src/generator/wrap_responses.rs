@@ -4,7 +4,7 @@ use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE};
 use serde_json::Value;
 
-use super::request::unquoted;
+use super::unquoted;
 use crate::mutate::{Mutator, leaves};
 
 /// The lengths of longer ciphertexts in bytes: one for each padding in base64, and that of a large

@@ -27,7 +27,6 @@ const CHECK_ACCESS: &str =
     "check that you may decrypt with this key provider, and that it supports all of its settings";
 
 const AUTHOR: &str = "report this to the component's author";
-
 const RESTORE: &str = "check that this is the right file; if it is damaged, restore a backup";
 
 /// The category of an [`Error`], according to what is at fault.

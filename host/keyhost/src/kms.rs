@@ -14,7 +14,9 @@ mod review;
 
 pub use component::KmsComponent;
 #[doc(hidden)]
-pub use component::visible_descriptor;
+pub use component::{neighbours, visible_descriptor};
+#[doc(hidden)]
+pub use description::fields::unquoted;
 pub use error::{Error, Rule};
 #[doc(hidden)]
 pub use interface::StoredParts;

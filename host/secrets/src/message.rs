@@ -18,7 +18,6 @@ pub use crate::__message as message;
 pub use crate::compat::message::{arrange, one_line, sanitized_line, with_help, without_help};
 
 const INDENT: &str = "  ";
-
 const HELP: &str = "help: ";
 
 /// What failed, why, and what the user can do about it.

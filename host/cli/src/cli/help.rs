@@ -29,26 +29,18 @@ const GROUPS: [(&str, &[&str]); 6] = [
 
 /// For a command that loads the configuration.
 const CONFIG: Set = &["config", "var", "var-file"];
-
 /// For a command that compiles components.
 const CACHE: Set = &["cache-dir"];
-
 /// For a command that runs components.
 const LOG: Set = &["log"];
-
 /// For a command that decrypts states or plans. No recovery key or team key protects tokens.
 const DECRYPT: Set = &["recovery-identity", "allow-retired"];
-
 /// `doctor` decrypts only a sample that it has just encrypted, which cannot be retired.
 const RECOVERY: Set = &["recovery-identity"];
-
 /// For a command that reports warnings, or errors in its input.
 const COLOR: Set = &["color"];
-
 const TEAM_KEY: Set = &["key"];
-
 const HELPER: Set = &["helper"];
-
 const TIME_LIMIT: Set = &["time-limit"];
 
 /// The options of each command that has no subcommands. They include those that `team` and

@@ -25,22 +25,16 @@ const READ_CLOCK_PARAMETERS: [ValType; 3] = [ValType::I32, ValType::I64, ValType
 
 /// The index of the Wasm global that holds the monotonic time in nanoseconds.
 const NOW: u32 = 0;
-
 /// The monotonic clock's initial value, in nanoseconds.
 const START: i64 = 1_000_000_000;
-
 /// How far each read advances the monotonic clock, in nanoseconds.
 const TICK: i64 = 1_000;
 
 // Field offsets in preview 1's `subscription` and `event`.
 const USERDATA: u64 = 0;
-
 const SUBSCRIPTION_TAG: u64 = 8;
-
 const SUBSCRIPTION_TIMEOUT: u64 = 24;
-
 const SUBSCRIPTION_FLAGS: u64 = 40;
-
 const EVENT_ERROR_AND_TYPE: u64 = 8;
 
 /// Builds an adapter module that defines each WASI function that `module` imports.

@@ -276,22 +276,7 @@ fn variations(value: &Value) -> Vec<Value> {
                 (number / 2).into(),
             ]
         }
-        Value::String(text) => {
-            let positions: Vec<_> = text
-                .match_indices(|c: char| c.is_ascii_alphanumeric())
-                .map(|(index, _)| index)
-                .collect();
-            let chosen = [
-                positions.last(),
-                positions.get(positions.len() / 2),
-                positions.first(),
-            ];
-            chosen
-                .into_iter()
-                .flatten()
-                .map(|index| change_character(text, *index).into())
-                .collect()
-        }
+        Value::String(text) => neighbours(text).into_iter().map(Value::from).collect(),
         Value::Array(items) => items
             .split_last()
             .map(|(_, rest)| rest.into())
@@ -300,6 +285,15 @@ fn variations(value: &Value) -> Vec<Value> {
         Value::Object(map) => vec![map.clone().into_iter().skip(1).collect()],
         Value::Null => Vec::new(),
     }
+}
+
+/// Strings that differ from `text` in its last, middle or first letter or digit.
+pub fn neighbours(text: &str) -> Vec<String> {
+    let positions = text.match_indices(|character: char| character.is_ascii_alphanumeric());
+    let positions: Vec<_> = positions.map(|(position, _)| position).collect();
+    let middle = positions.get(positions.len() / 2);
+    let chosen = [positions.last(), middle, positions.first()].into_iter();
+    Vec::from_iter(chosen.flatten().map(|it| change_character(text, *it)))
 }
 
 /// Replaces the character at `index` with another of its class, so that a number, a hexadecimal

@@ -333,7 +333,7 @@ impl Agent {
         }
     }
 
-    /// See [`Server::configure`].
+    /// See [`crate::agent::Server::configure`].
     pub(crate) fn configure(&self, command: &mut Command) {
         command.envs(self.socket.get().map(|path| (SOCKET_VARIABLE, path)));
         command.env("TG_NO_DEPENDENCY_FETCH_OUTPUT_FROM_STATE", "true");

@@ -14,7 +14,7 @@ const MAX_NAME: usize = 64;
 const MAX_VALUES: usize = 256 << 10;
 
 /// A string without its quotes, or the JSON of any other value.
-pub(crate) fn unquoted(value: &Value) -> String {
+pub fn unquoted(value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),
         other => other.to_string(),
