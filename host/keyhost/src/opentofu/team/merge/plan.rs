@@ -1,6 +1,6 @@
 //! Decides the result of a merge.
 //!
-//! This module and its two helpers see neither secrets nor key providers, so the result cannot
+//! This module and `generations` see neither secrets nor key providers, so the result cannot
 //! depend on who runs the merge.
 
 use std::cmp::Reverse;
