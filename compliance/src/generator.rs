@@ -19,3 +19,4 @@ pub(crate) use exploration::{Exploration, Trial};
 pub(crate) use keyhost::key_provider::kms::unquoted;
 pub(crate) use probe::{KeySource, Probe, Recipe, Refusal, Response, Salt, Written};
 pub(crate) use request::Request;
+pub(crate) use words::mentions;

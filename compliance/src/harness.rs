@@ -11,7 +11,6 @@ use keyhost_config::components::ComponentConfig;
 use keyhost_config::lookup::relative;
 use keyhost_config::reference::Address;
 use keyhost_policy::grants::Grants;
-use keyhost_policy::kind::PluginKind;
 use keyhost_policy::limits::{Limit, Limits};
 use keyhost_policy::log::LogSink;
 use keyhost_sandbox::component::cache::Cache;
@@ -339,7 +338,7 @@ fn blocks(
         match &environment.configs {
             Ok(configs) => {
                 for config in configs {
-                    let addresses = config.addresses(PluginKind::KeyProvider);
+                    let addresses = config.addresses(probe.kind());
                     for address in addresses.filter(|address| address.kind() == kind) {
                         let results = by_address.entry(address.to_string()).or_default();
                         results.push(block(config, address, &examples, probe));

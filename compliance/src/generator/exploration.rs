@@ -12,8 +12,9 @@ use super::values;
 use super::words::{distinct, mentions};
 use crate::mutate::Mutator;
 
-/// The budgets for changing single attributes, for trying them in other blocks, and for pairs.
-const BUDGETS: [u64; 3] = [2_400, 900, 300];
+/// The budgets for changing single attributes, for trying them in other blocks, for pairs, and for
+/// other spellings.
+const BUDGETS: [u64; 4] = [2_400, 900, 300, 1_200];
 
 /// The maximum number of the case file's blocks, and of its values for one attribute.
 const MAXIMUM_CASES: usize = 32;
@@ -35,6 +36,11 @@ pub(crate) struct Trial {
 }
 
 impl Trial {
+    /// The digest of the block's effect, if it works.
+    pub(crate) fn effect(&self) -> Option<[u8; 32]> {
+        Some(*self.result.as_ref().ok()?.effect.as_bytes())
+    }
+
     /// The new key, if the host would encrypt with it.
     pub(crate) fn written(&self) -> Option<&Written> {
         let written = self.result.as_ref().ok()?.written.as_ref()?;
@@ -63,6 +69,10 @@ pub(crate) struct Exploration {
     pub(crate) unfinished: BTreeSet<String>,
     /// Whether the budget left out some pairs of attributes.
     pub(crate) omits_pairs: bool,
+    /// Whether the budget left out some spellings.
+    pub(crate) omits_spellings: bool,
+    /// How many of the last trials only respell an accepted value.
+    respelled: usize,
 }
 
 impl Exploration {
@@ -85,6 +95,17 @@ impl Exploration {
     /// Every block that was tried.
     pub(crate) fn trials(&self) -> &[Trial] {
         &self.trials
+    }
+
+    /// The trials that count as different values. A component may equate or refuse other spellings
+    /// without declaring it.
+    pub(crate) fn without_respelled(&self) -> &[Trial] {
+        &self.trials[..self.trials.len() - self.respelled]
+    }
+
+    /// The trial of a block, if it was tried.
+    pub(crate) fn trial(&self, block: &Block) -> Option<&Trial> {
+        Some(&self.trials[*self.indices.get(block)?])
     }
 
     /// The blocks that work, with their responses.
@@ -124,6 +145,14 @@ impl Exploration {
         })
     }
 
+    /// The largest family in which the attribute has an effect. Only that one has every value: in
+    /// another, a second attribute may override them.
+    pub(crate) fn widest_family(&self, attribute: usize) -> Option<Vec<&Trial>> {
+        self.families(attribute)
+            .filter(|family| family.iter().any(|it| it.effect() != family[0].effect()))
+            .max_by_key(Vec::len)
+    }
+
     /// The refused blocks that differ from the main block only in this attribute.
     pub(crate) fn refusals(
         &self,
@@ -133,7 +162,7 @@ impl Exploration {
             .bases()
             .next()
             .map(|main| main.block.with(attribute, None));
-        let trials = self.trials.iter();
+        let trials = self.without_respelled().iter();
         let refused = trials.filter_map(|trial| Some((&trial.block, trial.result.as_ref().err()?)));
         refused.filter(move |(block, _)| Some(block.with(attribute, None)) == main)
     }
@@ -146,10 +175,11 @@ impl Exploration {
 
     /// The values of an attribute in working blocks. `None` stands for an attribute that is unset.
     pub(crate) fn values(&self, attribute: &Attribute) -> Vec<Option<Value>> {
-        distinct(
-            self.working()
-                .map(|(trial, _)| trial.block.value(attribute).cloned()),
-        )
+        let working = self
+            .without_respelled()
+            .iter()
+            .filter(|it| it.result.is_ok());
+        distinct(working.map(|trial| trial.block.value(attribute).cloned()))
     }
 
     /// The first member of a family for each effect.
@@ -188,7 +218,7 @@ fn with_test_secrets(probe: &Probe<'_>, block: &Block) -> Block {
 ///
 /// The search starts from the valid cases and changes one attribute at a time. An attribute that
 /// seems to do nothing is tried again in other accepted blocks, because it may depend on another
-/// one. Finally, accepted values of different attributes are combined in pairs.
+/// one. Finally, accepted values of different attributes are combined in pairs, and respelled.
 struct Search<'a> {
     probe: &'a Probe<'a>,
     given: Vec<Block>,
@@ -219,6 +249,32 @@ impl Search<'_> {
             self.retry(&budget.share(idle.len() - position), *attribute);
         }
         self.combine(&Budget::new(probe, BUDGETS[2]));
+        self.respell(&Budget::new(probe, BUDGETS[3]));
+    }
+
+    /// Tries each attribute with more separators, and its accepted strings in another case.
+    fn respell(&mut self, budget: &Budget<'_>) {
+        let (attributes, before) = (&self.probe.attributes, self.found.trials.len());
+        for (index, attribute) in attributes.iter().enumerate() {
+            if attribute.kind.is_hidden()
+                || matches!(attribute.kind, AttributeType::Bool | AttributeType::Number)
+            {
+                continue;
+            }
+            let family = self.found.widest_family(index);
+            let family = family.unwrap_or_else(|| self.found.bases().collect());
+            let accepted = family.iter().filter_map(|it| it.block.value(attribute));
+            let first = accepted.clone().take(1);
+            let blocks = first
+                .flat_map(|value| values::with_separators(attribute, value))
+                .chain(accepted.map(|value| values::in_another_case(attribute, value)))
+                .map(|value| family[0].block.with(attribute, Some(&value)))
+                .collect();
+            let share = budget.share(attributes.len() - index);
+            self.try_blocks(&share, blocks);
+            self.found.omits_spellings |= share.was_exceeded();
+        }
+        self.found.respelled = self.found.trials.len() - before;
     }
 
     /// Runs the blocks that are new, and returns the trials of all that the budget allowed.

@@ -23,6 +23,7 @@ use serde_json::Value;
 
 use super::block::Block;
 use super::request::Request;
+use super::unquoted;
 use crate::case::Cases;
 use crate::check::truncate;
 use crate::context::Options;
@@ -41,6 +42,9 @@ const LONGEST_MESSAGE: usize = 1_000;
 
 /// The maximum number of the case file's hosts that a helper is asked about for each block.
 const MAXIMUM_HOSTS: usize = 3;
+
+/// The time between two openings, in seconds. It changes every part of a date and a time.
+const BETWEEN_OPENINGS: u64 = 400 * 86_400 + 3_661;
 
 /// A component that is ready for generated blocks.
 pub(crate) struct Probe<'a> {
@@ -210,6 +214,28 @@ impl<'a> Probe<'a> {
             // Another seed, so that the random bytes of the new key cannot simply be drawn again.
             None => key::read(&self.call(block, !self.seed, None)?, metadata),
         }
+    }
+
+    /// Opens a resource, and returns a digest of each output. Each `round` has another time and
+    /// other random bytes.
+    pub(crate) fn outputs(
+        &self,
+        block: &Block,
+        round: u64,
+    ) -> Result<Vec<(String, Digest)>, Refusal> {
+        let mut call = self.call(block, self.seed.wrapping_add(round), None)?;
+        let bucket =
+            hosted::temporary_bucket().map_err(|failure| Refusal::Limit(failure.message))?;
+        call.component = call.component.with_bucket(bucket);
+        let now = START + round * BETWEEN_OPENINGS;
+        let (outputs, _) = call.run(|| call.lone().open(&call.settings, now))?;
+        let values = outputs.values.into_iter().map(|(name, mut value)| {
+            value.sort_all_objects();
+            (name, Digest::of(unquoted(&value).as_bytes()))
+        });
+        let secrets = outputs.secrets.into_iter();
+        let secrets = secrets.map(|(name, secret)| (name, Digest::of(secret.expose())));
+        Ok(values.chain(secrets).collect())
     }
 
     fn call(&self, block: &Block, seed: u64, salt: Option<Salt>) -> Result<Call<'_>, Refusal> {

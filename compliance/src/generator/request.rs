@@ -13,6 +13,12 @@ const LONGEST_PART: usize = 1 << 10;
 /// The number of parts after which further HTTP requests are ignored.
 const MAXIMUM_PARTS: usize = 128;
 
+/// The start of the name of a part that is a field of an unwrap request.
+const FIELD: &str = "the field ";
+
+/// The name of the only part that is not sent.
+const KEY_ID: &str = "the expected key ID";
+
 /// An unwrap request to a KMS, or the requests that a network component tried to send.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Request {
@@ -26,6 +32,8 @@ pub(crate) struct Request {
     pub(crate) integers: BTreeSet<String>,
     /// The fields of the same block's wrap request, by name.
     pub(crate) wrap_fields: Vec<(String, String)>,
+    /// The encoding and the field in which a KMS returns the key, in words.
+    pub(crate) key_in_response: String,
 }
 
 impl PartialEq for Request {
@@ -42,21 +50,32 @@ impl Request {
             .as_ref()
             .map_or(&body, |name| &body[name]);
         let fields = body.as_object().into_iter().flatten();
-        let field = |name: &String| format!("the field `{name}`");
+        let field = |name: &String| format!("{FIELD}`{name}`");
         let names = stored.fields.iter().map(|(name, _)| name);
         let integers = names.filter(|name| body[name].is_number());
         let integers = integers.map(field).collect();
         let fields = fields.map(|(name, value)| (field(name), unquoted(value)));
         let key_id = service.key_id.iter();
-        let key_id = key_id.map(|(_, id)| ("the expected key ID".to_owned(), id.clone()));
+        let key_id = key_id.map(|(_, id)| (KEY_ID.to_owned(), id.clone()));
         let headers = service.headers.iter().map(header);
         let mut parts: Vec<_> = fields.chain(headers).collect();
         parts.sort();
         parts.extend(key_id);
         let values = stored.fields.into_iter().map(|(_, value)| value);
         let wrap_fields = service.wrap_values().into_iter();
+        let key_field = service
+            .response_key_field
+            .as_ref()
+            .unwrap_or(&service.key_field);
+        let path = Vec::from_iter(
+            service
+                .response_enclosure()
+                .into_iter()
+                .chain([key_field.as_str()]),
+        );
         Self {
             url,
+            key_in_response: format!("{} in `{}`", service.encoding, path.join(".")),
             parts,
             stored: values.chain(stored.version).collect(),
             integers,
@@ -115,6 +134,29 @@ impl Request {
         let in_url =
             self.segments().contains(value) || value.contains('/') && self.url.contains(value);
         in_url || self.parts.iter().any(|(_, other)| other == value)
+    }
+
+    /// A field that only `other` has, unless its value moved there from elsewhere in this request.
+    pub(crate) fn field_added_by<'a>(&self, other: &'a Self) -> Option<&'a str> {
+        let (name, _) = other.parts.iter().find(|(name, value)| {
+            name.starts_with(FIELD)
+                && !value.is_empty()
+                && self.parts.iter().all(|(own, _)| own != name)
+                && other.times_sent(value) > self.times_sent(value)
+        })?;
+        Some(name)
+    }
+
+    fn times_sent(&self, value: &str) -> usize {
+        let in_url = match value.contains(['/', ':']) {
+            true => self.url.matches(value).count(),
+            false => self.each_segment().filter(|it| *it == value).count(),
+        };
+        let parts = self.parts.iter();
+        in_url
+            + parts
+                .filter(|(name, it)| name != KEY_ID && it == value)
+                .count()
     }
 
     /// Names the first part in which another request differs.

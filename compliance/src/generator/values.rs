@@ -30,6 +30,9 @@ const WORDS: [usize; 2] = [6, 64];
 /// The length of a long string. It exceeds a one-byte length field and a typical fixed buffer.
 const LONG: usize = 300;
 
+/// The characters that a component may trim or collapse in a name.
+const SEPARATORS: [char; 5] = ['/', '.', ':', '-', '_'];
+
 /// The first values to try: those of the case file, and the smallest changes to `current`. A wrong
 /// value is included, because its error message often lists the right ones.
 pub(crate) fn first(attribute: &Attribute, current: Option<&Value>, known: &[Value]) -> Vec<Value> {
@@ -78,8 +81,36 @@ pub(crate) fn more(
     }
 }
 
+/// A string or collection with leading, trailing and doubled separators.
+pub(super) fn with_separators(attribute: &Attribute, value: &Value) -> Vec<Value> {
+    let text = sample_text(Some(value));
+    let texts = SEPARATORS.into_iter().flat_map(|it| {
+        let (start, end) = text.rsplit_once(it).unwrap_or((text, "x"));
+        [
+            format!("{text}{it}"),
+            format!("{it}{text}"),
+            format!("{start}{it}{it}{end}"),
+        ]
+    });
+    texts
+        .map(|text| embed(attribute, Some(value), text))
+        .collect()
+}
+
+/// A string or collection in upper case or, if it already is, in lower case.
+pub(crate) fn in_another_case(attribute: &Attribute, value: &Value) -> Value {
+    let text = sample_text(Some(value));
+    let upper = text.to_uppercase();
+    let other = if upper == text {
+        text.to_lowercase()
+    } else {
+        upper
+    };
+    embed(attribute, Some(value), other)
+}
+
 /// Whether a value is the wrong one that [`first`] includes.
-pub(super) fn is_unknown(value: &Value) -> bool {
+pub(crate) fn is_unknown(value: &Value) -> bool {
     sample_text(Some(value)) == UNKNOWN
 }
 
@@ -178,7 +209,16 @@ mod tests {
     use keyhost_policy::descriptor::{Attribute, AttributeType};
     use serde_json::{Value, json};
 
-    use super::{first, more};
+    use super::{first, more, with_separators};
+
+    #[test]
+    fn separators_lead_trail_and_are_doubled() {
+        let attribute = Attribute::optional("a", AttributeType::String, "");
+        let values = with_separators(&attribute, &json!("a/b"));
+        for text in ["/a/b", "a/b/", "a//b", "a/b.", "a/b--x"] {
+            assert!(values.contains(&json!(text)), "{text}");
+        }
+    }
 
     #[test]
     fn every_value_has_the_type_of_its_attribute() {

@@ -54,7 +54,7 @@ pub(super) fn numbers(text: &str) -> Vec<i64> {
 }
 
 /// Whether a message names an attribute.
-pub(super) fn mentions(message: &str, attribute: &str) -> bool {
+pub(crate) fn mentions(message: &str, attribute: &str) -> bool {
     let mut names =
         message.split(|character: char| !character.is_alphanumeric() && character != '_');
     names.any(|name| name == attribute)

@@ -2,6 +2,7 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE};
+use keyhost::key_provider::kms::neighbours;
 use serde_json::Value;
 
 use super::unquoted;
@@ -132,6 +133,35 @@ pub(crate) fn variants(
         }
     }
     variants
+}
+
+/// The key versions in `response` that no returned value shows. Each comes with a response in which
+/// only that version is different.
+pub(crate) fn separate_versions(response: &Value, returned: &[Returned]) -> Vec<(Returned, Value)> {
+    let found = leaves(response).into_iter().filter_map(|(pointer, value)| {
+        let (path, text) = (
+            pointer.to_lowercase().replace(['_', '-'], ""),
+            unquoted(value),
+        );
+        let is_version = path.contains("keyversion")
+            || path.ends_with("/version")
+            || path.ends_with("/versionid");
+        let is_shown = |it: &Returned| match version(&text) {
+            Some(number) => versions(&it.text).any(|other| other == number),
+            None => it.text.contains(&text),
+        };
+        if !is_version || returned.iter().any(is_shown) {
+            return None;
+        }
+        let mut rotated = response.clone();
+        *rotated.pointer_mut(&pointer)? = match value {
+            Value::String(text) => neighbours(text).into_iter().next()?.into(),
+            other => other.as_u64()?.checked_add(1)?.into(),
+        };
+        let field = pointer.rsplit('/').next()?.to_owned();
+        Some((Returned { field, text }, rotated))
+    });
+    found.take(MAXIMUM_RETURNED).collect()
 }
 
 /// Rewrites the returned values wherever the response has them, and every field that is a number

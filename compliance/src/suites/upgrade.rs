@@ -1,5 +1,6 @@
 //! Checks that a new release of a key provider recovers the keys of an old one.
 
+mod outputs;
 mod requests;
 
 use std::collections::BTreeSet;
@@ -21,7 +22,7 @@ pub(crate) const CHECKS: &[Check] = &[Check::new(
 
 const EXPECTED: &str = "the key of the old release";
 
-const BUDGET: u64 = 3_000;
+const BUDGET: u64 = 4_500;
 
 /// The release to compare with.
 pub(crate) struct Previous<'a> {
@@ -44,6 +45,9 @@ fn check(context: &Context<'_>) -> CheckResult {
             )],
             "",
         );
+    }
+    if context.subject.kind() == Kind::EphemeralResource {
+        return outputs::check(previous, context);
     }
     if context.subject.kind() != Kind::KeyProvider {
         return not_applicable("only key providers have stored data");
@@ -180,6 +184,16 @@ impl<'a> Releases<'a> {
             return Comparison::Lost(format!("the default of `{name}` changes"));
         }
         let comparison = match (&written.key, self.new.read(block, metadata)) {
+            (KeySource::Request(old), Ok(KeySource::Request(new)))
+                if self.old.is_kms()
+                    && self.new.is_kms()
+                    && old.key_in_response != new.key_in_response =>
+            {
+                Comparison::Lost(format!(
+                    "the key is read as {} instead of {}",
+                    new.key_in_response, old.key_in_response
+                ))
+            }
             (old, Ok(new)) if *old == new => Comparison::Same,
             (_, Err(refusal)) => Comparison::Lost(refusal.to_string()),
             (KeySource::Request(old), Ok(KeySource::Request(new))) => {

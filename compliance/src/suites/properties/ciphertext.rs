@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::{Generated, Observation};
 use crate::case::Declaration;
 use crate::check::{CheckResult, Finding, completed, not_applicable};
-use crate::generator::wrap_responses::{Returned, Variant, returned, variants};
+use crate::generator::wrap_responses::{Returned, Variant, returned, separate_versions, variants};
 use crate::generator::{Block, Budget, KeySource, Refusal, Request, unquoted};
 
 const BUDGET: u64 = 1_000;
@@ -65,6 +65,7 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     if example.variants.is_empty() {
         context.note("not covered: other ciphertexts, because the unwrap request has no encoded value of the wrap response");
     }
+    note_discarded_versions(generated, &example);
     let budget = Budget::new(probe, BUDGET);
     let mut findings = other_responses(generated, &budget, &example);
     findings.extend(other_blocks(generated, &budget, &example));
@@ -73,6 +74,22 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
         context.note("not covered: the run is bounded, and left out some blocks");
     }
     completed(findings, format!("{} responses", example.variants.len()))
+}
+
+/// Only a note, because an opaque ciphertext may hold the version too.
+fn note_discarded_versions(generated: &Generated<'_>, example: &Example<'_>) {
+    for (Returned { field, text }, rotated) in
+        separate_versions(example.response, &example.returned)
+    {
+        if let Ok(written) = generated.probe.wrap_with(example.block, &rotated)
+            && written.metadata == example.metadata
+            && request(&written.key).is_some_and(|it| !it.has(&text))
+        {
+            generated.context.note(&format!(
+                "`{field}` of the wrap response is neither stored nor visible in the ciphertext, so data may be unreadable after a key rotation"
+            ));
+        }
+    }
 }
 
 /// The first of the values that a request lacks.

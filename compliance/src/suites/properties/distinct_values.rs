@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::{Generated, Observation, listed};
 use crate::case::Declaration;
 use crate::check::{CheckResult, Finding, completed, not_applicable};
-use crate::generator::{Block, Refusal, Trial, unquoted};
+use crate::generator::{Block, Refusal, mentions, unquoted, values};
 
 pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     note_gaps(generated);
@@ -36,6 +36,7 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
         if let Some(finding) = unpaired(generated, attribute, &values) {
             findings.push(finding);
         } else if values.len() > 1 {
+            findings.extend(mistaken_choice(generated, *index, attribute));
             observations.extend(same_effect(generated, *index, attribute));
         } else {
             observations.extend(single_value(generated, attribute));
@@ -55,6 +56,9 @@ fn note_gaps(generated: &Generated<'_>) {
         context.note(&format!(
             "not covered: the run is bounded, and left out values of {names}"
         ));
+    }
+    if blocks.omits_spellings {
+        context.note("not covered: the run is bounded, and left out some spellings of values");
     }
     if blocks.omits_pairs {
         context.note("not covered: the run is bounded, and left out some pairs of attributes");
@@ -134,19 +138,14 @@ fn same_effect(
     if generated.probe.kind() == PluginKind::CredentialsHelper && !generated.probe.uses_network() {
         return None;
     }
-    // Only the largest family has every value. In another, a second attribute may override them.
-    let families = generated.blocks.families(index).filter(|family| {
-        let mut effects = family.iter().map(|trial| effect(trial));
-        effects.any(|other| other != effect(family[0]))
-    });
-    let family = families.max_by_key(Vec::len)?;
+    let family = generated.blocks.widest_family(index)?;
     let mut first_with: HashMap<_, &Block> = HashMap::new();
     let mut pairs = Vec::new();
     for trial in family
         .iter()
         .filter(|trial| spelling(&trial.block, attribute).is_some())
     {
-        let first = *first_with.entry(effect(trial)).or_insert(&trial.block);
+        let first = *first_with.entry(trial.effect()).or_insert(&trial.block);
         if spelling(first, attribute) != spelling(&trial.block, attribute) {
             pairs.push((first, &trial.block));
         }
@@ -166,8 +165,38 @@ fn same_effect(
     })
 }
 
-fn effect(trial: &Trial) -> Option<[u8; 32]> {
-    Some(*trial.result.as_ref().ok()?.effect.as_bytes())
+/// Finds a choice that is validated regardless of case, and then taken for another choice.
+fn mistaken_choice(
+    generated: &Generated<'_>,
+    index: usize,
+    attribute: &Attribute,
+) -> Option<Finding> {
+    let blocks = generated.blocks;
+    let (_, refusal) = blocks
+        .refusals(attribute)
+        .find(|(block, _)| block.value(attribute).is_some_and(values::is_unknown))?;
+    let named = format!("{refusal} {}", attribute.description);
+    let family = blocks.widest_family(index)?;
+    let choices = family
+        .iter()
+        .filter_map(|trial| Some((trial, trial.block.value(attribute)?.as_str()?)));
+    // The case of a unit, as in `1m`, may matter.
+    let choices =
+        choices.filter(|(_, text)| text.starts_with(char::is_alphabetic) && mentions(&named, text));
+    choices.clone().find_map(|(trial, text)| {
+        let value = values::in_another_case(attribute, &text.into());
+        let respelled = blocks.trial(&trial.block.with(attribute, Some(&value)))?;
+        let (_, other) = choices.clone().find(|(it, other)| {
+            it.effect() == respelled.effect()
+                && it.effect() != trial.effect()
+                && !other.eq_ignore_ascii_case(text)
+        })?;
+        Some(generated.finding(
+            &respelled.block,
+            &format!("the effect of {text:?}, or an error"),
+            format!("the effect of {other:?}"),
+        ))
+    })
 }
 
 /// The value of an attribute without a final slash. `None` if it is unset or empty, which commonly

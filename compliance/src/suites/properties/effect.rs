@@ -7,7 +7,7 @@ use super::changed_block::changes_of_blocks;
 use super::{Generated, Observation, alternative};
 use crate::case::Declaration;
 use crate::check::{CheckResult, completed_cases};
-use crate::generator::{Budget, Refusal, Trial};
+use crate::generator::{Block, Budget, Refusal, Trial};
 use crate::mutate::Mutator;
 
 /// The budget for finding attributes that only allow or forbid other values or metadata.
@@ -43,7 +43,10 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
             && !context.declares(Declaration::NoEffect, &attribute.name)
             && !changes_of_blocks(generated).affects_reading(&attribute.name)
     });
-    let idle: Vec<_> = idle.collect();
+    let proofs = Budget::new(probe, BUDGET);
+    let idle: Vec<_> = idle
+        .filter(|(_, it)| !is_proved_by_case(generated, &proofs, it))
+        .collect();
     let budget = Budget::new(probe, BUDGET);
     let (mut findings, mut observations) = (Vec::new(), Vec::new());
     for (position, (index, attribute)) in idle.iter().enumerate() {
@@ -80,6 +83,37 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     }
     findings.extend(generated.settle(observations));
     completed_cases(findings, tested.len(), "attributes")
+}
+
+/// Whether a metadata case passes, and would fail with another accepted value of the attribute.
+fn is_proved_by_case(
+    generated: &Generated<'_>,
+    budget: &Budget<'_>,
+    attribute: &Attribute,
+) -> bool {
+    let Generated {
+        context,
+        probe,
+        blocks,
+    } = generated;
+    let values = blocks.values(attribute);
+    let cases = context.cases().into_iter().flat_map(|it| &it.metadata);
+    cases
+        .filter(|case| case.metadata.is_some())
+        .take(SAMPLES)
+        .any(|case| {
+            let Ok(settings) = context.settings(&case.attributes) else {
+                return false;
+            };
+            let is_read = |block: Block| {
+                probe.check(&block).ok()?;
+                Some(probe.read(&block, case.metadata.as_deref()).is_ok())
+            };
+            let block = Block::of(&settings, probe.descriptor);
+            let others = values.iter().map(|it| block.with(attribute, it.as_ref()));
+            budget.map([block.clone()], is_read) == [Some(case.valid)]
+                && budget.map(others, is_read).contains(&Some(!case.valid))
+        })
 }
 
 /// Why an attribute without a visible effect may still be correct. `None` if it is simply ignored.
@@ -138,7 +172,7 @@ fn changes_validation(
     };
     let mut others: Vec<_> = valid.into_iter().filter(|value| *value != main).collect();
     others.sort_by_cached_key(|value| value.as_ref().and_then(|value| value.as_i64()));
-    let trials = blocks.trials().iter();
+    let trials = blocks.without_respelled().iter();
     let trials = trials.filter(|trial| trial.block.value(attribute) == main.as_ref());
     let mut extremes = Vec::from_iter(others.first().into_iter().chain(others.last()));
     extremes.dedup();

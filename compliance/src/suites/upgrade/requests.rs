@@ -1,7 +1,7 @@
 //! Decides whether two releases ask a service for the same key.
 //!
 //! A release may follow a change of the service's API, so the constant parts of a URL and the names
-//! of fields may change. Every value must still be sent.
+//! of fields may change. Every value must still be sent, and no field may be added.
 
 use std::collections::BTreeSet;
 
@@ -86,17 +86,10 @@ impl Tolerance {
                 return Some(format!("the request changes or drops {name}"));
             }
         }
-        // A service binds a ciphertext to the values of its wrap request.
-        let wraps = |request: &Request, value: &String| {
-            request.wrap_fields.iter().any(|(_, it)| it == value)
-        };
-        let mut added = new
-            .parts
-            .iter()
-            .filter(|(_, value)| !value.is_empty() && !old.has(value));
-        let (name, _) = added.find(|(_, value)| wraps(new, value) && !wraps(old, value))?;
+        // A service may bind a ciphertext to any field, as it does to associated data.
+        let name = old.field_added_by(new)?;
         Some(format!(
-            "the request adds {name}, which the old release did not wrap keys with"
+            "the request adds {name}, which the old release did not send"
         ))
     }
 }
@@ -106,17 +99,12 @@ mod tests {
     use super::{Request, Tolerance};
 
     fn request(url: &str, parts: &[(&str, &str)]) -> Request {
-        let owned = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
+        let owned =
+            |(name, value): &(&str, &str)| (format!("the field `{name}`"), (*value).to_owned());
         let parts: Vec<_> = parts.iter().map(owned).collect();
-        let wrap_fields = parts
-            .iter()
-            .filter(|(name, _)| name == "context")
-            .cloned()
-            .collect();
         Request {
             url: url.to_owned(),
             parts,
-            wrap_fields,
             ..Request::default()
         }
     }
@@ -133,8 +121,11 @@ mod tests {
             (
                 "a/v1/Prod/decrypt",
                 &[("blob", "c"), ("format", "raw")],
-                false,
+                true,
             ),
+            ("a/v1/Prod/decrypt", &[("blob", "c")], false),
+            ("a/v1/Prod/decrypt", &[("text", "c"), ("aad", "Prod")], true),
+            ("a/v1/Prod/decrypt", &[("text", "c"), ("aad", "")], false),
             ("a/v2/decrypt", &[("text", "c"), ("key", "Prod")], false),
             ("a/v1/prod/decrypt", &[("text", "c")], true),
             ("b/v1/Prod/decrypt", &[("text", "c")], true),
@@ -155,7 +146,7 @@ mod tests {
     fn a_stored_integer_may_not_become_a_string() {
         let string = request("a/decrypt", &[("version", "3")]);
         let mut integer = string.clone();
-        integer.integers.insert("version".to_owned());
+        integer.integers.insert("the field `version`".to_owned());
         assert_ne!(integer, string);
         let loss = |old, new| Tolerance::default().loss(old, new);
         assert!(loss(&integer, &string).is_some() && loss(&string, &integer).is_some());

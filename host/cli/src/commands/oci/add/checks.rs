@@ -1,5 +1,5 @@
 //! Runs the compliance suite on a downloaded component, and checks that replacing a key provider
-//! leaves existing data readable.
+//! or an ephemeral resource leaves existing data readable.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -239,7 +239,7 @@ pub(super) fn check_metadata(
     // Compare two releases of the same provider even if no block uses it, because `TF_ENCRYPTION`
     // may add such a block.
     let is_same_provider = old.is_some_and(|old| {
-        old.contents.kind == PluginKind::KeyProvider
+        old.contents.kind != PluginKind::CredentialsHelper
             && old.descriptor.id == new.described.descriptor.id
     });
     if !is_used && !is_same_provider {
@@ -289,7 +289,13 @@ pub(super) fn check_metadata(
             outcome
         }
     };
+    let is_resource =
+        !is_used && old.is_some_and(|old| old.contents.kind == PluginKind::EphemeralResource);
     match outcome {
+        _ if is_resource && outcome.is_not_applicable() => Ok(()),
+        Outcome::Passed(blocks) if is_resource => files::print(format!(
+            "The new release has the same deterministic outputs ({blocks}).\n"
+        )),
         Outcome::Passed(samples) => files::print(format!(
             "The new release reads the installed release's metadata ({samples}).\n"
         )),
@@ -306,6 +312,13 @@ pub(super) fn check_metadata(
                 let plain = || format!("{}: {}", finding.case, finding.actual);
                 format!("\n  {}", with_block(finding).unwrap_or_else(plain))
             });
+            if is_resource {
+                bail!(message!(
+                    "the new release changes a deterministic output, so nothing was added{}",
+                    causes.collect::<String>(),
+                    help = "report this to the publisher; if nothing depends on the old value, pass --skip-upgrade-check"
+                ));
+            }
             bail!(message!(
                 "the new release cannot read the metadata of the installed one, so nothing was added{}",
                 causes.collect::<String>(),
@@ -313,7 +326,10 @@ pub(super) fn check_metadata(
             ))
         }
         Outcome::Skipped(reason) => {
-            let message = "cannot check that the new release reads existing metadata";
+            let message = match is_resource {
+                true => "cannot compare the outputs of the two releases",
+                false => "cannot check that the new release reads existing metadata",
+            };
             if is_used && !command.skip_compliance {
                 bail!(message!(
                     "{message}, so nothing was added\n  {reason}",
