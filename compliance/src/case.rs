@@ -251,6 +251,40 @@ pub(crate) struct Declared {
     fixed_format: BTreeSet<String>,
     /// The service cannot revoke a lease, so `close` sends it no request.
     pub(crate) no_revocation: bool,
+    /// Where the service says for how long it has granted a lease.
+    pub(crate) granted_duration: Option<GrantedDuration>,
+}
+
+/// A field of the service's JSON responses, which the suite shortens.
+#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct GrantedDuration {
+    /// The field's own name, at any depth. Its value is a number, or a string of digits.
+    pub(crate) field: String,
+    /// The unit of that number.
+    unit: TimeUnit,
+}
+
+#[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+enum TimeUnit {
+    Nanoseconds,
+    Milliseconds,
+    Seconds,
+    Minutes,
+    Hours,
+}
+
+impl GrantedDuration {
+    pub(crate) fn seconds(&self, value: u64) -> u64 {
+        match self.unit {
+            TimeUnit::Nanoseconds => value.div_ceil(1_000_000_000),
+            TimeUnit::Milliseconds => value.div_ceil(1_000),
+            TimeUnit::Seconds => value,
+            TimeUnit::Minutes => value.saturating_mul(60),
+            TimeUnit::Hours => value.saturating_mul(3_600),
+        }
+    }
 }
 
 /// One of the lists in [`Declared`].

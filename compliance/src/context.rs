@@ -2,7 +2,7 @@
 //! returns a `String` error, which becomes the reason for skipping the check.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
@@ -11,7 +11,9 @@ use crate::case::{CaseFile, Cases, Declaration, Declared, EphemeralCase, HelperC
 use crate::check::shown;
 use crate::generator::{Block, Exploration, Probe};
 use crate::hosted::HostedComponent;
+use crate::service::Service;
 use crate::subject::{Descriptor, Failure, FailureKind, Kind, Provided, Settings, Subject, Syntax};
+use crate::suites::ephemeral::Leases;
 use crate::suites::properties::{Changes, Generated};
 use crate::suites::upgrade::Previous;
 
@@ -39,8 +41,12 @@ pub(crate) struct Context<'a> {
     cases: Option<&'a Cases>,
     /// `None` unless the case file has version 2.
     declared: Option<&'a Declared>,
-    /// Whether the component runs in keyhost's sandbox, which generated blocks need.
-    is_hosted: bool,
+    /// `None` unless the component runs in keyhost's sandbox, which generated blocks need.
+    pub(crate) hosted: Option<&'a HostedComponent>,
+    /// It sees no request unless the component is hosted.
+    pub(crate) service: Arc<Service>,
+    /// The life cycles of leases, shared by several checks.
+    pub(crate) leases: OnceLock<Result<Vec<Leases>, String>>,
     /// `None` if the component is not hosted, or has no valid descriptor.
     probe: Option<Probe<'a>>,
     exploration: OnceLock<Exploration>,
@@ -94,7 +100,9 @@ impl<'a> Context<'a> {
             previous: None,
             cases,
             declared: None,
-            is_hosted: false,
+            hosted: None,
+            service: Arc::default(),
+            leases: OnceLock::new(),
             probe: None,
             exploration: OnceLock::new(),
             notes: Mutex::default(),
@@ -112,7 +120,8 @@ impl<'a> Context<'a> {
             declared: file
                 .filter(|file| file.cases.version >= 2)
                 .map(|file| &file.declared),
-            is_hosted: true,
+            hosted: Some(component),
+            service: Arc::clone(&component.service),
             probe: Probe::new(component, cases, options),
             ..Self::new(component, cases, options)
         }
@@ -153,6 +162,22 @@ impl<'a> Context<'a> {
     pub(crate) fn uses_network(&self) -> bool {
         let mut imports = self.subject.imports().iter();
         imports.any(|import| import.starts_with("wasi:http/"))
+    }
+
+    /// Whether a block has the address of the mock, which is the only host that is granted.
+    pub(crate) fn names_mock(&self, settings: &Settings) -> bool {
+        let mut text = Value::from(settings.attributes.clone()).to_string();
+        text.extend(
+            settings
+                .secrets
+                .iter()
+                .map(|(_, it)| String::from_utf8_lossy(it)),
+        );
+        let mut hosts = self
+            .hosted
+            .iter()
+            .flat_map(|it| &it.component().grants().network);
+        hosts.any(|host| text.contains(host))
     }
 
     pub(crate) fn cases(&self) -> Result<&'a Cases, String> {
@@ -289,7 +314,7 @@ impl<'a> Context<'a> {
     }
 
     pub(crate) fn is_hosted(&self) -> bool {
-        self.is_hosted
+        self.hosted.is_some()
     }
 
     pub(crate) fn probe(&self) -> Option<&Probe<'a>> {

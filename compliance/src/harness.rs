@@ -197,7 +197,7 @@ impl Harness {
         context.previous = previous.as_ref();
         let (judgements, notes) = runner::run_in(&context, &self.checks);
         report.verdict.result = Ok(judgements);
-        report.notes = notes;
+        report.notes = [notes, report.verdict.unexplained_skips()].concat();
         report.selects_key = context.attributes_that_select_the_key();
         Ok(())
     }

@@ -32,14 +32,15 @@ use keyhost_secrets::shown_text;
 
 use crate::Subject;
 use crate::kms::Exchange;
+use crate::service::Service;
 use crate::subject::{
     Change, Decision, Descriptor, Ephemeral, Failure, FailureKind, Keys, Kind, Kms, KmsFailure,
     Provided, Settings, Syntax,
 };
-use calls::{Recorder, ThreadLog, call, failed};
+use calls::{ThreadLog, call, failed};
 use ephemeral::HostedEphemeral;
 
-pub(crate) use calls::take_log;
+pub(crate) use calls::{record_secret, take_log};
 pub(crate) use ephemeral::{START, records, temporary_bucket};
 pub(crate) use kms::HostedKms;
 
@@ -52,7 +53,7 @@ pub(crate) struct HostedComponent {
     descriptor: Result<HostDescriptor, Failure>,
     derived: DerivedKeys,
     kms: Option<HostedKms>,
-    recorder: Arc<Recorder>,
+    pub(crate) service: Arc<Service>,
 }
 
 /// Chooses the seed for a component's random bytes, which must be the same in all calls that a
@@ -77,15 +78,15 @@ impl HostedComponent {
             Arc::new(ThreadLog { copy: log }),
         );
         let component = Component::load(engine, cache, &name, request, log)?.without_redaction();
-        let recorder = Arc::new(Recorder::default());
-        let component = component.with_observer(recorder.clone());
+        let service = Arc::new(Service::default());
+        let component = component.with_observer(service.clone());
         Ok(Self {
             descriptor: call(|| component.describe_unchecked()),
             seeded: component.clone().with_seed(seed()),
             component,
             derived: DerivedKeys::default(),
             kms: None,
-            recorder,
+            service,
         })
     }
 
@@ -121,6 +122,17 @@ impl HostedComponent {
         self.descriptor.as_ref().map_err(Clone::clone)
     }
 
+    /// Like [`Subject::answer`], with the token if the helper fetched it.
+    pub(crate) fn token(
+        &self,
+        settings: &Settings,
+        host: &str,
+    ) -> Result<(String, Option<Vec<u8>>), Failure> {
+        let (standalone, host) = (self.standalone()?, host_name(host)?);
+        let (answer, token) = call(|| standalone.token(&host_settings(settings), &host))?;
+        Ok((source_name(answer), token.map(|it| it.expose().to_vec())))
+    }
+
     fn standalone(&self) -> Result<LoneComponent<'_>, Failure> {
         Ok(LoneComponent::new(&self.component, self.descriptor()?))
     }
@@ -152,7 +164,7 @@ impl Subject for HostedComponent {
     }
 
     fn successful_requests(&self) -> u64 {
-        self.recorder.successful_requests()
+        self.service.successes()
     }
 
     fn describe(&self) -> Result<Descriptor, Failure> {
@@ -226,13 +238,7 @@ impl Subject for HostedComponent {
     fn answer(&self, settings: &Settings, host: &str) -> Result<String, Failure> {
         let (standalone, host) = (self.seeded()?, host_name(host)?);
         let answer = call(|| standalone.get(&host_settings(settings), &host))?;
-        let name = match answer {
-            Answer::Unknown => "unknown",
-            Answer::Stored => "stored",
-            Answer::Configured => "configured",
-            Answer::Fetched(_) => "fetched",
-        };
-        Ok(name.to_owned())
+        Ok(source_name(answer))
     }
 
     fn allows(&self, settings: &Settings, host: &str, change: Change) -> Result<(), Failure> {
@@ -253,10 +259,20 @@ impl Subject for HostedComponent {
             true => &self.seeded,
             false => &self.component,
         };
-        let (settings, recorder) = (host_settings(settings), Arc::clone(&self.recorder));
-        let resource = HostedEphemeral::new(component, self.descriptor()?, settings, recorder)?;
+        let (settings, service) = (host_settings(settings), Arc::clone(&self.service));
+        let resource = HostedEphemeral::new(component, self.descriptor()?, settings, service)?;
         Ok(Box::new(resource))
     }
+}
+
+fn source_name(answer: Answer) -> String {
+    let name = match answer {
+        Answer::Unknown => "unknown",
+        Answer::Stored => "stored",
+        Answer::Configured => "configured",
+        Answer::Fetched(_) => "fetched",
+    };
+    name.to_owned()
 }
 
 fn host_name(host: &str) -> Result<HostName, Failure> {

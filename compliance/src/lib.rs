@@ -25,6 +25,7 @@ mod context;
 mod harness;
 mod hosted;
 mod mutate;
+mod service;
 mod suites;
 
 pub use harness::{Grant, Harness, HarnessError, Report};

@@ -49,6 +49,19 @@ impl Verdict {
         failed.map(|judgement| judgement.check.id).collect()
     }
 
+    /// A note for each check that applies but could not run, if the component passes regardless.
+    pub(crate) fn unexplained_skips(&self) -> Vec<Note> {
+        let judgements = self.result.iter().filter(|_| self.passed(false)).flatten();
+        let notes = judgements.filter_map(|Judgement { check, outcome, .. }| match outcome {
+            Outcome::Skipped(reason) if !outcome.is_not_applicable() => Some(Note {
+                check: check.id,
+                text: format!("not covered: {reason}"),
+            }),
+            _ => None,
+        });
+        notes.collect()
+    }
+
     /// The command that runs only this check.
     fn reproduce(&self, judgement: &Judgement, flags: &[String]) -> String {
         let cases = self.cases.as_deref();

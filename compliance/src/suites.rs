@@ -1,5 +1,6 @@
 //! The checks, one file for each suite.
 
+pub(crate) mod ephemeral;
 pub(crate) mod properties;
 pub(crate) mod upgrade;
 
@@ -7,7 +8,6 @@ mod build;
 mod completeness;
 mod credentials;
 mod descriptor;
-mod ephemeral;
 mod hostile_metadata;
 mod kms;
 mod limits;

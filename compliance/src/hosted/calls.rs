@@ -2,12 +2,10 @@
 
 use std::cell::RefCell;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::subject::{Failure, FailureKind};
 use keyhost_policy::log::{Level, LogSink};
 use keyhost_sandbox::fault::Fault;
-use keyhost_sandbox::observer::Observer;
 use keyhost_sandbox::plugins::error::{CallError, ErrorKind};
 use keyhost_secrets::shown_text;
 
@@ -18,28 +16,8 @@ thread_local! {
     static SECRETS: RefCell<Vec<Vec<u8>>> = const { RefCell::new(Vec::new()) };
 }
 
-/// Records the secrets that a component sees, and counts its successful HTTP requests.
-#[derive(Default)]
-pub(super) struct Recorder {
-    successful_requests: AtomicU64,
-}
-
-impl Recorder {
-    pub(super) fn successful_requests(&self) -> u64 {
-        self.successful_requests.load(Ordering::Relaxed)
-    }
-}
-
-impl Observer for Recorder {
-    fn secret(&self, secret: &[u8]) {
-        SECRETS.with_borrow_mut(|secrets| secrets.push(secret.to_vec()));
-    }
-
-    fn response(&self, status: u16) {
-        if (200..300).contains(&status) {
-            self.successful_requests.fetch_add(1, Ordering::Relaxed);
-        }
-    }
+pub(crate) fn record_secret(secret: &[u8]) {
+    SECRETS.with_borrow_mut(|secrets| secrets.push(secret.to_vec()));
 }
 
 pub(super) fn take_visible_secrets() -> Vec<Vec<u8>> {

@@ -1,7 +1,10 @@
 //! An ephemeral resource under test, with its own storage and clock.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
+use crate::service::{Service, Variation};
 use crate::subject::{Ephemeral, Failure, FailureKind, Lease, Opened};
 use keyhost::clock::WallClock;
 use keyhost::lone_component::{LoneComponent, Settings};
@@ -13,7 +16,7 @@ use keyhost_secrets::crypto::random;
 use keyhost_secrets::secret::Secret;
 use keyhost_storage::{Bucket, KEY_LENGTH, MemoryStorage, SealedStorage};
 
-use super::calls::{Recorder, call, failed};
+use super::calls::{call, failed};
 
 /// The initial time of the manual clock, in seconds since the Unix epoch. Any time that is not near
 /// zero will do.
@@ -25,44 +28,12 @@ pub(super) struct HostedEphemeral<'a> {
     settings: Settings,
     bucket: Bucket,
     clock: WallClock,
-    watch: Arc<Watch>,
-}
-
-/// Observes one resource, and stands between it and its service.
-struct Watch {
-    recorder: Arc<Recorder>,
-    seen: Mutex<Seen>,
-}
-
-#[derive(Default)]
-struct Seen {
-    requests: u64,
-    outage: Option<Outage>,
-    ends_at: Option<u64>,
-    /// The private states of the leases that may still be open.
-    open: Vec<String>,
-}
-
-impl Watch {
-    fn seen(&self) -> MutexGuard<'_, Seen> {
-        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-impl Observer for Watch {
-    fn secret(&self, secret: &[u8]) {
-        self.recorder.secret(secret);
-    }
-
-    fn response(&self, status: u16) {
-        self.recorder.response(status);
-    }
-
-    fn outage(&self) -> Option<Outage> {
-        let mut seen = self.seen();
-        seen.requests += 1;
-        seen.outage
-    }
+    service: Arc<Service>,
+    /// The number of the component's requests before this resource's first.
+    earlier_requests: u64,
+    ends_at: Cell<Option<u64>>,
+    /// The private states with which a lease may still be open.
+    open: RefCell<BTreeSet<String>>,
 }
 
 impl<'a> HostedEphemeral<'a> {
@@ -70,28 +41,30 @@ impl<'a> HostedEphemeral<'a> {
         component: &Component,
         descriptor: &'a Descriptor,
         settings: Settings,
-        recorder: Arc<Recorder>,
+        service: Arc<Service>,
     ) -> Result<Self, Failure> {
-        let (bucket, seen) = (temporary_bucket()?, Mutex::default());
-        let watch = Arc::new(Watch { recorder, seen });
+        let bucket = temporary_bucket()?;
         // A service may state its times by its own clock.
         let start = match component.contents().interface.imports_network() {
             true => WallClock::system().seconds(),
             false => START,
         };
-        let component = component.clone().with_bucket(bucket.clone());
         Ok(Self {
-            component: component.with_observer(watch.clone()),
+            component: component.clone().with_bucket(bucket.clone()),
             descriptor,
             settings,
             bucket,
             clock: WallClock::standing(start),
-            watch,
+            earlier_requests: service.requests(),
+            service,
+            ends_at: Cell::default(),
+            open: RefCell::default(),
         })
     }
 
     fn lease(&self, lease: HostLease) -> Lease {
-        self.watch.seen().ends_at = lease.ends_at;
+        self.ends_at.set(lease.ends_at);
+        self.open.borrow_mut().insert(lease.private.clone());
         Lease {
             private: lease.private,
             renew_at: lease.renew_at,
@@ -104,8 +77,7 @@ impl Drop for HostedEphemeral<'_> {
     fn drop(&mut self) {
         self.set_outage(None);
         if self.requests() > 0 {
-            let open = std::mem::take(&mut self.watch.seen().open);
-            for private in open {
+            for private in self.open.take() {
                 // `ephemeral/closes` reports a failure.
                 let _ = self.close(&private);
             }
@@ -133,7 +105,6 @@ impl Ephemeral for HostedEphemeral<'_> {
     fn open(&self) -> Result<Opened, Failure> {
         let standalone = LoneComponent::new(&self.component, self.descriptor);
         let (outputs, opened) = call(|| standalone.open(&self.settings, self.now()))?;
-        self.watch.seen().open.push(opened.private.clone());
         let secrets = outputs.secrets.iter();
         Ok(Opened {
             secrets: secrets
@@ -150,9 +121,8 @@ impl Ephemeral for HostedEphemeral<'_> {
 
     fn close(&self, private: &str) -> Result<(), Failure> {
         call(|| self.component.close(private))?;
-        let mut seen = self.watch.seen();
-        if seen.outage.is_none() {
-            seen.open.retain(|it| it != private);
+        if !self.service.is_down() {
+            self.open.borrow_mut().remove(private);
         }
         Ok(())
     }
@@ -170,14 +140,15 @@ impl Ephemeral for HostedEphemeral<'_> {
     }
 
     fn ends_at(&self) -> Option<u64> {
-        self.watch.seen().ends_at
+        self.ends_at.get()
     }
 
     fn requests(&self) -> u64 {
-        self.watch.seen().requests
+        self.service.requests() - self.earlier_requests
     }
 
     fn set_outage(&self, outage: Option<Outage>) {
-        self.watch.seen().outage = outage;
+        let variation = outage.map(|it| Variation::FailsAfter(0, it));
+        self.service.vary(variation.unwrap_or_default());
     }
 }

@@ -1,73 +1,85 @@
 //! Checks opening, renewing and closing an ephemeral resource.
 
-use keyhost_sandbox::observer::Outage;
+mod cycle;
+
+use std::collections::BTreeSet;
+use std::time::Instant;
+
 use keyhost_sandbox::plugins::ephemeral_resource::own_state;
 
-use crate::case::EphemeralCase;
 use crate::check::{Check, CheckResult, Finding, completed, is_refusal, not_applicable};
 use crate::context::{Context, describe_result};
-use crate::subject::{Ephemeral, Failure, FailureKind, Opened};
+use crate::service::{OUTAGES, Variation};
+use crate::subject::{Ephemeral, Failure, FailureKind, Opened, Settings};
+use cycle::{Cycle, Sequence, Term};
+
+pub(crate) use cycle::Leases;
 
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "ephemeral/opens",
         "Opening the resource returns exactly the declared outputs.",
-        |context| with_resource(context, |_, ephemeral| opens(ephemeral)),
+        opens,
     ),
     Check::new(
         "ephemeral/expected-values",
         "Deterministic outputs have the expected values.",
-        |context| with_resource(context, expected_values),
+        expected_values,
     ),
     Check::new(
         "ephemeral/renew-at",
         "The renewal time is in the future, and not after the lease has ended.",
-        |context| with_resource(context, |_, ephemeral| renew_at(ephemeral)),
+        renew_at,
     ),
     Check::new(
         "ephemeral/renews",
         "A new instance of the component can renew a lease, given the private state that open returned.",
-        |context| with_resource(context, |_, ephemeral| renews(ephemeral)),
+        renews,
     ),
     Check::new(
         "ephemeral/maximum-lifetime",
-        "Renewals do not extend a lease beyond its maximum lifetime.",
-        |context| with_resource(context, maximum_lifetime),
+        "A lease ends within its maximum lifetime, including renewals.",
+        maximum_lifetime,
+    ),
+    Check::new(
+        "ephemeral/granted-duration",
+        "If the service grants a shorter lease, the lease ends and is renewed no later than that.",
+        granted_duration,
     ),
     Check::new(
         "ephemeral/closes",
-        "A lease can be closed with the private state from open, even after renewals.",
-        |context| with_resource(context, |_, ephemeral| closes(ephemeral)),
+        "A lease can be closed with the private state from open or from its last renewal.",
+        closes,
     ),
     Check::new(
         "ephemeral/closes-again",
         "Closing is idempotent, so that a client can retry it.",
-        |context| with_resource(context, |_, ephemeral| closes_again(ephemeral)),
+        closes_again,
     ),
     Check::new(
         "ephemeral/closed-is-closed",
         "A closed lease cannot be renewed, and leaves nothing in the store.",
-        |context| with_resource(context, |_, ephemeral| closed_is_closed(context, ephemeral)),
+        closed_is_closed,
     ),
     Check::new(
         "ephemeral/foreign-private",
         "Invalid private state causes an error, never a trap.",
-        |context| with_resource(context, |_, ephemeral| foreign_private(ephemeral)),
+        foreign_private,
     ),
     Check::new(
         "ephemeral/fresh",
         "Revocable leases have distinct secrets, so that each can be revoked separately.",
-        |context| with_resource(context, |_, ephemeral| fresh(ephemeral)),
+        fresh,
     ),
     Check::new(
         "ephemeral/revokes",
-        "If opening a lease sends a request to a service, closing the lease also sends one, to revoke it.",
-        |context| with_resource(context, |_, ephemeral| revokes(context, ephemeral)),
+        "If opening a lease sends a request to a service, closing it sends one too, with the same attributes before and after a renewal.",
+        revokes,
     ),
     Check::new(
         "ephemeral/service-failure",
-        "If open, renew or close sends a request and the service fails, that call returns an error.",
-        |context| with_resource(context, |_, ephemeral| reports_failures(ephemeral)),
+        "If open, renew or close sends a request and the service fails, that call returns an error and can be repeated.",
+        service_failure,
     ),
 ];
 
@@ -76,61 +88,45 @@ pub(super) const CHECKS: &[Check] = &[
 const MAXIMUM_RENEWALS: u32 = 1_000;
 
 const LOCAL: &str = "`open` sends no request";
+const NEVER_RENEWED: &str = "the lease is never renewed";
 
-/// Statuses below 500 are left out, because a service may use them for a lease that has ended.
-const OUTAGES: [(Outage, &str); 2] = [
-    (Outage::Unreachable, "is unreachable"),
-    (Outage::Status(503), "returns status 503"),
-];
+/// `ephemeral/opens` and `ephemeral/closes` report these, and the other checks are skipped.
+const OPEN_FAILED: &str = "open failed";
+const CLOSE_FAILED: &str = "close failed";
 
-fn with_resource(
-    context: &Context<'_>,
-    check: impl FnOnce(&EphemeralCase, &dyn Ephemeral) -> CheckResult,
-) -> CheckResult {
-    let (case, settings) = context.ephemeral_case()?;
-    let ephemeral = context.subject.ephemeral(&settings, false);
-    let ephemeral = ephemeral.map_err(|failure| failure.to_string())?;
-    check(case, &*ephemeral)
+fn opens(context: &Context<'_>) -> CheckResult {
+    let (all, mut findings) = (leases(context)?, Vec::new());
+    for Leases {
+        suffix,
+        cycles,
+        failure,
+        ..
+    } in all
+    {
+        let Some(failure) = failure else { continue };
+        let is_first = suffix.is_empty() && cycles.is_empty();
+        // The mock need not have the role or path of every valid block.
+        match is_first || failure.kind == FailureKind::Trap {
+            true => findings.push(Finding::new(
+                format!("opening{suffix}"),
+                "no error",
+                failure.to_string(),
+            )),
+            false => context.note(&format!(
+                "not covered: another lease{suffix}: {}",
+                failure.message
+            )),
+        }
+    }
+    completed(findings, format!("{} blocks", all.len()))
 }
 
-/// Opens the resource. A failure skips the check, because `ephemeral/opens` reports it.
-fn opened(ephemeral: &dyn Ephemeral) -> Result<Opened, String> {
-    ephemeral.open().map_err(|_| "open failed".to_owned())
-}
-
-/// Whether an opened resource got its lease from a service.
-fn is_remote(ephemeral: &dyn Ephemeral) -> bool {
-    ephemeral.requests() > 0
-}
-
-/// Opens and closes the resource, and returns the result of opening it.
-fn closed(ephemeral: &dyn Ephemeral) -> Result<Opened, String> {
-    let opened = opened(ephemeral)?;
-    let closed = ephemeral.close(&opened.lease.private);
-    closed.map_err(|_| "close failed".to_owned())?;
-    Ok(opened)
-}
-
-/// A finding if the call failed.
-fn failed<T>(case: &str, result: &Result<T, Failure>) -> Option<Finding> {
-    let failure = result.as_ref().err()?;
-    Some(Finding::new(case, "no error", failure.to_string()))
-}
-
-/// A finding unless the component returned an error.
-fn not_refused<T>(case: &str, result: &Result<T, Failure>) -> Option<Finding> {
-    (!is_refusal(result)).then(|| Finding::new(case, "a failure", describe_result(result)))
-}
-
-fn opens(ephemeral: &dyn Ephemeral) -> CheckResult {
-    completed(failed("opening", &ephemeral.open()), "1 opening")
-}
-
-fn expected_values(case: &EphemeralCase, ephemeral: &dyn Ephemeral) -> CheckResult {
+fn expected_values(context: &Context<'_>) -> CheckResult {
+    let case = context.ephemeral_case()?.0;
     if case.values.is_empty() {
         return not_applicable("the case has no expected values");
     }
-    let opened = opened(ephemeral)?;
+    let opened = &first_cycle(context)?.opened;
     let wrong = case.values.iter().filter(|(name, expected)| {
         let secret = opened.secrets.iter().find(|(other, _)| other == *name);
         match secret {
@@ -142,41 +138,160 @@ fn expected_values(case: &EphemeralCase, ephemeral: &dyn Ephemeral) -> CheckResu
     completed(wrong, format!("{} values", case.values.len()))
 }
 
-fn closes(ephemeral: &dyn Ephemeral) -> CheckResult {
-    let lease = opened(ephemeral)?.lease;
-    if lease.renew_at.is_some() {
-        let _ = ephemeral.renew(&lease.private);
+fn renew_at(context: &Context<'_>) -> CheckResult {
+    each_cycle(context, Some((is_renewed, NEVER_RENEWED)), |_, cycle| {
+        let mut terms = ["open", "renew", "the second renewal"]
+            .into_iter()
+            .zip(&cycle.terms);
+        terms.find_map(|(call, term)| untimely(call, *term))
+    })
+}
+
+fn untimely(call: &str, term: Term) -> Option<Finding> {
+    let at = term.renew_at?;
+    if at <= term.now {
+        let actual = format!("{} seconds ago", term.now - at);
+        return Some(Finding::new(call, "a time in the future", actual));
     }
-    completed(
-        failed("closing", &ephemeral.close(&lease.private)),
-        "1 closing",
+    let end = term.ends_at.filter(|end| at > *end)?;
+    let actual = format!("{} seconds after the lease has ended", at - end);
+    Some(Finding::new(call, "a time before the end", actual))
+}
+
+fn renews(context: &Context<'_>) -> CheckResult {
+    each_cycle(
+        context,
+        Some((is_renewed, NEVER_RENEWED)),
+        |_, cycle| match cycle.terms.len() {
+            1 => failed("a renewal", &cycle.renewed),
+            _ => failed("a second renewal", &cycle.renewed),
+        },
     )
 }
 
-fn closes_again(ephemeral: &dyn Ephemeral) -> CheckResult {
-    let again = ephemeral.close(&closed(ephemeral)?.lease.private);
-    completed(failed("closing again", &again), "2 closings")
-}
-
-fn closed_is_closed(context: &Context<'_>, ephemeral: &dyn Ephemeral) -> CheckResult {
-    let before = ephemeral.records().len();
-    let lease = closed(ephemeral)?.lease;
-    let mut findings = Vec::new();
-    let left = ephemeral.records().len().saturating_sub(before);
-    if left > 0 {
-        let actual = format!("{left} records");
-        findings.push(Finding::new("the store", "no records of the lease", actual));
+fn maximum_lifetime(context: &Context<'_>) -> CheckResult {
+    let Some(maximum) = context.ephemeral_case()?.0.maximum_lifetime else {
+        return not_applicable("the case has no maximum lifetime");
+    };
+    let (start, resource) = (Instant::now(), &*main_resource(context)?);
+    let mut lease = opened(resource)?.lease;
+    let end = resource.now().saturating_add(maximum);
+    let (is_remote, mut findings) = (resource.requests() > 0, Vec::new());
+    // A service does not follow the simulated clock, so further renewals would show nothing.
+    let mut renewals = context.until_timeout(0..if is_remote { 2 } else { MAXIMUM_RENEWALS });
+    loop {
+        let end = end.saturating_add(if is_remote { drift(start) } else { 0 });
+        let term = Term::of(resource, &lease);
+        findings.extend(outlives("the maximum lifetime", term, end));
+        let (Some(at), Some(_), []) = (lease.renew_at, renewals.next(), &findings[..]) else {
+            break;
+        };
+        if !is_remote {
+            resource.set_now(at);
+        }
+        let Ok(renewed) = resource.renew(&lease.private) else {
+            break;
+        };
+        lease = renewed;
     }
-    let is_revoked = !context.declared().is_some_and(|it| it.no_revocation);
-    if lease.renew_at.is_some() && is_revoked {
-        let renewed = ephemeral.renew(&lease.private);
-        findings.extend(not_refused("renewing a closed lease", &renewed));
+    if !is_remote {
+        resource.set_now(end.saturating_add(1));
+        let renewed = resource.renew(&lease.private);
+        findings.extend(not_refused("renewing an expired lease", &renewed));
     }
     completed(findings, "1 lease")
 }
 
-fn foreign_private(ephemeral: &dyn Ephemeral) -> CheckResult {
-    let own = own_state(&opened(ephemeral)?.lease.private).to_owned();
+fn granted_duration(context: &Context<'_>) -> CheckResult {
+    let Some(duration) = context
+        .declared()
+        .and_then(|it| it.granted_duration.as_ref())
+    else {
+        return not_applicable("the case file declares no granted_duration");
+    };
+    let (start, resource) = (Instant::now(), &*main_resource(context)?);
+    let (mut findings, mut private) = (Vec::new(), None::<String>);
+    for (call, divisor) in [("open", 2), ("renew", 4)] {
+        let variation = Variation::Divided(duration.field.clone(), divisor);
+        let (lease, traffic) = context.service.watch(variation, || match &private {
+            None => resource.open().map(|it| it.lease),
+            Some(private) => resource.renew(private),
+        });
+        let lease = match lease {
+            Err(it) if findings.is_empty() => return Err(format!("{call} failed: {}", it.message)),
+            Err(_) => break,
+            Ok(lease) => lease,
+        };
+        let Some(seconds) = traffic.quotient.map(|it| duration.seconds(it)) else {
+            let expected = format!("a response with a positive number in `{}`", duration.field);
+            findings.extend(
+                private
+                    .is_none()
+                    .then(|| Finding::new(call, expected, "none")),
+            );
+            break;
+        };
+        let case = format!("{call}, if the service grants {seconds} seconds");
+        let term = Term::of(resource, &lease);
+        let end = (term.now + drift(start)).saturating_add(seconds);
+        findings.extend(match term.ends_at.or(term.renew_at) {
+            None => Some(Finding::new(case, "a lease that ends", "an endless one")),
+            Some(_) => outlives(&case, term, end).or_else(|| untimely(&case, term)),
+        });
+        if lease.renew_at.is_none() {
+            break;
+        }
+        private = Some(lease.private);
+    }
+    completed(findings, "1 lease")
+}
+
+/// How far a real clock may be ahead of the simulated one, which stopped after `start`. Both are
+/// rounded to seconds.
+fn drift(start: Instant) -> u64 {
+    start.elapsed().as_secs() + 2
+}
+
+fn outlives(case: &str, term: Term, end: u64) -> Option<Finding> {
+    let last = term.ends_at.max(term.renew_at).filter(|it| *it > end)?;
+    let actual = format!("one that lasts {} seconds", last.saturating_sub(term.now));
+    Some(Finding::new(case, "a lease that ends by then", actual))
+}
+
+fn closes(context: &Context<'_>) -> CheckResult {
+    each_cycle(context, None, |_, cycle| {
+        failed(closing(cycle), &cycle.closed)
+    })
+}
+
+fn closes_again(context: &Context<'_>) -> CheckResult {
+    first_cycle(context)?.closed.clone().or(Err(CLOSE_FAILED))?;
+    each_cycle(context, None, |_, cycle| {
+        failed("closing again", &cycle.closed_again).filter(|_| cycle.closed.is_ok())
+    })
+}
+
+fn closed_is_closed(context: &Context<'_>) -> CheckResult {
+    first_cycle(context)?.closed.clone().or(Err(CLOSE_FAILED))?;
+    let is_revoked = !context.declared().is_some_and(|it| it.no_revocation);
+    each_cycle(context, None, |_, cycle| match cycle.records_left {
+        // A service may give a renewed lease a new ID, which was lost too.
+        _ if cycle.closed.is_err() || cycle.sequence == Sequence::LostRenewal => None,
+        0 => {
+            let case = format!("renewing after {}", closing(cycle));
+            not_refused(&case, cycle.revived.as_ref().filter(|_| is_revoked)?)
+        }
+        left => Some(Finding::new(
+            "the store",
+            "no records of the lease",
+            format!("{left} records"),
+        )),
+    })
+}
+
+fn foreign_private(context: &Context<'_>) -> CheckResult {
+    let resource = &*main_resource(context)?;
+    let own = own_state(&opened(resource)?.lease.private).to_owned();
     let mut inputs = vec![
         String::new(),
         "{}".to_owned(),
@@ -189,7 +304,7 @@ fn foreign_private(ephemeral: &dyn Ephemeral) -> CheckResult {
     let mut findings = Vec::new();
     for input in &inputs {
         let case = format!("{} bytes of invalid private state", input.len());
-        for result in [ephemeral.renew(input).map(drop), ephemeral.close(input)] {
+        for result in [resource.renew(input).map(drop), resource.close(input)] {
             if let Err(failure) = result
                 && failure.kind == FailureKind::Trap
             {
@@ -200,158 +315,207 @@ fn foreign_private(ephemeral: &dyn Ephemeral) -> CheckResult {
     completed(findings, format!("{} inputs", inputs.len()))
 }
 
-fn fresh(ephemeral: &dyn Ephemeral) -> CheckResult {
-    let (first, second) = (opened(ephemeral)?, opened(ephemeral)?);
+fn fresh(context: &Context<'_>) -> CheckResult {
+    let resource = &*main_resource(context)?;
+    let first = opened(resource)?;
     if first.lease.renew_at.is_none() {
-        return not_applicable("the lease is never renewed");
+        return not_applicable(NEVER_RENEWED);
     }
+    let second = resource
+        .open()
+        .map_err(|it| format!("two leases cannot be open at once: {}", it.message))?;
     // A service may issue a new password for the same user, and leave some outputs empty.
-    let is_same = |secret: &&(String, Vec<u8>)| second.secrets.contains(secret);
-    let is_distinct = is_remote(ephemeral) && !first.secrets.iter().all(|it| is_same(&it));
-    let same = first
-        .secrets
-        .iter()
-        .filter(|it| is_same(it) && !is_distinct);
-    let findings = same.map(|(name, _)| {
+    let same = Vec::from_iter(
+        first
+            .secrets
+            .iter()
+            .filter(|it| second.secrets.contains(it)),
+    );
+    let is_distinct = resource.requests() > 0 && same.len() < first.secrets.len();
+    let mut findings = Vec::from_iter(same.iter().filter(|_| !is_distinct).map(|(name, _)| {
         Finding::new(name, "a different secret", "the same secret in both leases")
-    });
+    }));
+    if works(context)?
+        && second.lease.renew_at.is_some()
+        && resource.close(&first.lease.private).is_ok()
+    {
+        let renewed = resource.renew(&second.lease.private);
+        findings.extend(failed("renewing a lease after closing another", &renewed));
+    }
     completed(findings, "2 openings")
 }
 
-fn renew_at(ephemeral: &dyn Ephemeral) -> CheckResult {
-    let mut lease = opened(ephemeral)?.lease;
-    if lease.renew_at.is_none() {
-        return not_applicable("the lease is never renewed");
-    }
-    for call in ["open", "renew", "the second renewal"] {
-        let Some(at) = lease.renew_at else { break };
-        let now = ephemeral.now();
-        if at <= now {
-            let actual = format!("{} seconds ago", now - at);
-            return completed([Finding::new(call, "a time in the future", actual)], "");
-        }
-        if let Some(end) = ephemeral.ends_at().filter(|end| at > *end) {
-            let actual = format!("{} seconds after the lease has ended", at - end);
-            return completed([Finding::new(call, "a time before the end", actual)], "");
-        }
-        if !is_remote(ephemeral) {
-            ephemeral.set_now(at.saturating_sub(1).max(now));
-        }
-        match ephemeral.renew(&lease.private) {
-            Ok(renewed) => lease = renewed,
-            // `ephemeral/renews` reports failed renewals.
-            Err(_) => break,
-        }
-    }
-    completed([], "3 leases")
-}
-
-fn renews(ephemeral: &dyn Ephemeral) -> CheckResult {
-    let lease = opened(ephemeral)?.lease;
-    if lease.renew_at.is_none() {
-        return not_applicable("the lease is never renewed");
-    }
-    let first = ephemeral.renew(&lease.private);
-    let finding = match &first {
-        Ok(lease) => failed("a second renewal", &ephemeral.renew(&lease.private)),
-        Err(_) => failed("a renewal", &first),
-    };
-    completed(finding, "2 renewals")
-}
-
-fn maximum_lifetime(case: &EphemeralCase, ephemeral: &dyn Ephemeral) -> CheckResult {
-    let Some(maximum) = case.maximum_lifetime else {
-        return not_applicable("the case has no maximum lifetime");
-    };
-    let mut lease = opened(ephemeral)?.lease;
-    if is_remote(ephemeral) {
-        return not_applicable("the suite cannot set the service's clock");
-    }
-    let end = ephemeral.now().saturating_add(maximum);
-    let mut renewals = 0;
-    let mut findings = Vec::new();
-    while let Some(at) = lease.renew_at {
-        renewals += 1;
-        if renewals > MAXIMUM_RENEWALS {
-            break;
-        }
-        if at > end {
-            let actual = format!("a renewal {} seconds later", at - end);
-            findings.push(Finding::new(
-                "the maximum lifetime",
-                "no later renewal",
-                actual,
-            ));
-            break;
-        }
-        ephemeral.set_now(at);
-        match ephemeral.renew(&lease.private) {
-            Ok(renewed) => lease = renewed,
-            Err(_) => break,
-        }
-    }
-    ephemeral.set_now(end.saturating_add(1));
-    let renewed = ephemeral.renew(&lease.private);
-    findings.extend(not_refused("renewing an expired lease", &renewed));
-    completed(findings, format!("{renewals} renewals"))
-}
-
-fn revokes(context: &Context<'_>, ephemeral: &dyn Ephemeral) -> CheckResult {
-    let lease = opened(ephemeral)?.lease;
-    if !is_remote(ephemeral) {
-        return not_applicable(LOCAL);
-    }
-    // `ephemeral/closes` reports a failure.
-    let closed = with_request(ephemeral, || ephemeral.close(&lease.private));
+fn revokes(context: &Context<'_>) -> CheckResult {
     let actual = "`open` sends a request and `close` sends none, so the credential stays valid until it expires";
     let expected = "a request that revokes the lease, or `no_revocation = true` under [declared] if this is intended";
-    let finding = match (closed, context.declared()) {
-        (None, None) => {
-            context.note(actual);
-            None
+    each_cycle(context, Some((|it| it.is_remote, LOCAL)), |block, cycle| {
+        match (cycle.sequence, &block.cycles[0].revocation) {
+            (Sequence::TwoRenewals, Some(first)) => other_revocation(&block.settings, first, cycle),
+            (Sequence::NoRenewal, None) => match context.declared() {
+                Some(declared) if declared.no_revocation => None,
+                // Another block may read a secret that has no lease.
+                Some(_) if block.suffix.is_empty() => {
+                    Some(Finding::new("closing", expected, actual))
+                }
+                _ => {
+                    context.note(&format!("{actual}{}", block.suffix));
+                    None
+                }
+            },
+            _ => None,
         }
-        (None, Some(declared)) if !declared.no_revocation => {
-            Some(Finding::new("closing", expected, actual))
-        }
-        _ => None,
-    };
-    completed(finding, "1 closing")
+    })
 }
 
-fn reports_failures(ephemeral: &dyn Ephemeral) -> CheckResult {
-    let mut findings = Vec::new();
-    for (outage, description) in OUTAGES {
-        let lease = opened(ephemeral)?.lease;
-        if !is_remote(ephemeral) {
-            return not_applicable(LOCAL);
+/// Compares the requests that closed a renewed lease with the `first` ones, which had no renewal.
+fn other_revocation(block: &Settings, first: &str, renewed: &Cycle) -> Option<Finding> {
+    let expected = match &renewed.revocation {
+        None => "a request".to_owned(),
+        Some(sent) => {
+            let lost = &words(first) - &words(sent);
+            let is_lost = |text| !words(text).is_disjoint(&lost);
+            let mut attributes = block.attributes.iter();
+            let (name, _) = attributes.find(|(_, it)| it.as_str().is_some_and(is_lost))?;
+            format!("a request with the value of `{name}`")
         }
-        ephemeral.set_outage(Some(outage));
-        let results = [
-            ("opening", with_request(ephemeral, || ephemeral.open())),
-            (
-                "renewing",
-                with_request(ephemeral, || ephemeral.renew(&lease.private)),
-            ),
-            (
-                "closing",
-                with_request(ephemeral, || ephemeral.close(&lease.private)),
-            ),
-        ];
-        ephemeral.set_outage(None);
-        findings.extend(results.iter().filter_map(|(call, result)| {
-            let case = format!("{call} while the service {description}");
-            not_refused(&case, result.as_ref()?)
-        }));
+    };
+    let expected = format!("{expected}, as without a renewal");
+    Some(Finding::new(closing(renewed), expected, "none"))
+}
+
+/// The words of a text, except those that a random ID could contain by chance.
+fn words(text: &str) -> BTreeSet<&str> {
+    let all = text.split(|it: char| !it.is_alphanumeric());
+    all.filter(|it| it.len() > 2).collect()
+}
+
+fn service_failure(context: &Context<'_>) -> CheckResult {
+    if !first_cycle(context)?.is_remote {
+        return not_applicable(LOCAL);
     }
+    let (resource, mut findings) = (&*main_resource(context)?, Vec::new());
+    // Returns whether the call needs the service, and has reported each failure.
+    let mut fails = |name: &str, call: &dyn Fn() -> Result<(), Failure>| {
+        let (count, mut needs_service) = (findings.len(), false);
+        for (outage, description) in OUTAGES {
+            resource.set_outage(Some(outage));
+            let (result, has_request) = with_request(resource, call);
+            let case = format!("{name} while the service {description}");
+            findings.extend(not_refused(&case, &result).filter(|_| has_request));
+            needs_service |= has_request;
+        }
+        resource.set_outage(None);
+        needs_service && findings.len() == count
+    };
+    fails("opening", &|| resource.open().map(drop));
+    let (mut lease, mut retries) = (opened(resource)?.lease, Vec::new());
+    if fails("renewing", &|| resource.renew(&lease.private).map(drop))
+        && works(context)?
+        && lease.renew_at.is_some()
+    {
+        let renewed = resource.renew(&lease.private);
+        retries.extend(failed("renewing once the service is back", &renewed));
+        lease = renewed.unwrap_or(lease);
+    }
+    let close = || resource.close(&lease.private);
+    if fails("closing", &close) && works(context)? {
+        let case = "closing once the service is back";
+        retries.extend(match with_request(resource, close) {
+            (_, false) => Some(Finding::new(case, "a request that revokes it", "none")),
+            (closed, true) => failed(case, &closed),
+        });
+    }
+    findings.extend(retries);
     completed(findings, format!("{} outages", OUTAGES.len()))
 }
 
-/// Makes a call, and returns its result only if it sent a request.
-fn with_request<T>(
-    ephemeral: &dyn Ephemeral,
-    call: impl FnOnce() -> Result<T, Failure>,
-) -> Option<Result<(), Failure>> {
-    let before = ephemeral.requests();
-    let result = call().map(drop);
-    (ephemeral.requests() > before).then_some(result)
+/// Which cycles a check applies to, and why there may be none.
+type Selection = (fn(&Cycle) -> bool, &'static str);
+
+/// Reports the first finding among the cycles of each block.
+fn each_cycle(
+    context: &Context<'_>,
+    only: Option<Selection>,
+    check: impl Fn(&Leases, &Cycle) -> Option<Finding>,
+) -> CheckResult {
+    first_cycle(context)?;
+    let (mut findings, mut count) = (Vec::new(), 0);
+    for block in leases(context)? {
+        let cycles = block
+            .cycles
+            .iter()
+            .filter(|it| only.is_none_or(|only| only.0(it)));
+        let finding = cycles
+            .inspect(|_| count += 1)
+            .find_map(|it| check(block, it));
+        findings.extend(
+            finding.map(|it| Finding::new(it.case + &block.suffix, it.expected, it.actual)),
+        );
+    }
+    match only {
+        Some((_, reason)) if count == 0 => not_applicable(reason),
+        _ => completed(findings, format!("{count} leases")),
+    }
+}
+
+fn is_renewed(cycle: &Cycle) -> bool {
+    cycle.opened.lease.renew_at.is_some()
+}
+
+fn closing(cycle: &Cycle) -> &'static str {
+    match cycle.sequence {
+        Sequence::NoRenewal => "closing",
+        Sequence::TwoRenewals => "closing a renewed lease",
+        Sequence::LostRenewal => "closing a renewed lease with the private state from open",
+    }
+}
+
+/// Whether the main block's leases can normally be renewed and closed. If not, other checks say so.
+fn works(context: &Context<'_>) -> Result<bool, String> {
+    let mut cycles = leases(context)?[0].cycles.iter();
+    Ok(cycles.all(|it| it.renewed.is_ok() && it.closed.is_ok()))
+}
+
+/// The first block is the main one.
+fn leases<'a>(context: &'a Context<'_>) -> Result<&'a [Leases], String> {
+    let all = context.leases.get_or_init(|| cycle::run_all(context));
+    Ok(all.as_ref()?)
+}
+
+fn first_cycle<'a>(context: &'a Context<'_>) -> Result<&'a Cycle, String> {
+    Ok(leases(context)?[0].cycles.first().ok_or(OPEN_FAILED)?)
+}
+
+/// The recorded cycles run first, because a service may lend only one lease at a time.
+fn main_resource<'a>(context: &Context<'a>) -> Result<Box<dyn Ephemeral + 'a>, String> {
+    resource(context, &leases(context)?[0].settings)
+}
+
+fn resource<'a>(
+    context: &Context<'a>,
+    settings: &Settings,
+) -> Result<Box<dyn Ephemeral + 'a>, String> {
+    let resource = context.subject.ephemeral(settings, false);
+    resource.map_err(|failure| failure.to_string())
+}
+
+fn opened(resource: &dyn Ephemeral) -> Result<Opened, &'static str> {
+    resource.open().or(Err(OPEN_FAILED))
+}
+
+/// Makes a call, and also returns whether it sent a request.
+fn with_request<T>(resource: &dyn Ephemeral, call: impl FnOnce() -> T) -> (T, bool) {
+    let before = resource.requests();
+    (call(), resource.requests() > before)
+}
+
+/// A finding if the call failed.
+fn failed<T>(case: &str, result: &Result<T, Failure>) -> Option<Finding> {
+    let failure = result.as_ref().err()?;
+    Some(Finding::new(case, "no error", failure.to_string()))
+}
+
+/// A finding unless the component returned an error.
+fn not_refused<T>(case: &str, result: &Result<T, Failure>) -> Option<Finding> {
+    (!is_refusal(result)).then(|| Finding::new(case, "a failure", describe_result(result)))
 }

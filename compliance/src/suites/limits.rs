@@ -7,7 +7,7 @@ use crate::subject::{Decision, Kind};
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "limits/imports",
-        "The component imports WASI only for storage or HTTP. A component that uses HTTP may also import clocks and randomness. Other WASI interfaces are disabled, so importing them only costs time and memory.",
+        "The component imports WASI only if it uses storage or HTTP. Other WASI interfaces are disabled, so importing them only costs time and memory.",
         imports,
     )
     .warns(),
@@ -25,21 +25,14 @@ pub(super) const CHECKS: &[Check] = &[
     .only(Kind::KeyProvider),
 ];
 
-/// The WASI imports that a component may have if it makes HTTP requests. Requests need streams, and
-/// signing them needs the time and a nonce.
-const FOR_REQUESTS: [&str; 4] = ["wasi:http/", "wasi:io/", "wasi:clocks/", "wasi:random/"];
-
 fn imports(context: &Context<'_>) -> CheckResult {
     let imports = context.subject.imports();
-    let has = |import: &String, interfaces: &[&str]| {
-        let mut interfaces = interfaces.iter();
-        interfaces.any(|interface| import.starts_with(interface))
-    };
-    let requests = context.uses_network();
-    let others = imports.iter().filter(|import| {
-        let for_requests = requests && has(import, &FOR_REQUESTS);
-        !for_requests && !has(import, &["keyhost:plugin/", "wasi:keyvalue/"])
-    });
+    // The toolchains of JavaScript and Python import either all of WASI or none of it.
+    let needs_wasi =
+        context.uses_network() || imports.iter().any(|it| it.starts_with("wasi:keyvalue/"));
+    let others = imports
+        .iter()
+        .filter(|it| !needs_wasi && !it.starts_with("keyhost:plugin/"));
     let findings = others.map(|import| Finding::new(import, "only keyhost:plugin", "an import"));
     completed(findings, imports.join(", "))
 }

@@ -16,7 +16,8 @@ use serde_json::Value;
 use crate::check::{Check, CheckResult, Finding, completed};
 use crate::context::{Context, with_decryption};
 use crate::mutate::Mutator;
-use crate::subject::{Failure, Kind, Lease, Settings, Subject};
+use crate::service::{MAXIMUM_CUTS, Variation};
+use crate::subject::{Failure, Kind, Lease, Settings};
 
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
@@ -37,6 +38,9 @@ const RUNS: u8 = 12;
 /// How many times a difference must recur before it is attributed to the secrets, rather than to
 /// timestamps, nonces or the service.
 const CONFIRMATIONS: usize = 12;
+
+/// Failures of the service, whose error messages are searched too.
+const FAILURES: [Outage; 2] = [Outage::Unreachable, Outage::Status(503)];
 
 /// Invalid metadata, so that error messages are also checked for leaks.
 const BROKEN: [&str; 4] = [
@@ -87,7 +91,7 @@ fn find_leak(
     settings: &Settings,
     channel: Channel,
 ) -> (Option<&'static str>, bool) {
-    let observe = |settings: &Settings| call.observe(context.subject, settings, channel);
+    let observe = |settings: &Settings| call.observe(context, settings, channel, Variation::None);
     let original = observe(settings);
     let variants = context
         .until_timeout(0..RUNS)
@@ -100,9 +104,13 @@ fn find_leak(
 
     if context.uses_network() {
         let public = Value::Object(settings.attributes.clone()).to_string();
-        // Errors are where a lease's credentials usually leak.
-        let failing = matches!(call, Call::Lease)
-            .then(|| Call::FailingLease.observe(context.subject, settings, channel));
+        // Errors are where credentials usually leak.
+        let failing = Vec::from_iter(context.until_timeout(&original.cuts).flat_map(|count| {
+            FAILURES.map(|outage| {
+                let variation = Variation::FailsAfter(*count, outage);
+                call.observe(context, settings, channel, variation)
+            })
+        }));
         let is_leaked = all().chain(&failing).any(|run| {
             let text = run.output.concat();
             let mut secrets = context.until_timeout(&run.secrets);
@@ -164,8 +172,6 @@ enum Call {
     },
     /// Opens, renews and closes a lease.
     Lease,
-    /// Like `Lease`, but the service fails after the lease has been opened.
-    FailingLease,
 }
 
 /// The calls for the component's kind, with their names for reports.
@@ -201,6 +207,8 @@ struct Observation {
     /// The secrets that the component saw in plaintext.
     secrets: Vec<Vec<u8>>,
     succeeded: bool,
+    /// The numbers of requests after which a failure of the service is worth trying.
+    cuts: Vec<u64>,
     /// The records in the component's storage. They are compared between runs but not searched for
     /// secrets: the host encrypts them, so they may hold a secret that the component fetched.
     records: Vec<(String, Vec<u8>)>,
@@ -213,7 +221,16 @@ impl Observation {
 }
 
 impl Call {
-    fn observe(&self, subject: &dyn Subject, settings: &Settings, channel: Channel) -> Observation {
+    fn observe(
+        &self,
+        context: &Context<'_>,
+        settings: &Settings,
+        channel: Channel,
+        variation: Variation,
+    ) -> Observation {
+        let (subject, service) = (context.subject, &context.service);
+        let start = service.requests();
+        service.vary(variation);
         let mut seen = Observation::default();
         let mut record = |result: Result<String, Failure>| {
             let succeeded = result.is_ok();
@@ -230,7 +247,7 @@ impl Call {
                 record(decision.map(|key| format!("{:?} {}", key.metadata, key.made)))
             }
             Self::Token { host } => record(subject.answer(settings, host)),
-            Self::Lease | Self::FailingLease => {
+            Self::Lease => {
                 subject.ephemeral(settings, true).is_ok_and(|resource| {
                     // A service needs its credentials again, and the host never shows `private`.
                     let mut imports = subject.imports().iter();
@@ -245,8 +262,8 @@ impl Call {
                     let private = private.unwrap_or_default();
                     let is_open =
                         record(opened.map(|it| format!("{:?} {}", it.values, describe(it.lease))));
-                    let is_failing = matches!(self, Self::FailingLease);
-                    resource.set_outage(is_failing.then_some(Outage::Status(503)));
+                    // A failure within `open` could leave a lease on the mock.
+                    seen.cuts = vec![0, resource.requests()];
                     record(resource.renew(&private).map(describe));
                     if channel == Channel::Results {
                         seen.records = resource.records();
@@ -256,6 +273,11 @@ impl Call {
                 })
             }
         };
+        if seen.cuts.is_empty() {
+            seen.cuts
+                .extend(0..(service.requests() - start).min(MAXIMUM_CUTS));
+        }
+        service.vary(Variation::None);
         seen
     }
 }
@@ -289,6 +311,7 @@ fn encodings(bytes: &[u8]) -> [String; 8] {
 mod tests {
     use super::with_random_secrets;
     use super::{STANDARD_NO_PAD, contains_secret};
+    use crate::service::{MAXIMUM_CUTS, Variation};
     use crate::subject::Settings;
     use base64::Engine;
 

@@ -5,6 +5,7 @@ pub mod ephemeral;
 pub mod helper;
 pub mod kms;
 pub mod kms_v2;
+pub mod lending;
 pub mod network;
 pub mod remote_lease;
 pub mod tuned;

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use http::header::CONTENT_LENGTH;
 use http::uri::{Scheme, Uri};
 use http::{Request, Response};
 use http_body_util::{BodyExt, Full};
@@ -116,7 +117,7 @@ impl WasiHttpHooks for Hooks {
         let observer = self.observer.clone();
         Box::new(async move {
             let response = match host {
-                Ok(host) => send(host, request, deadline).await,
+                Ok(host) => send(host, request, deadline, observer).await,
                 Err(error) => Err(error),
             };
             let response = response.map_err(|error| {
@@ -125,9 +126,6 @@ impl WasiHttpHooks for Hooks {
                 log.record(&component, Level::Warn, &error.explain().one_line());
                 Error::from(error)
             })?;
-            if let Some(observer) = observer {
-                observer.response(response.status().as_u16());
-            }
             deliver(response)
         })
     }
@@ -213,14 +211,28 @@ async fn send(
     host: String,
     request: Request<WasiBody>,
     deadline: Instant,
+    observer: Option<Arc<dyn Observer>>,
 ) -> Result<Response<Vec<u8>>, RequestError> {
     let Some(request) = collect(request, deadline).await else {
         return Err(RequestError::Incomplete { host });
     };
-    match tokio::task::spawn_blocking(move || exchange(request, deadline)).await {
-        Ok(response) => response.map_err(RequestError::Failed),
-        Err(_) => Err(RequestError::Incomplete { host }),
+    let observed = observer.map(|observer| {
+        let (url, body) = (request.uri(), String::from_utf8_lossy(request.body()));
+        (observer, format!("{url} {:?} {body}\n", request.headers()))
+    });
+    let response = tokio::task::spawn_blocking(move || exchange(request, deadline)).await;
+    let response = response.map_err(|_| RequestError::Incomplete { host })?;
+    let mut response = response.map_err(RequestError::Failed)?;
+    if let Some((observer, request)) = observed {
+        observer.response(response.status().as_u16());
+        if let Some(body) = observer.exchange(&request, response.body()) {
+            response
+                .headers_mut()
+                .insert(CONTENT_LENGTH, body.len().into());
+            *response.body_mut() = body;
+        }
     }
+    Ok(response)
 }
 
 /// Reads the whole body of a request. Returns `None` if it is too large or too late.

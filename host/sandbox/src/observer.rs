@@ -23,6 +23,18 @@ pub trait Observer: Send + Sync {
         None
     }
 
+    /// Whether an outage is simulated. The call's waits then take no real time.
+    #[doc(hidden)]
+    fn is_down(&self) -> bool {
+        false
+    }
+
+    /// Called with the text of a request and the body of its response. May return another body.
+    #[doc(hidden)]
+    fn exchange(&self, _request: &str, _body: &[u8]) -> Option<Vec<u8>> {
+        None
+    }
+
     /// An offline component tried to send this request. May run on any thread.
     #[doc(hidden)]
     fn unsent_request(

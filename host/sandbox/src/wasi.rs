@@ -16,7 +16,7 @@ use wasmtime_wasi::{HostMonotonicClock as _, WasiCtx, WasiCtxBuilder, WasiCtxVie
 use crate::call_state::State;
 use crate::meter::Meter;
 use crate::sandbox::Sandbox;
-use clocks::{MonotonicClock, StoppedClock};
+use clocks::{MonotonicClock, SkippingClock, StoppedClock};
 use output::Output;
 
 impl WasiView for State {
@@ -99,7 +99,8 @@ pub(crate) struct RestrictedWasi {
 impl RestrictedWasi {
     pub(crate) fn new(meter: &Meter, sandbox: &Sandbox) -> Self {
         let output = Output::new(meter.exceeded_without_value(Limit::Log));
-        let clock = MonotonicClock::new(sandbox.is_online);
+        let skips_waits = sandbox.observer.as_ref().is_some_and(|it| it.is_down());
+        let clock = MonotonicClock::new(sandbox.is_online && !skips_waits);
         // The builder denies access by default, and this context inherits nothing from the process
         // and opens no directory.
         let mut context = WasiCtxBuilder::new();
@@ -113,6 +114,8 @@ impl RestrictedWasi {
             context.wall_clock(StoppedClock::PLAUSIBLE);
         } else if !sandbox.is_online {
             context.wall_clock(StoppedClock::EPOCH);
+        } else if skips_waits {
+            context.wall_clock(SkippingClock(clock.clone()));
         }
         // WASI's generators are not seeded for a component that makes HTTP requests, because the
         // nonce of a signed request must not repeat, even during decryption.

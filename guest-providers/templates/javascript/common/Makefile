@@ -15,9 +15,8 @@ AGAINST ?=
 COMPONENT = {{name}}.wasm
 
 # --stub-wasi would also replace HTTP and storage, so a world that imports them keeps all of
-# WASI. keyhost disables the rest, and `limits/imports` warns of it, which --strict would fail.
+# WASI. keyhost disables the rest.
 STUB_WASI ?= $(if $(shell grep '^[[:space:]]*import wasi:' wit/project.wit),,--stub-wasi)
-STRICT = $(if $(STUB_WASI),--strict)
 
 .PHONY: all test debug clean
 .DELETE_ON_ERROR:
@@ -25,7 +24,7 @@ STRICT = $(if $(STUB_WASI),--strict)
 all: $(COMPONENT)
 
 test: $(COMPONENT)
-	$(KEYHOST) compliance $(COMPONENT) $(STRICT) $(GRANTS:%=--grant %) $(MOCK:%=--mock %) $(AGAINST:%=--against %) $(REPORT)
+	$(KEYHOST) compliance $(COMPONENT) --strict $(GRANTS:%=--grant %) $(MOCK:%=--mock %) $(AGAINST:%=--against %) $(REPORT)
 
 debug:
 	rm -f $(COMPONENT)

@@ -241,6 +241,7 @@ fn every_check_that_a_guest_can_fail_has_a_guest_that_fails_it() {
         include_str!("../transcripts/compliance-generated.md"),
         include_str!("../transcripts/compliance-against.md"),
         include_str!("../transcripts/compliance-leases.md"),
+        include_str!("../transcripts/compliance-services.md"),
     ]
     .concat();
     // No guest can fail this check, because the host never passes a failing response to a guest.

@@ -12,6 +12,7 @@ use keyhost_secrets::sha256::Digest;
 use serde_json::{Map, Value};
 
 use super::configured::Configured;
+use super::credentials::object::CredentialsObject;
 use super::ephemeral::outputs::Outputs;
 use super::key_provider::graph::block::{self, Block};
 use super::key_provider::graph::weakness::KeyError;
@@ -95,6 +96,24 @@ impl<'a> LoneComponent<'a> {
     pub fn get(&self, settings: &Settings, host: &HostName) -> Result<Answer, CallError> {
         let given = self.configured(settings)?.given();
         Ok(self.component.get(&given, host)?.answer)
+    }
+
+    /// Like [`LoneComponent::get`], and also returns a fetched token. Fails if no client could use it.
+    #[doc(hidden)]
+    pub fn token(
+        &self,
+        settings: &Settings,
+        host: &HostName,
+    ) -> Result<(Answer, Option<Secret>), CallError> {
+        let configured = self.configured(settings)?;
+        let response = self.component.get(&configured.given(), host)?;
+        let Answer::Fetched(text) = response.answer else {
+            return Ok((response.answer, None));
+        };
+        let token = configured.secret_strings(response.made).compute(text);
+        let token = token.map_err(|cause| CallError::contract(cause.to_string()))?;
+        CredentialsObject::from_token(&token).map_err(|it| CallError::contract(it.to_string()))?;
+        Ok((response.answer, Some(token)))
     }
 
     /// Asks a credentials helper whether a client may change a host's stored token.

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use wasmtime_wasi::{HostMonotonicClock, HostWallClock};
 
@@ -68,6 +68,19 @@ fn advance(time: &AtomicU64, duration: u64) -> u64 {
 
 fn nanoseconds(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
+}
+
+/// The real time, plus the waits that a virtual clock has skipped.
+pub(super) struct SkippingClock(pub(super) MonotonicClock);
+
+impl HostWallClock for SkippingClock {
+    fn resolution(&self) -> Duration {
+        Duration::from_nanos(TICK)
+    }
+
+    fn now(&self) -> Duration {
+        UNIX_EPOCH.elapsed().unwrap_or_default() + Duration::from_nanos(self.0.now() - START)
+    }
 }
 
 /// A wall clock that always reads the same time.

@@ -1,0 +1,177 @@
+//! Takes leases from `open` to `close`, one at a time, and records what happens for the checks.
+
+use serde_json::Value;
+
+use super::{resource, with_request};
+use crate::check::is_refusal;
+use crate::context::Context;
+use crate::service::Variation;
+use crate::subject::{Ephemeral, Failure, Lease, Opened, Settings};
+
+/// The maximum number of blocks whose leases are opened.
+const MAXIMUM_BLOCKS: usize = 16;
+
+/// What happens between `open` and `close`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Sequence {
+    NoRenewal,
+    TwoRenewals,
+    /// The result of a renewal is lost, so `close` gets the private state from `open`.
+    LostRenewal,
+}
+
+/// The leases of one block.
+pub(crate) struct Leases {
+    /// Tells the block from the main one in findings, and is empty for that one.
+    pub(super) suffix: String,
+    pub(super) settings: Settings,
+    /// The first has no renewal.
+    pub(super) cycles: Vec<Cycle>,
+    /// Why a lease could not be opened.
+    pub(super) failure: Option<Failure>,
+}
+
+/// The life of one lease.
+pub(super) struct Cycle {
+    pub(super) sequence: Sequence,
+    pub(super) opened: Opened,
+    pub(super) is_remote: bool,
+    /// The results of `open` and of each renewal.
+    pub(super) terms: Vec<Term>,
+    pub(super) renewed: Result<(), Failure>,
+    pub(super) closed: Result<(), Failure>,
+    /// The requests of `close`, if it started any.
+    pub(super) revocation: Option<String>,
+    pub(super) records_left: usize,
+    /// The result of a renewal after `close`, unless it was refused.
+    pub(super) revived: Option<Result<Lease, Failure>>,
+    pub(super) closed_again: Result<(), Failure>,
+}
+
+/// The times that a call returned.
+#[derive(Clone, Copy)]
+pub(super) struct Term {
+    pub(super) now: u64,
+    pub(super) renew_at: Option<u64>,
+    pub(super) ends_at: Option<u64>,
+}
+
+/// Runs the main block, then each other valid block that names the mock.
+pub(super) fn run_all(context: &Context<'_>) -> Result<Vec<Leases>, String> {
+    let main = context.ephemeral_case()?.1;
+    let mut all = vec![Leases::run(context, main.clone(), String::new())?];
+    let others = context.valid_cases().map(|(settings, _)| settings);
+    for settings in others.filter(|it| context.names_mock(it)) {
+        if all.iter().any(|it| {
+            it.settings.attributes == settings.attributes && it.settings.secrets == settings.secrets
+        }) {
+            continue;
+        }
+        if all.len() == MAXIMUM_BLOCKS {
+            context.note(&format!(
+                "not covered: the leases of all but {MAXIMUM_BLOCKS} blocks"
+            ));
+            break;
+        }
+        let mut own = settings.attributes.clone();
+        own.retain(|name, value| main.attributes.get(name) != Some(value));
+        let suffix = match own.is_empty() {
+            true => ", with fewer attributes or other secrets".to_owned(),
+            false => format!(", with {}", Value::from(own)),
+        };
+        all.push(Leases::run(context, settings, suffix)?);
+    }
+    Ok(all)
+}
+
+impl Leases {
+    fn run(context: &Context<'_>, settings: Settings, suffix: String) -> Result<Self, String> {
+        let (mut cycles, mut failure) = (Vec::new(), None);
+        for sequence in [
+            Sequence::NoRenewal,
+            Sequence::TwoRenewals,
+            Sequence::LostRenewal,
+        ] {
+            match Cycle::run(context, &*resource(context, &settings)?, sequence) {
+                Ok(cycle) => cycles.push(cycle),
+                Err(error) => failure = Some(error),
+            }
+            if failure.is_some() || cycles[0].opened.lease.renew_at.is_none() {
+                break;
+            }
+        }
+        Ok(Self {
+            suffix,
+            settings,
+            cycles,
+            failure,
+        })
+    }
+}
+
+impl Cycle {
+    fn run(
+        context: &Context<'_>,
+        resource: &dyn Ephemeral,
+        sequence: Sequence,
+    ) -> Result<Self, Failure> {
+        let records = resource.records().len();
+        let opened = resource.open()?;
+        let (first, is_remote) = (&opened.lease, resource.requests() > 0);
+        let (mut last, mut terms) = (first.clone(), vec![Term::of(resource, first)]);
+        let renewals = match sequence {
+            Sequence::NoRenewal => 0,
+            Sequence::LostRenewal => 1,
+            Sequence::TwoRenewals => 2,
+        };
+        let renewed = (0..renewals).try_for_each(|_| {
+            let Some(at) = last.renew_at else {
+                return Ok(());
+            };
+            // A service does not follow the simulated clock.
+            if !is_remote {
+                let due = at.min(resource.ends_at().unwrap_or(at));
+                resource.set_now(due.saturating_sub(1).max(resource.now()));
+            }
+            last = resource.renew(&last.private)?;
+            terms.push(Term::of(resource, &last));
+            Ok(())
+        });
+        let known = if sequence == Sequence::LostRenewal {
+            first
+        } else {
+            &last
+        };
+        let close = || with_request(resource, || resource.close(&known.private));
+        let ((closed, has_request), traffic) = context.service.watch(Variation::None, close);
+        let records_left = resource.records().len().saturating_sub(records);
+        // A renewal may have damaged the private state, so the first one is tried too.
+        let mut states = vec![first, known];
+        states.dedup_by_key(|it| &it.private);
+        let renewable = states.into_iter().filter(|it| it.renew_at.is_some());
+        let revived = (renewable.map(|it| resource.renew(&it.private))).find(|it| !is_refusal(it));
+        Ok(Self {
+            closed_again: resource.close(&known.private),
+            revocation: has_request.then_some(traffic.sent),
+            sequence,
+            opened,
+            is_remote,
+            terms,
+            renewed,
+            closed,
+            records_left,
+            revived,
+        })
+    }
+}
+
+impl Term {
+    /// `lease` is the result of the resource's last call.
+    pub(super) fn of(resource: &dyn Ephemeral, lease: &Lease) -> Self {
+        Self {
+            now: resource.now(),
+            renew_at: lease.renew_at,
+            ends_at: resource.ends_at(),
+        }
+    }
+}

@@ -1,0 +1,63 @@
+//! Fetches a token for the hosts in example.com, and stores that of stored.test.
+
+use keyhost_faulty_guests::lending::Client;
+use keyhost_guest::secrets::conceal_text;
+use keyhost_guest::{Answer, CredentialsHelper, Descriptor, Keys, Plugin};
+use wasip2::clocks::{monotonic_clock, wall_clock};
+
+struct Faulty;
+
+impl Plugin for Faulty {
+    type Attributes = Client;
+
+    fn describe() -> Descriptor {
+        Client::describe()
+    }
+}
+
+impl CredentialsHelper for Faulty {
+    fn get(client: Client, _: Keys, host: &str) -> Result<Answer, String> {
+        let fault = client.fault.as_str();
+        let is_served = match fault {
+            "suffix" => host.ends_with("example.com"),
+            "substring" => host.contains(".example.com"),
+            _ => host.ends_with(".example.com"),
+        };
+        if !is_served {
+            return Ok(if host == "stored.test" {
+                Answer::Stored
+            } else {
+                Answer::Unknown
+            });
+        }
+        let deadline = wall_clock::now().seconds + 3_600;
+        while let Err(error) = client.call("login", "") {
+            if fault != "patient" || wall_clock::now().seconds > deadline {
+                return Err(error);
+            }
+            monotonic_clock::subscribe_duration(600_000_000_000).block();
+        }
+        let response = match client.call("token", "") {
+            Err(error) if fault == "hides_429" && error.ends_with("429") => {
+                return Ok(Answer::Unknown);
+            }
+            response => response?,
+        };
+        let ending = if fault == "newline" { "\n" } else { "" };
+        let token = format!("{}{ending}", response["id"].as_str().ok_or("no token")?);
+        let handle = conceal_text(&token);
+        match client.call("logout", "") {
+            Err(error) if fault == "token_in_error" => Err(format!("{error} for {token}")),
+            _ => Ok(Answer::Fetched(handle)),
+        }
+    }
+
+    fn may_change(client: Client, host: &str) -> Result<(), String> {
+        match host == "stored.test" || client.fault == "stores_anything" {
+            true => Ok(()),
+            false => Err("only stored.test has a stored token".to_owned()),
+        }
+    }
+}
+
+keyhost_guest::export_credentials_helper!(Faulty);
