@@ -136,10 +136,12 @@ impl Request {
         in_url || self.parts.iter().any(|(_, other)| other == value)
     }
 
-    /// A field that only `other` has, unless its value moved there from elsewhere in this request.
+    /// A field that only `other` has, unless its value moved there from elsewhere in this request. A
+    /// header counts only if it repeats a new value of the wrap request.
     pub(crate) fn field_added_by<'a>(&self, other: &'a Self) -> Option<&'a str> {
+        let wraps = |request: &Self, value| request.wrap_fields.iter().any(|(_, it)| it == value);
         let (name, _) = other.parts.iter().find(|(name, value)| {
-            name.starts_with(FIELD)
+            (name.starts_with(FIELD) || wraps(other, value) && !wraps(self, value))
                 && !value.is_empty()
                 && self.parts.iter().all(|(own, _)| own != name)
                 && other.times_sent(value) > self.times_sent(value)

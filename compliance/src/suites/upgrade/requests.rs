@@ -143,6 +143,15 @@ mod tests {
     }
 
     #[test]
+    fn a_new_header_is_a_loss_only_if_keys_are_wrapped_with_its_value() {
+        let (old, mut new) = (request("a/decrypt", &[]), request("a/decrypt", &[]));
+        new.parts.push(("a header".to_owned(), "prod".to_owned()));
+        assert!(Tolerance::default().loss(&old, &new).is_none());
+        new.wrap_fields.clone_from(&new.parts);
+        assert!(Tolerance::default().loss(&old, &new).is_some());
+    }
+
+    #[test]
     fn a_stored_integer_may_not_become_a_string() {
         let string = request("a/decrypt", &[("version", "3")]);
         let mut integer = string.clone();
