@@ -39,8 +39,20 @@ pub(crate) enum Variation {
     None,
     /// This many requests reach the mock, and all later ones fail.
     FailsAfter(u64, Outage),
+    /// Like `FailsAfter`, but the later requests reach the mock too, so that a logout takes effect.
+    LosesAfter(u64, Outage),
     /// The JSON fields of this name are divided by this number.
     Divided(String, u64),
+}
+
+impl Variation {
+    /// Fails a call after `count` requests. The first may be a login, whose response must not be lost.
+    pub(crate) fn cut(count: u64, outage: Outage) -> Self {
+        match count {
+            0 => Self::FailsAfter(0, outage),
+            _ => Self::LosesAfter(count, outage),
+        }
+    }
 }
 
 /// What passed through the service.
@@ -99,8 +111,20 @@ impl Observer for Service {
         None
     }
 
+    fn lost_response(&self) -> Option<Outage> {
+        match &mut self.state().variation {
+            Variation::LosesAfter(0, outage) => return Some(*outage),
+            Variation::LosesAfter(count, _) => *count -= 1,
+            _ => {}
+        }
+        None
+    }
+
     fn is_down(&self) -> bool {
-        matches!(self.state().variation, Variation::FailsAfter(..))
+        matches!(
+            self.state().variation,
+            Variation::FailsAfter(..) | Variation::LosesAfter(..)
+        )
     }
 
     fn exchange(&self, request: &str, body: &[u8]) -> Option<Vec<u8>> {

@@ -81,18 +81,17 @@ fn changes(context: &Context<'_>) -> CheckResult {
         }
         is_writable |= may_store;
         match may_store.then(|| get(context, &settings, host)) {
-            // `may-store` has no credentials with which to ask the service.
-            Some(Ok((source, _))) if source == Answer::Fetched.name() => {
-                context.note(&format!(
-                    "the fetched token of {host} hides one that a client stores"
+            Some(Ok((source, _))) if source == Answer::Unknown.name() => {
+                let case = format!("the token for {host}");
+                findings.push(Finding::new(
+                    case,
+                    "stored, because a client may store one",
+                    source,
                 ));
             }
             Some(Ok((source, _))) if source != Answer::Stored.name() => {
-                let expected = "stored, because a client may store one";
-                findings.push(Finding::new(
-                    format!("the token for {host}"),
-                    expected,
-                    source,
+                context.note(&format!(
+                    "the {source} token of {host} hides one that a client stores"
                 ));
             }
             _ => {}
@@ -167,7 +166,7 @@ fn service_failure(context: &Context<'_>) -> CheckResult {
         };
         for sent in context.until_timeout(0..traffic.requests.min(MAXIMUM_CUTS)) {
             for (outage, description) in OUTAGES {
-                let (result, _) = get(Variation::FailsAfter(sent, outage));
+                let (result, _) = get(Variation::cut(sent, outage));
                 // A request such as a logout may be optional, and each login may give a new token.
                 let is_usual = |it: &Token| *it == usual || sent > 0 && it.0 == usual.0;
                 if !is_refusal(&result) && !result.as_ref().is_ok_and(is_usual) {

@@ -118,6 +118,19 @@ fn opens(context: &Context<'_>) -> CheckResult {
             )),
         }
     }
+    let is_remote = all[0].cycles.iter().any(|it| it.is_remote);
+    let attributes = context.probe().into_iter().flat_map(|it| &it.attributes);
+    for attribute in attributes.filter(|it| is_remote && !it.kind.is_hidden()) {
+        let name = &attribute.name;
+        if !all
+            .iter()
+            .any(|it| it.settings.attributes.contains_key(name))
+        {
+            context.note(&format!(
+                "not covered: a lease with `{name}`; set it in a valid case that has {{{{mock}}}}"
+            ));
+        }
+    }
     completed(findings, format!("{} blocks", all.len()))
 }
 
@@ -207,6 +220,9 @@ fn granted_duration(context: &Context<'_>) -> CheckResult {
         .declared()
         .and_then(|it| it.granted_duration.as_ref())
     else {
+        if first_cycle(context).is_ok_and(|it| it.is_remote && it.terms[0].ends_at.is_some()) {
+            context.note("not covered: a shorter lease; if the service returns its duration, declare `granted_duration`");
+        }
         return not_applicable("the case file declares no granted_duration");
     };
     let (start, resource) = (Instant::now(), &*main_resource(context)?);
@@ -254,7 +270,7 @@ fn drift(start: Instant) -> u64 {
 
 fn outlives(case: &str, term: Term, end: u64) -> Option<Finding> {
     let last = term.ends_at.max(term.renew_at).filter(|it| *it > end)?;
-    let actual = format!("one that lasts {} seconds", last.saturating_sub(term.now));
+    let actual = format!("one that lasts at least {} seconds longer", last - end);
     Some(Finding::new(case, "a lease that ends by then", actual))
 }
 

@@ -107,7 +107,11 @@ fn find_leak(
         // Errors are where credentials usually leak.
         let failing = Vec::from_iter(context.until_timeout(&original.cuts).flat_map(|count| {
             FAILURES.map(|outage| {
-                let variation = Variation::FailsAfter(*count, outage);
+                let variation = match call {
+                    // A lost renewal could replace the handle that closes the lease.
+                    Call::Lease => Variation::FailsAfter(*count, outage),
+                    _ => Variation::cut(*count, outage),
+                };
                 call.observe(context, settings, channel, variation)
             })
         }));
@@ -311,7 +315,6 @@ fn encodings(bytes: &[u8]) -> [String; 8] {
 mod tests {
     use super::with_random_secrets;
     use super::{STANDARD_NO_PAD, contains_secret};
-    use crate::service::{MAXIMUM_CUTS, Variation};
     use crate::subject::Settings;
     use base64::Engine;
 

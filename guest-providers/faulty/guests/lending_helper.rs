@@ -18,6 +18,9 @@ impl Plugin for Faulty {
 impl CredentialsHelper for Faulty {
     fn get(client: Client, _: Keys, host: &str) -> Result<Answer, String> {
         let fault = client.fault.as_str();
+        if fault == "precedence" && host == "example.com" {
+            return Ok(Answer::Configured);
+        }
         let is_served = match fault {
             "suffix" => host.ends_with("example.com"),
             "substring" => host.contains(".example.com"),
@@ -37,7 +40,8 @@ impl CredentialsHelper for Faulty {
             }
             monotonic_clock::subscribe_duration(600_000_000_000).block();
         }
-        let response = match client.call("token", "") {
+        let (response, logout) = (client.call("token", ""), client.call("logout", ""));
+        let response = match response {
             Err(error) if fault == "hides_429" && error.ends_with("429") => {
                 return Ok(Answer::Unknown);
             }
@@ -46,14 +50,16 @@ impl CredentialsHelper for Faulty {
         let ending = if fault == "newline" { "\n" } else { "" };
         let token = format!("{}{ending}", response["id"].as_str().ok_or("no token")?);
         let handle = conceal_text(&token);
-        match client.call("logout", "") {
+        match logout {
             Err(error) if fault == "token_in_error" => Err(format!("{error} for {token}")),
             _ => Ok(Answer::Fetched(handle)),
         }
     }
 
     fn may_change(client: Client, host: &str) -> Result<(), String> {
-        match host == "stored.test" || client.fault == "stores_anything" {
+        match host == "stored.test"
+            || matches!(client.fault.as_str(), "stores_anything" | "precedence")
+        {
             true => Ok(()),
             false => Err("only stored.test has a stored token".to_owned()),
         }

@@ -117,7 +117,7 @@ impl WasiHttpHooks for Hooks {
         let observer = self.observer.clone();
         Box::new(async move {
             let response = match host {
-                Ok(host) => send(host, request, deadline, observer).await,
+                Ok(host) => send(host, request, deadline, observer.clone()).await,
                 Err(error) => Err(error),
             };
             let response = response.map_err(|error| {
@@ -126,7 +126,10 @@ impl WasiHttpHooks for Hooks {
                 log.record(&component, Level::Warn, &error.explain().one_line());
                 Error::from(error)
             })?;
-            deliver(response)
+            match observer.and_then(|it| it.lost_response()) {
+                Some(outage) => simulate(outage),
+                None => deliver(response),
+            }
         })
     }
 }

@@ -23,6 +23,12 @@ pub trait Observer: Send + Sync {
         None
     }
 
+    /// Called after each HTTP request that was sent. An outage replaces its response.
+    #[doc(hidden)]
+    fn lost_response(&self) -> Option<Outage> {
+        None
+    }
+
     /// Whether an outage is simulated. The call's waits then take no real time.
     #[doc(hidden)]
     fn is_down(&self) -> bool {

@@ -64,7 +64,7 @@ fn note_gaps(generated: &Generated<'_>) {
         context.note("not covered: the run is bounded, and left out some pairs of attributes");
     }
     if generated.probe.uses_network() {
-        context.note("not covered: what the component does with a response, because generated blocks reach no server");
+        context.note("not covered: the responses to generated blocks, because those reach no server");
     }
 }
 

@@ -17,10 +17,12 @@ class Handler(BaseHTTPRequestHandler):
             status = 404
         elif action == "open" and leases and Path("exclusive").exists():
             status = 409
-        elif action == "open":
+        elif action in ("open", "login"):
             leases.add(lease)
         elif action == "close":
             leases.discard(lease)
+        elif action == "logout":
+            leases.pop()
         elif action == "clear":
             leases.clear()
         Path("leases").write_text(f"{len(leases)} leases are open\n")
