@@ -79,7 +79,7 @@ fuzz: setup
 # The guests to mutate, such as "hkdf template-kms-v2"; by default, all. Set KEYHOST to measure
 # another program, which is then not built.
 MUTATE ?=
-mutants: setup $(if $(filter file,$(origin KEYHOST)),keyhost)
+mutants: tools $(if $(filter file,$(origin KEYHOST)),keyhost)
 	$(CARGO) install --quiet --locked --debug --root "$(TOOLS)" cargo-mutants@27.1.0
 	. guest-providers/toolchain.sh && python3 compliance/mutants.py --keyhost "$(KEYHOST)" $(MUTATE)
 

@@ -9,10 +9,14 @@ import json
 import os
 import re
 import shutil
+import socket
 import subprocess
 import sys
+import time
 import tomllib
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -21,8 +25,11 @@ SOURCES = ROOT / "guest-providers"
 EXPLANATIONS = ROOT / "compliance/mutants.toml"
 WORK = ROOT / "target/mutants"
 TEMPLATES = ["key-provider", "kms-v2", "credentials-helper", "ephemeral-resource"]
-# The OpenBao guests need a server. Only the bundled azure_vault and gcp_kms may use their clouds' credentials.
-EXCLUDED = {"sdk", "faulty", "openbao-kv", "openbao-lease", "azure_vault", "gcp_kms"}
+# Only the bundled azure_vault and gcp_kms may use their clouds' credentials.
+EXCLUDED = {"sdk", "faulty", "azure_vault", "gcp_kms"}
+# The case files of the OpenBao guests expect this token and entry.
+ROOT_TOKEN = "root-token-for-tests"
+ENTRY = ["-mount=secret", "terraform/registry.example.com", "token=example-token"]
 MAIN_TABLES = {"declared", "keys", "provide", "helper", "ephemeral"}
 # From the main block alone, the suite finds no second value for these, and asks for a declaration.
 SINGLE_VALUES = {"oci_kms": ["encryption_algorithm", "key_version_id"]}
@@ -111,11 +118,36 @@ def build(keyhost: Path, directory: Path, component: Path) -> str | None:
     return None
 
 
-def test(keyhost: Path, component: Path, cases: str, suites: list[str]) -> tuple[list[str], list[str]]:
-    """Runs these suites, or all. Returns the checks that failed and the suites that ran."""
+@contextmanager
+def service(guest: str) -> Iterator[list[str]]:
+    """Runs the server that a guest needs, if any. Yields the options that connect the suite to it."""
+    if not guest.startswith("openbao-"):
+        yield []
+        return
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        address = f"127.0.0.1:{free.getsockname()[1]}"
+    environment = {"PATH": os.environ["PATH"], "BAO_ADDR": f"http://{address}", "BAO_TOKEN": ROOT_TOKEN}
+    options = ["-dev", "-dev-no-store-token", f"-dev-root-token-id={ROOT_TOKEN}", f"-dev-listen-address={address}"]
+    put, deadline = ["bao", "kv", "put", *ENTRY], time.monotonic() + TIMEOUT_SECONDS
+    with (
+        (WORK / "openbao.log").open("w") as log,
+        subprocess.Popen(["bao", "server", *options], env=environment, stdout=log, stderr=log) as server,
+    ):
+        try:
+            while subprocess.run(put, env=environment, capture_output=True, check=False).returncode != 0:
+                if server.poll() is not None or time.monotonic() > deadline:
+                    sys.exit(f"error: OpenBao did not start\nhelp: see {log.name}")
+                time.sleep(0.2)
+            yield ["--grant=secrets", f"--mock={address}"]
+        finally:
+            server.terminate()
+
+
+def test(keyhost: Path, component: Path, cases: str, options: list[str]) -> tuple[list[str], list[str]]:
+    """Returns the checks that failed and the suites that ran."""
     command = [str(keyhost), "compliance", str(component), "--strict", "--format", "json"]
     command += ["--cases", str(component.with_name(f"{cases}.toml")), "--cache-dir", str(WORK / "cache")]
-    command += [f"--suite={suite}" for suite in suites]
+    command += options
     try:
         process = subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_SECONDS, check=False)
     except subprocess.TimeoutExpired:
@@ -131,7 +163,7 @@ def test(keyhost: Path, component: Path, cases: str, suites: list[str]) -> tuple
     return failed, sorted({check["suite"] for check in checks})
 
 
-def measure(keyhost: Path, directory: Path, jobs: int) -> Measurement:
+def measure(keyhost: Path, directory: Path, jobs: int, options: list[str]) -> Measurement:
     guest = directory.name
     output = WORK / "components" / guest
     shutil.rmtree(output, ignore_errors=True)
@@ -145,13 +177,14 @@ def measure(keyhost: Path, directory: Path, jobs: int) -> Measurement:
     original = output / "original.wasm"
     if errors := build(keyhost, directory, original):
         sys.exit(f"error: failed to build {guest}\n{errors}")
-    failed, suites = test(keyhost, original, "own", [])
-    suites = [suite for suite in suites if suite != "completeness"]
-    if failed := failed or test(keyhost, original, "one-block", suites)[0]:
+    failed, suites = test(keyhost, original, "own", options)
+    fewer = options + [f"--suite={suite}" for suite in suites if suite != "completeness"]
+    if failed := failed or test(keyhost, original, "one-block", fewer)[0]:
         sys.exit(f"error: {guest} fails {', '.join(failed)} without a mutation\nhelp: see the reports in {output}")
 
     def result(name: str, component: Path) -> Result:
-        return Result(name, test(keyhost, component, "own", [])[0], test(keyhost, component, "one-block", suites)[0])
+        own = test(keyhost, component, "own", options)[0]
+        return Result(name, own, test(keyhost, component, "one-block", fewer)[0])
 
     mutants = json.loads(run("cargo", "mutants", "--list", "--json", "--no-shuffle", directory=directory))
     print(f"{guest}: {len(mutants)} mutants", file=sys.stderr)
@@ -226,7 +259,10 @@ def main() -> None:
         sys.exit(f"error: unknown guest {', '.join(unknown)}\nhelp: choose from {', '.join(guests)}")
     # The cache only saves compiling each mutant twice.
     shutil.rmtree(WORK / "cache", ignore_errors=True)
-    measurements = {name: measure(keyhost, guests[name], arguments.jobs) for name in arguments.guests or guests}
+    measurements = {}
+    for name in arguments.guests or guests:
+        with service(name) as options:
+            measurements[name] = measure(keyhost, guests[name], arguments.jobs, options)
     print_report(measurements)
     if problems := compare_explanations(measurements, list(guests)):
         causes = "".join(f"  {problem}\n" for problem in problems)
