@@ -59,8 +59,8 @@ impl Variation {
 #[derive(Default)]
 pub(crate) struct Traffic {
     pub(crate) requests: u64,
-    /// The URLs, headers and bodies that were sent to the mock.
-    pub(crate) sent: String,
+    /// The URL, headers and body of each request that reached the mock.
+    pub(crate) sent: Vec<String>,
     /// The largest value that [`Variation::Divided`] left.
     pub(crate) quotient: Option<u64>,
 }
@@ -130,7 +130,7 @@ impl Observer for Service {
     fn exchange(&self, request: &str, body: &[u8]) -> Option<Vec<u8>> {
         let state = &mut *self.state();
         let traffic = state.traffic.as_mut()?;
-        traffic.sent += request;
+        traffic.sent.push(request.to_owned());
         let Variation::Divided(field, divisor) = &state.variation else {
             return None;
         };

@@ -24,7 +24,7 @@ impl CredentialsHelper for Faulty {
         let is_served = match fault {
             "suffix" => host.ends_with("example.com"),
             "substring" => host.contains(".example.com"),
-            _ => host.ends_with(".example.com"),
+            _ => host.ends_with(&format!(".{}", client.domain)),
         };
         if !is_served {
             return Ok(if host == "stored.test" {
@@ -40,7 +40,10 @@ impl CredentialsHelper for Faulty {
             }
             monotonic_clock::subscribe_duration(600_000_000_000).block();
         }
-        let (response, logout) = (client.call("token", ""), client.call("logout", ""));
+        let (response, logout) = (
+            client.call("token", &client.role),
+            client.call("logout", ""),
+        );
         let response = match response {
             Err(error) if fault == "hides_429" && error.ends_with("429") => {
                 return Ok(Answer::Unknown);

@@ -11,6 +11,10 @@ pub struct Client {
     address: String,
     /// The name of the mistake.
     pub fault: String,
+    /// The domain that a helper serves.
+    pub domain: String,
+    /// The token that a helper fetches after its login.
+    pub role: String,
     /// The namespace of a lease.
     #[serde(default)]
     pub namespace: String,
@@ -23,6 +27,8 @@ impl Client {
             attributes: vec![
                 Attribute::string("address", "The server's URL.").required(),
                 Attribute::string("fault", "The mistake.").required(),
+                Attribute::string("domain", "The domain.").with_default("example.com"),
+                Attribute::string("role", "The role.").with_default("reader"),
                 Attribute::string("namespace", "The namespace."),
             ],
             ..crate::descriptor()

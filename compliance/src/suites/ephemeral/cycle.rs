@@ -152,7 +152,7 @@ impl Cycle {
         let revived = (renewable.map(|it| resource.renew(&it.private))).find(|it| !is_refusal(it));
         Ok(Self {
             closed_again: resource.close(&known.private),
-            revocation: has_request.then_some(traffic.sent),
+            revocation: has_request.then(|| traffic.sent.concat()),
             sequence,
             opened,
             is_remote,

@@ -64,7 +64,8 @@ fn note_gaps(generated: &Generated<'_>) {
         context.note("not covered: the run is bounded, and left out some pairs of attributes");
     }
     if generated.probe.uses_network() {
-        context.note("not covered: the responses to generated blocks, because those reach no server");
+        context
+            .note("not covered: the responses to generated blocks, because those reach no server");
     }
 }
 
@@ -135,7 +136,9 @@ fn same_effect(
     attribute: &Attribute,
 ) -> Option<Observation> {
     // A helper chooses among a few answers, so most values have the same effect.
-    if generated.probe.kind() == PluginKind::CredentialsHelper && !generated.probe.uses_network() {
+    if generated.probe.kind() == PluginKind::CredentialsHelper
+        && (!generated.probe.uses_network() || selects_hosts(generated, attribute))
+    {
         return None;
     }
     let family = generated.blocks.widest_family(index)?;
@@ -162,6 +165,20 @@ fn same_effect(
                 "{other:.80} has the same effect as {one:.80}, so a user's change may do nothing"
             ),
         ),
+    })
+}
+
+/// Whether a helper's main block sets the attribute to a host of `answers`, or to a domain of one.
+fn selects_hosts(generated: &Generated<'_>, attribute: &Attribute) -> bool {
+    let Ok((case, settings)) = generated.context.helper_case() else {
+        return false;
+    };
+    let value = settings.attributes.get(&attribute.name).map(unquoted);
+    let value = value.unwrap_or_default().to_lowercase();
+    let mut names = case.answers.keys().filter_map(|it| it.split(':').next());
+    names.any(|name| {
+        let domain = name.rmatch_indices('.').nth(1).map_or(0, |(at, _)| at + 1);
+        value.contains(&name[domain..])
     })
 }
 

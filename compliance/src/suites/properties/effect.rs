@@ -5,10 +5,13 @@ use keyhost_policy::kind::PluginKind;
 
 use super::changed_block::changes_of_blocks;
 use super::{Generated, Observation, alternative};
-use crate::case::Declaration;
+use crate::case::{Answer, Declaration};
 use crate::check::{CheckResult, completed_cases};
-use crate::generator::{Block, Budget, Refusal, Trial};
+use crate::context::Context;
+use crate::generator::{Block, Budget, Refusal, Trial, unquoted};
 use crate::mutate::Mutator;
+use crate::service::Variation;
+use crate::subject::Kind;
 
 /// The budget for finding attributes that only allow or forbid other values or metadata.
 const BUDGET: u64 = 1_000;
@@ -46,6 +49,7 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     let proofs = Budget::new(probe, BUDGET);
     let idle: Vec<_> = idle
         .filter(|(_, it)| !is_proved_by_case(generated, &proofs, it))
+        .filter(|(_, it)| is_sent_later(context, it) != Some(true))
         .collect();
     let budget = Budget::new(probe, BUDGET);
     let (mut findings, mut observations) = (Vec::new(), Vec::new());
@@ -83,6 +87,36 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     }
     findings.extend(generated.settle(observations));
     completed_cases(findings, tested.len(), "attributes")
+}
+
+/// Whether the main block's value reaches the mock after the first request, such as a login.
+/// Generated blocks never get that far.
+fn is_sent_later(context: &Context<'_>, attribute: &Attribute) -> Option<bool> {
+    let (subject, settings) = (context.subject, &context.main_block().ok()?);
+    let value = unquoted(settings.attributes.get(&attribute.name)?);
+    let call = || match subject.kind() {
+        _ if !context.uses_network() => None,
+        Kind::KeyProvider => subject.decide(settings, None).ok().map(drop),
+        Kind::EphemeralResource => subject
+            .ephemeral(settings, false)
+            .ok()?
+            .open()
+            .ok()
+            .map(drop),
+        Kind::CredentialsHelper => {
+            let mut hosts = context.helper_case().ok()?.0.answers.iter();
+            let (host, _) = hosts.find(|it| *it.1 == Answer::Fetched)?;
+            subject.answer(settings, host).ok().map(drop)
+        }
+    };
+    let has_value = |request: &String| {
+        request.match_indices(&value).any(|(at, _)| {
+            !request[..at].ends_with(char::is_alphanumeric)
+                && !request[at + value.len()..].starts_with(char::is_alphanumeric)
+        })
+    };
+    let (_, traffic) = context.service.watch(Variation::None, call);
+    Some(traffic.sent.iter().skip(1).any(has_value))
 }
 
 /// Whether a metadata case passes, and would fail with another accepted value of the attribute.

@@ -12,7 +12,7 @@ leases = set()
 class Handler(BaseHTTPRequestHandler):
     def do_GET(self):
         _, action, name, namespace = self.path.split("/")
-        lease, status = (name or secrets.token_hex(16), namespace), 200
+        lease, status = (name if action in ("renew", "close") else secrets.token_hex(16), namespace), 200
         if namespace == "missing" or (action == "renew" and lease not in leases):
             status = 404
         elif action == "open" and leases and Path("exclusive").exists():
