@@ -259,32 +259,21 @@ pub(crate) struct Declared {
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct GrantedDuration {
-    /// The field's own name, at any depth. Its value is a number, or a string of digits.
+    /// The field's own name, at any depth.
     pub(crate) field: String,
-    /// The unit of that number.
-    unit: TimeUnit,
+    /// The unit of its number or string of digits, or `rfc3339` for the time at which the lease ends.
+    pub(crate) unit: TimeUnit,
 }
 
 #[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
-enum TimeUnit {
+pub(crate) enum TimeUnit {
     Nanoseconds,
     Milliseconds,
     Seconds,
     Minutes,
     Hours,
-}
-
-impl GrantedDuration {
-    pub(crate) fn seconds(&self, value: u64) -> u64 {
-        match self.unit {
-            TimeUnit::Nanoseconds => value.div_ceil(1_000_000_000),
-            TimeUnit::Milliseconds => value.div_ceil(1_000),
-            TimeUnit::Seconds => value,
-            TimeUnit::Minutes => value.saturating_mul(60),
-            TimeUnit::Hours => value.saturating_mul(3_600),
-        }
-    }
+    Rfc3339,
 }
 
 /// One of the lists in [`Declared`].

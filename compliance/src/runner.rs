@@ -65,6 +65,7 @@ pub(crate) fn run_in(context: &Context<'_>, checks: &[Check]) -> (Vec<Judgement>
     let subject = context.subject;
     let applies = |check: &&Check| match check.suite() {
         _ if check.kind.is_some_and(|kind| kind != subject.kind()) => false,
+        _ if check.id == "generated/escaping" => context.uses_network(),
         "kms" => subject.kms().is_some(),
         "upgrade" => context.previous.is_some(),
         _ => true,

@@ -41,8 +41,20 @@ pub(crate) enum Variation {
     FailsAfter(u64, Outage),
     /// Like `FailsAfter`, but the later requests reach the mock too, so that a logout takes effect.
     LosesAfter(u64, Outage),
-    /// The JSON fields of this name are divided by this number.
-    Divided(String, u64),
+    /// Like `FailsAfter`, but only one request fails.
+    FailsOnceAfter(u64, Outage),
+    Edited(Box<Edit>),
+}
+
+/// Returns the value that replaces a field's, if any.
+type Edit = dyn Fn(&Field) -> Option<Value> + Send;
+
+/// A string or number at any depth of a JSON response.
+pub(crate) struct Field {
+    /// The number of earlier responses in the same call.
+    pub(crate) response: usize,
+    pub(crate) name: String,
+    pub(crate) value: Value,
 }
 
 impl Variation {
@@ -61,8 +73,8 @@ pub(crate) struct Traffic {
     pub(crate) requests: u64,
     /// The URL, headers and body of each request that reached the mock.
     pub(crate) sent: Vec<String>,
-    /// The largest value that [`Variation::Divided`] left.
-    pub(crate) quotient: Option<u64>,
+    /// What the component received.
+    pub(crate) fields: Vec<Field>,
 }
 
 impl Service {
@@ -105,7 +117,12 @@ impl Observer for Service {
         state.traffic.iter_mut().for_each(|it| it.requests += 1);
         match &mut state.variation {
             Variation::FailsAfter(0, outage) => return Some(*outage),
-            Variation::FailsAfter(count, _) => *count -= 1,
+            &mut Variation::FailsOnceAfter(0, outage) => {
+                // The service stays "down", so that the wait before a retry is skipped.
+                state.variation = Variation::FailsAfter(u64::MAX, outage);
+                return Some(outage);
+            }
+            Variation::FailsAfter(count, _) | Variation::FailsOnceAfter(count, _) => *count -= 1,
             _ => {}
         }
         None
@@ -123,21 +140,30 @@ impl Observer for Service {
     fn is_down(&self) -> bool {
         matches!(
             self.state().variation,
-            Variation::FailsAfter(..) | Variation::LosesAfter(..)
+            Variation::FailsAfter(..) | Variation::FailsOnceAfter(..) | Variation::LosesAfter(..)
         )
     }
 
     fn exchange(&self, request: &str, body: &[u8]) -> Option<Vec<u8>> {
         let state = &mut *self.state();
         let traffic = state.traffic.as_mut()?;
+        let response = traffic.sent.len();
         traffic.sent.push(request.to_owned());
-        let Variation::Divided(field, divisor) = &state.variation else {
-            return None;
-        };
-        let mut body = serde_json::from_slice(body).ok()?;
-        let quotient = divide(&mut body, field, *divisor)?;
-        traffic.quotient = traffic.quotient.max(Some(quotient));
-        Some(body.to_string().into_bytes())
+        let (mut body, mut is_edited) = (serde_json::from_slice(body).ok()?, false);
+        each_field("", &mut body, &mut |name, value| {
+            let mut field = Field {
+                response,
+                name: name.to_owned(),
+                value: value.clone(),
+            };
+            if let Variation::Edited(edit) = &state.variation
+                && let Some(edited) = edit(&field)
+            {
+                (*value, field.value, is_edited) = (edited.clone(), edited, true);
+            }
+            traffic.fields.push(field);
+        });
+        is_edited.then(|| body.to_string().into_bytes())
     }
 
     fn response(&self, status: u16) {
@@ -145,40 +171,13 @@ impl Observer for Service {
     }
 }
 
-/// Divides the positive numbers in the fields of this name, at any depth, and returns the largest
-/// result. It rounds up, because zero often means "never expires".
-fn divide(value: &mut Value, field: &str, divisor: u64) -> Option<u64> {
-    let own = value.get_mut(field).and_then(|value| {
-        let number = value.as_f64().or_else(|| value.as_str()?.parse().ok());
-        let quotient = (number.filter(|it| *it >= 1.0)? as u64).div_ceil(divisor);
-        *value = match value {
-            Value::String(_) => quotient.to_string().into(),
-            _ => quotient.into(),
-        };
-        Some(quotient)
-    });
-    let children = match value {
-        Value::Array(items) => Vec::from_iter(items),
-        Value::Object(fields) => fields.values_mut().collect(),
-        _ => Vec::new(),
-    };
-    (children.into_iter().map(|it| divide(it, field, divisor))).fold(own, Option::max)
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::divide;
-
-    #[test]
-    fn a_divided_duration_keeps_its_type_and_never_becomes_zero() {
-        let mut response =
-            json!({"ttl": 0, "a": [{"ttl": "600"}, {"ttl": 1}, {"ttl": "1h"}], "b": 8});
-        assert_eq!(divide(&mut response, "ttl", 4), Some(150));
-        assert_eq!(
-            response,
-            json!({"ttl": 0, "a": [{"ttl": "150"}, {"ttl": 1}, {"ttl": "1h"}], "b": 8})
-        );
+fn each_field(name: &str, value: &mut Value, visit: &mut impl FnMut(&str, &mut Value)) {
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(|it| each_field(name, it, visit)),
+        Value::Object(fields) => fields
+            .iter_mut()
+            .for_each(|(name, it)| each_field(name, it, visit)),
+        Value::String(_) | Value::Number(_) => visit(name, value),
+        Value::Null | Value::Bool(_) => {}
     }
 }

@@ -193,12 +193,14 @@ impl<'a> Probe<'a> {
             return kms.run(self, block);
         }
         self.check(block)?;
-        let call = self.call(block, self.seed, None)?;
-        match self.kind() {
-            PluginKind::KeyProvider => key::write(&call),
-            PluginKind::CredentialsHelper => tokens(&call),
-            PluginKind::EphemeralResource => lease(&call),
-        }
+        self.call(block, self.seed, None)?.first_use()
+    }
+
+    /// The requests that a network component tries to send for a block.
+    pub(crate) fn request(&self, block: &Block) -> Option<Request> {
+        self.check(block).ok()?;
+        let call = self.call(block, self.seed, None).ok()?;
+        call.first_use().ok().and(call.request())
     }
 
     /// Requests a new key from a provider that derives it, with other random bytes.
@@ -305,6 +307,14 @@ struct Call<'a> {
 impl Call<'_> {
     fn lone(&self) -> LoneComponent<'_> {
         LoneComponent::new(&self.component, self.probe.descriptor)
+    }
+
+    fn first_use(&self) -> Result<Response, Refusal> {
+        match self.probe.kind() {
+            PluginKind::KeyProvider => key::write(self),
+            PluginKind::CredentialsHelper => tokens(self),
+            PluginKind::EphemeralResource => lease(self),
+        }
     }
 
     fn run<T>(&self, call: impl FnOnce() -> Result<T, CallError>) -> Result<T, Refusal> {

@@ -19,6 +19,8 @@ const FIELD: &str = "the field ";
 /// The name of the only part that is not sent.
 const KEY_ID: &str = "the expected key ID";
 
+const BODY: &str = "the body";
+
 /// An unwrap request to a KMS, or the requests that a network component tried to send.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Request {
@@ -105,7 +107,15 @@ impl Request {
         let headers = headers.iter().map(header);
         self.parts
             .extend(headers.map(|(name, value)| (name, bounded(value.as_bytes()))));
-        self.parts.push(("the body".to_owned(), bounded(body)));
+        self.parts.push((BODY.to_owned(), bounded(body)));
+    }
+
+    /// The bodies of a network component's requests.
+    pub(crate) fn bodies(&self) -> impl Iterator<Item = &str> {
+        self.parts
+            .iter()
+            .filter(|it| it.0 == BODY)
+            .map(|it| it.1.as_str())
     }
 
     /// The host, the path segments and the query values of the URLs.

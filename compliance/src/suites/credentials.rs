@@ -1,8 +1,12 @@
 //! Checks which tokens a credentials helper gives to clients. keyhost stores the tokens, and
 //! releases each only for its own host name.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::iter;
+
+use base64::prelude::{BASE64_STANDARD, Engine};
+use keyhost_sandbox::observer::Outage;
+use serde_json::Value;
 
 use crate::case::{Answer, HelperCase};
 use crate::check::{Check, CheckResult, Finding, completed, completed_cases, is_refusal};
@@ -27,6 +31,11 @@ pub(super) const CHECKS: &[Check] = &[
         other_hosts,
     ),
     Check::new(
+        "credentials/whole-token",
+        "A fetched token that contains separators reaches the client unchanged.",
+        whole_token,
+    ),
+    Check::new(
         "credentials/service-failure",
         "If the service fails, the helper returns an error instead of another result, such as no token.",
         service_failure,
@@ -35,6 +44,9 @@ pub(super) const CHECKS: &[Check] = &[
 
 /// A label that resembles no host's.
 const UNRELATED: &str = "zq7-unrelated";
+
+/// Characters of real tokens at which a helper might split or decode one.
+const SEPARATORS: &str = ":a=B.c/d+e%41=";
 
 /// The name of a token's source, and the token if it was fetched.
 type Token = (String, Option<Vec<u8>>);
@@ -47,7 +59,47 @@ fn answers(context: &Context<'_>) -> CheckResult {
             let actual = describe(&get(context, &settings, host));
             (actual != expected.name()).then(|| Finding::new(host, expected.name(), actual))
         });
+    note_case_sensitive_hosts(context, case, &settings);
     completed_cases(wrong, case.answers.len(), "hosts")
+}
+
+/// Clients ask for lowercase names, so a name with capitals in an attribute may never match.
+fn note_case_sensitive_hosts(context: &Context<'_>, case: &HelperCase, settings: &Settings) {
+    // The service is unreachable, because a changed block must not reach the mock.
+    let decision = |settings: &Settings, host: &str| {
+        let outage = Variation::FailsAfter(0, Outage::Unreachable);
+        let (token, _) = context
+            .service
+            .watch(outage, || get(context, settings, host));
+        token.map(|it| it.0).ok()
+    };
+    for name in settings.attributes.keys().filter(|_| context.is_hosted()) {
+        let ignored = context.until_timeout(case.answers.keys()).find(|host| {
+            let mut other = settings.clone();
+            capitalize(&mut other.attributes[name], host);
+            other.attributes != settings.attributes
+                && context.subject.build(&other).is_ok()
+                && decision(&other, host) != decision(settings, host)
+        });
+        if let Some(host) = ignored {
+            context.note(&format!(
+                "`{name}` no longer matches {host} if it has capitals; normalize or reject them"
+            ));
+        }
+    }
+}
+
+/// Writes the strings that name a host or its domain in capitals.
+fn capitalize(value: &mut Value, host: &str) {
+    match value {
+        Value::String(text)
+            if text.contains('.') && host.ends_with(text.trim_start_matches('*')) =>
+        {
+            text.make_ascii_uppercase()
+        }
+        Value::Array(items) => items.iter_mut().for_each(|it| capitalize(it, host)),
+        _ => {}
+    }
 }
 
 fn changes(context: &Context<'_>) -> CheckResult {
@@ -64,6 +116,7 @@ fn changes(context: &Context<'_>) -> CheckResult {
         let [store, forget] =
             [Change::Store, Change::Forget].map(|it| context.subject.allows(&settings, host, it));
         let may_store = store.is_ok() && !case.read_only;
+        let may_forget = forget.is_ok() && !case.read_only;
         // There is nothing to protect if the host has no token.
         let has_token = served.is_empty() || served.contains(&host);
         for (name, result, is_change) in [("store", store, true), ("forget", forget, has_token)] {
@@ -80,19 +133,19 @@ fn changes(context: &Context<'_>) -> CheckResult {
             ));
         }
         is_writable |= may_store;
-        match may_store.then(|| get(context, &settings, host)) {
+        match (may_store || may_forget).then(|| get(context, &settings, host)) {
             Some(Ok((source, _))) if source == Answer::Unknown.name() => {
                 let case = format!("the token for {host}");
-                findings.push(Finding::new(
-                    case,
-                    "stored, because a client may store one",
-                    source,
-                ));
+                let expected = "stored, because a client may store one";
+                findings.extend(may_store.then(|| Finding::new(case, expected, source)));
             }
             Some(Ok((source, _))) if source != Answer::Stored.name() => {
-                context.note(&format!(
-                    "the {source} token of {host} hides one that a client stores"
-                ));
+                let effect = if may_store {
+                    "hides one that a client stores"
+                } else {
+                    "is still served after a logout that succeeds"
+                };
+                context.note(&format!("the {source} token of {host} {effect}"));
             }
             _ => {}
         }
@@ -152,6 +205,61 @@ fn lookalikes(name: &str) -> Vec<(String, &str)> {
     all
 }
 
+fn whole_token(context: &Context<'_>) -> CheckResult {
+    let (case, settings) = context.helper_case()?;
+    let (mut findings, mut count) = (Vec::new(), 0);
+    for host in context.until_timeout(served_hosts(case)) {
+        let fetch = |variation| {
+            context
+                .service
+                .watch(variation, || get(context, &settings, host))
+        };
+        let (Ok((_, Some(token))), traffic) = fetch(Variation::None) else {
+            continue;
+        };
+        // The helper may read any of the fields that hold the token.
+        let sources = BTreeMap::from_iter(traffic.fields.into_iter().filter_map(|field| {
+            let text = field.value.as_str()?;
+            let is_encoded = BASE64_STANDARD
+                .decode(text)
+                .is_ok_and(|it| it.ends_with(&token));
+            (is_encoded || text.as_bytes().ends_with(&token))
+                .then_some(((field.response, field.name), is_encoded))
+        }));
+        // A token that the helper sends may be its own, or be needed for a logout.
+        if sources.is_empty()
+            || traffic
+                .sent
+                .concat()
+                .contains(&*String::from_utf8_lossy(&token))
+        {
+            continue;
+        }
+        let (result, _) = fetch(Variation::Edited(Box::new(move |field| {
+            let is_encoded = sources.get(&(field.response, field.name.clone()))?;
+            let text = field.value.as_str()?;
+            Some(Value::from(match is_encoded {
+                true => BASE64_STANDARD
+                    .encode([&BASE64_STANDARD.decode(text).ok()?, SEPARATORS.as_bytes()].concat()),
+                false => text.to_owned() + SEPARATORS,
+            }))
+        })));
+        count += 1;
+        let actual = match &result {
+            Ok((_, Some(it))) if it.ends_with(SEPARATORS.as_bytes()) => continue,
+            Ok((_, Some(_))) => "another token".to_owned(),
+            _ if is_refusal(&result) => continue,
+            _ => describe(&result),
+        };
+        findings.push(Finding::new(
+            format!("{host}, if its token ends in {SEPARATORS}"),
+            "that token, or a failure",
+            actual,
+        ));
+    }
+    completed_cases(findings, count, "fetched tokens")
+}
+
 fn service_failure(context: &Context<'_>) -> CheckResult {
     let (case, settings) = context.helper_case()?;
     let (mut findings, mut count) = (Vec::new(), 0);
@@ -164,8 +272,9 @@ fn service_failure(context: &Context<'_>) -> CheckResult {
         let (Ok(usual), traffic) = get(Variation::None) else {
             continue;
         };
-        for sent in context.until_timeout(0..traffic.requests.min(MAXIMUM_CUTS)) {
+        'host: for sent in context.until_timeout(0..traffic.requests.min(MAXIMUM_CUTS)) {
             for (outage, description) in OUTAGES {
+                count += 1;
                 let (result, _) = get(Variation::cut(sent, outage));
                 // A request such as a logout may be optional, and each login may give a new token.
                 let is_usual = |it: &Token| *it == usual || sent > 0 && it.0 == usual.0;
@@ -175,8 +284,8 @@ fn service_failure(context: &Context<'_>) -> CheckResult {
                         sent + 1
                     );
                     findings.push(Finding::new(case, "a failure", describe(&result)));
+                    break 'host;
                 }
-                count += 1;
             }
         }
     }

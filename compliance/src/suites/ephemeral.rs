@@ -1,17 +1,19 @@
 //! Checks opening, renewing and closing an ephemeral resource.
 
 mod cycle;
+mod times;
 
 use std::collections::BTreeSet;
-use std::time::Instant;
 
+use keyhost::key_provider::kms::unquoted;
+use keyhost_sandbox::observer::Outage;
 use keyhost_sandbox::plugins::ephemeral_resource::own_state;
 
 use crate::check::{Check, CheckResult, Finding, completed, is_refusal, not_applicable};
 use crate::context::{Context, describe_result};
-use crate::service::{OUTAGES, Variation};
+use crate::service::{MAXIMUM_CUTS, OUTAGES, Variation};
 use crate::subject::{Ephemeral, Failure, FailureKind, Opened, Settings};
-use cycle::{Cycle, Sequence, Term};
+use cycle::{Cycle, Sequence};
 
 pub(crate) use cycle::Leases;
 
@@ -29,7 +31,7 @@ pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "ephemeral/renew-at",
         "The renewal time is in the future, and not after the lease has ended.",
-        renew_at,
+        times::renew_at,
     ),
     Check::new(
         "ephemeral/renews",
@@ -39,12 +41,12 @@ pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "ephemeral/maximum-lifetime",
         "A lease ends within its maximum lifetime, including renewals.",
-        maximum_lifetime,
+        times::maximum_lifetime,
     ),
     Check::new(
         "ephemeral/granted-duration",
         "If the service grants a shorter lease, the lease ends and is renewed no later than that.",
-        granted_duration,
+        times::granted_duration,
     ),
     Check::new(
         "ephemeral/closes",
@@ -82,10 +84,6 @@ pub(super) const CHECKS: &[Check] = &[
         service_failure,
     ),
 ];
-
-/// The maximum number of renewals that the lifetime check performs. A lease that never expires is
-/// still caught, because the check ends by renewing after the maximum lifetime.
-const MAXIMUM_RENEWALS: u32 = 1_000;
 
 const LOCAL: &str = "`open` sends no request";
 const NEVER_RENEWED: &str = "the lease is never renewed";
@@ -151,26 +149,6 @@ fn expected_values(context: &Context<'_>) -> CheckResult {
     completed(wrong, format!("{} values", case.values.len()))
 }
 
-fn renew_at(context: &Context<'_>) -> CheckResult {
-    each_cycle(context, Some((is_renewed, NEVER_RENEWED)), |_, cycle| {
-        let mut terms = ["open", "renew", "the second renewal"]
-            .into_iter()
-            .zip(&cycle.terms);
-        terms.find_map(|(call, term)| untimely(call, *term))
-    })
-}
-
-fn untimely(call: &str, term: Term) -> Option<Finding> {
-    let at = term.renew_at?;
-    if at <= term.now {
-        let actual = format!("{} seconds ago", term.now - at);
-        return Some(Finding::new(call, "a time in the future", actual));
-    }
-    let end = term.ends_at.filter(|end| at > *end)?;
-    let actual = format!("{} seconds after the lease has ended", at - end);
-    Some(Finding::new(call, "a time before the end", actual))
-}
-
 fn renews(context: &Context<'_>) -> CheckResult {
     each_cycle(
         context,
@@ -180,98 +158,6 @@ fn renews(context: &Context<'_>) -> CheckResult {
             _ => failed("a second renewal", &cycle.renewed),
         },
     )
-}
-
-fn maximum_lifetime(context: &Context<'_>) -> CheckResult {
-    let Some(maximum) = context.ephemeral_case()?.0.maximum_lifetime else {
-        return not_applicable("the case has no maximum lifetime");
-    };
-    let (start, resource) = (Instant::now(), &*main_resource(context)?);
-    let mut lease = opened(resource)?.lease;
-    let end = resource.now().saturating_add(maximum);
-    let (is_remote, mut findings) = (resource.requests() > 0, Vec::new());
-    // A service does not follow the simulated clock, so further renewals would show nothing.
-    let mut renewals = context.until_timeout(0..if is_remote { 2 } else { MAXIMUM_RENEWALS });
-    loop {
-        let end = end.saturating_add(if is_remote { drift(start) } else { 0 });
-        let term = Term::of(resource, &lease);
-        findings.extend(outlives("the maximum lifetime", term, end));
-        let (Some(at), Some(_), []) = (lease.renew_at, renewals.next(), &findings[..]) else {
-            break;
-        };
-        if !is_remote {
-            resource.set_now(at);
-        }
-        let Ok(renewed) = resource.renew(&lease.private) else {
-            break;
-        };
-        lease = renewed;
-    }
-    if !is_remote {
-        resource.set_now(end.saturating_add(1));
-        let renewed = resource.renew(&lease.private);
-        findings.extend(not_refused("renewing an expired lease", &renewed));
-    }
-    completed(findings, "1 lease")
-}
-
-fn granted_duration(context: &Context<'_>) -> CheckResult {
-    let Some(duration) = context
-        .declared()
-        .and_then(|it| it.granted_duration.as_ref())
-    else {
-        if first_cycle(context).is_ok_and(|it| it.is_remote && it.terms[0].ends_at.is_some()) {
-            context.note("not covered: a shorter lease; if the service returns its duration, declare `granted_duration`");
-        }
-        return not_applicable("the case file declares no granted_duration");
-    };
-    let (start, resource) = (Instant::now(), &*main_resource(context)?);
-    let (mut findings, mut private) = (Vec::new(), None::<String>);
-    for (call, divisor) in [("open", 2), ("renew", 4)] {
-        let variation = Variation::Divided(duration.field.clone(), divisor);
-        let (lease, traffic) = context.service.watch(variation, || match &private {
-            None => resource.open().map(|it| it.lease),
-            Some(private) => resource.renew(private),
-        });
-        let lease = match lease {
-            Err(it) if findings.is_empty() => return Err(format!("{call} failed: {}", it.message)),
-            Err(_) => break,
-            Ok(lease) => lease,
-        };
-        let Some(seconds) = traffic.quotient.map(|it| duration.seconds(it)) else {
-            let expected = format!("a response with a positive number in `{}`", duration.field);
-            findings.extend(
-                private
-                    .is_none()
-                    .then(|| Finding::new(call, expected, "none")),
-            );
-            break;
-        };
-        let case = format!("{call}, if the service grants {seconds} seconds");
-        let term = Term::of(resource, &lease);
-        let end = (term.now + drift(start)).saturating_add(seconds);
-        findings.extend(match term.ends_at.or(term.renew_at) {
-            None => Some(Finding::new(case, "a lease that ends", "an endless one")),
-            Some(_) => outlives(&case, term, end).or_else(|| untimely(&case, term)),
-        });
-        if lease.renew_at.is_none() {
-            break;
-        }
-        private = Some(lease.private);
-    }
-    completed(findings, "1 lease")
-}
-
-/// How far a real clock may be ahead of the simulated one, which stopped after `start`. Both are
-/// rounded to seconds.
-fn drift(start: Instant) -> u64 {
-    start.elapsed().as_secs() + 2
-}
-
-fn outlives(case: &str, term: Term, end: u64) -> Option<Finding> {
-    let last = term.ends_at.max(term.renew_at).filter(|it| *it > end)?;
-    let actual = format!("one that lasts at least {} seconds longer", last - end);
-    Some(Finding::new(case, "a lease that ends by then", actual))
 }
 
 fn closes(context: &Context<'_>) -> CheckResult {
@@ -335,11 +221,9 @@ fn fresh(context: &Context<'_>) -> CheckResult {
     let resource = &*main_resource(context)?;
     let first = opened(resource)?;
     if first.lease.renew_at.is_none() {
-        return not_applicable(NEVER_RENEWED);
+        return separate_revocations(context, resource, &first);
     }
-    let second = resource
-        .open()
-        .map_err(|it| format!("two leases cannot be open at once: {}", it.message))?;
+    let second = second_lease(resource)?;
     // A service may issue a new password for the same user, and leave some outputs empty.
     let same = Vec::from_iter(
         first
@@ -359,6 +243,43 @@ fn fresh(context: &Context<'_>) -> CheckResult {
         findings.extend(failed("renewing a lease after closing another", &renewed));
     }
     completed(findings, "2 openings")
+}
+
+/// Without renewals, only the requests of `close` show whether two leases are really one.
+fn separate_revocations(
+    context: &Context<'_>,
+    resource: &dyn Ephemeral,
+    first: &Opened,
+) -> CheckResult {
+    let usual = first_cycle(context)?;
+    let Some(revocation) = &usual.revocation else {
+        return not_applicable(NEVER_RENEWED);
+    };
+    // If the service names the lease, equal requests only show that the mock repeats a name.
+    let sent = usual.opening.sent.concat();
+    let mut received = usual.opening.fields.iter().map(|it| unquoted(&it.value));
+    if received
+        .any(|it| revocation.matches(&it).count() > sent.matches(&it).count() && !it.is_empty())
+    {
+        return not_applicable("the service names each lease");
+    }
+    let second = second_lease(resource)?;
+    let [one, two] = [first, &second].map(|it| {
+        let close = || resource.close(&it.lease.private);
+        context.service.watch(Variation::None, close).1.sent
+    });
+    let finding = (one == two && first.secrets != second.secrets).then(|| {
+        Finding::new(
+            "closing two leases",
+            "a request that names its own lease",
+            "the same request for both",
+        )
+    });
+    completed(finding, "2 openings")
+}
+
+fn second_lease(resource: &dyn Ephemeral) -> Result<Opened, String> {
+    (resource.open()).map_err(|it| format!("two leases cannot be open at once: {}", it.message))
 }
 
 fn revokes(context: &Context<'_>) -> CheckResult {
@@ -409,7 +330,8 @@ fn service_failure(context: &Context<'_>) -> CheckResult {
     if !first_cycle(context)?.is_remote {
         return not_applicable(LOCAL);
     }
-    let (resource, mut findings) = (&*main_resource(context)?, Vec::new());
+    let mut findings = interrupted_openings(context)?;
+    let resource = &*main_resource(context)?;
     // Returns whether the call needs the service, and has reported each failure.
     let mut fails = |name: &str, call: &dyn Fn() -> Result<(), Failure>| {
         let (count, mut needs_service) = (findings.len(), false);
@@ -443,6 +365,27 @@ fn service_failure(context: &Context<'_>) -> CheckResult {
     }
     findings.extend(retries);
     completed(findings, format!("{} outages", OUTAGES.len()))
+}
+
+/// Fails each later request of `open`. It is not sent, because nobody could close its lease.
+fn interrupted_openings(context: &Context<'_>) -> Result<Vec<Finding>, String> {
+    let mut findings = Vec::new();
+    for sent in 1..first_cycle(context)?.opening.requests.min(MAXIMUM_CUTS) {
+        let resource = main_resource(context)?;
+        let variation = Variation::FailsOnceAfter(sent, Outage::Status(503));
+        let (result, traffic) = context.service.watch(variation, || resource.open());
+        let case = format!("opening, if request {} fails", sent + 1);
+        if result.is_err() {
+            findings.extend(not_refused(&case, &result));
+            if traffic.requests == sent + 1 {
+                context.note(&format!(
+                    "{case}: no request undoes the earlier ones, so a login may stay open"
+                ));
+                break;
+            }
+        }
+    }
+    Ok(findings)
 }
 
 /// Which cycles a check applies to, and why there may be none.

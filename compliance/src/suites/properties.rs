@@ -5,6 +5,7 @@ mod changed_block;
 mod ciphertext;
 mod distinct_values;
 mod effect;
+mod escaping;
 mod keys;
 mod traps;
 
@@ -35,6 +36,11 @@ pub(super) const CHECKS: &[Check] = &[
         "generated/effect",
         "Each attribute has an effect in at least one generated block, so that no setting is silently ignored.",
         |context| with_blocks(context, effect::check),
+    ),
+    Check::new(
+        "generated/escaping",
+        "A secret stays one value in a request's query, form or JSON body, whatever characters it has.",
+        |context| with_blocks(context, escaping::check),
     ),
     Check::new(
         "generated/may-encrypt",

@@ -1,8 +1,9 @@
 //! Fetches a token for the hosts in example.com, and stores that of stored.test.
 
 use keyhost_faulty_guests::lending::Client;
-use keyhost_guest::secrets::conceal_text;
-use keyhost_guest::{Answer, CredentialsHelper, Descriptor, Keys, Plugin};
+use keyhost_guest::http::percent_encode;
+use keyhost_guest::secrets::{conceal_text, reveal};
+use keyhost_guest::{Answer, Attribute, CredentialsHelper, Descriptor, Keys, Plugin};
 use wasip2::clocks::{monotonic_clock, wall_clock};
 
 struct Faulty;
@@ -11,12 +12,17 @@ impl Plugin for Faulty {
     type Attributes = Client;
 
     fn describe() -> Descriptor {
-        Client::describe()
+        let mut descriptor = Client::describe();
+        descriptor.attributes.push(Attribute::passphrase(
+            "password",
+            "The password of the login.",
+        ));
+        descriptor
     }
 }
 
 impl CredentialsHelper for Faulty {
-    fn get(client: Client, _: Keys, host: &str) -> Result<Answer, String> {
+    fn get(client: Client, mut keys: Keys, host: &str) -> Result<Answer, String> {
         let fault = client.fault.as_str();
         if fault == "precedence" && host == "example.com" {
             return Ok(Answer::Configured);
@@ -24,7 +30,8 @@ impl CredentialsHelper for Faulty {
         let is_served = match fault {
             "suffix" => host.ends_with("example.com"),
             "substring" => host.contains(".example.com"),
-            _ => host.ends_with(&format!(".{}", client.domain)),
+            "case_sensitive" => host.ends_with(&format!(".{}", client.domain)),
+            _ => host.ends_with(&format!(".{}", client.domain.to_lowercase())),
         };
         if !is_served {
             return Ok(if host == "stored.test" {
@@ -33,8 +40,16 @@ impl CredentialsHelper for Faulty {
                 Answer::Unknown
             });
         }
+        let password = keys
+            .take_if_given("password")
+            .map(|it| reveal(&it))
+            .unwrap_or_default();
+        let login = match (fault, String::from_utf8_lossy(&password)) {
+            ("unescaped", password) => format!("?password={password}"),
+            (_, password) => format!("?password={}", percent_encode(&password)),
+        };
         let deadline = wall_clock::now().seconds + 3_600;
-        while let Err(error) = client.call("login", "") {
+        while let Err(error) = client.call("login", &login) {
             if fault != "patient" || wall_clock::now().seconds > deadline {
                 return Err(error);
             }
@@ -52,7 +67,10 @@ impl CredentialsHelper for Faulty {
         };
         let ending = if fault == "newline" { "\n" } else { "" };
         let token = format!("{}{ending}", response["id"].as_str().ok_or("no token")?);
-        let handle = conceal_text(&token);
+        let handle = conceal_text(match token.split_once(':') {
+            Some((start, _)) if fault == "splits" => start,
+            _ => &token,
+        });
         match logout {
             Err(error) if fault == "token_in_error" => Err(format!("{error} for {token}")),
             _ => Ok(Answer::Fetched(handle)),

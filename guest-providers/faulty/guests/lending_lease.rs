@@ -22,6 +22,9 @@ impl EphemeralResource for Faulty {
     }
 
     fn open(client: Client, _: Keys, now: u64) -> Result<Opened, String> {
+        if client.fault == "ignores_login" {
+            client.call("token", "")?;
+        }
         let response = client.call("open", "")?;
         let id = response["id"].as_str().ok_or("no ID")?;
         open_bucket()?.set(id, b"open")?;
@@ -36,6 +39,7 @@ impl EphemeralResource for Faulty {
         match client.fault.as_str() {
             "drops_namespace" => client.namespace.clear(),
             "assumes_duration" => response["ttl_ms"] = 600_000.into(),
+            "shortens" => response["ttl_ms"] = 30_000.into(),
             _ => {}
         }
         Ok(lease(&client, &response, now))
@@ -46,12 +50,11 @@ impl EphemeralResource for Faulty {
         if bucket.get(&id)?.is_none() {
             return Ok(());
         }
-        let action = if client.fault == "closes_all" {
-            "clear"
-        } else {
-            "close"
+        let (action, name) = match client.fault.as_str() {
+            "closes_all" | "singleton" => ("clear", ""),
+            _ => ("close", id.as_str()),
         };
-        let closed = client.call(action, &id).map(drop);
+        let closed = client.call(action, name).map(drop);
         if closed.is_ok() || client.fault == "forgets_too_soon" {
             bucket.delete(&id)?;
         }
@@ -75,7 +78,7 @@ fn lease(client: &Client, response: &Value, now: u64) -> Lease {
     let end = response["ttl_ms"].as_u64().map(|it| now + it / unit);
     Lease {
         private: json!([client, response["id"]]).to_string(),
-        renew_at: end,
+        renew_at: end.filter(|_| !matches!(client.fault.as_str(), "singleton" | "unrenewable")),
         ends_at: end,
     }
 }

@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::{resource, with_request};
 use crate::check::is_refusal;
 use crate::context::Context;
-use crate::service::Variation;
+use crate::service::{Traffic, Variation};
 use crate::subject::{Ephemeral, Failure, Lease, Opened, Settings};
 
 /// The maximum number of blocks whose leases are opened.
@@ -35,6 +35,7 @@ pub(crate) struct Leases {
 pub(super) struct Cycle {
     pub(super) sequence: Sequence,
     pub(super) opened: Opened,
+    pub(super) opening: Traffic,
     pub(super) is_remote: bool,
     /// The results of `open` and of each renewal.
     pub(super) terms: Vec<Term>,
@@ -116,7 +117,8 @@ impl Cycle {
         sequence: Sequence,
     ) -> Result<Self, Failure> {
         let records = resource.records().len();
-        let opened = resource.open()?;
+        let (opened, opening) = context.service.watch(Variation::None, || resource.open());
+        let opened = opened?;
         let (first, is_remote) = (&opened.lease, resource.requests() > 0);
         let (mut last, mut terms) = (first.clone(), vec![Term::of(resource, first)]);
         let renewals = match sequence {
@@ -155,6 +157,7 @@ impl Cycle {
             revocation: has_request.then(|| traffic.sent.concat()),
             sequence,
             opened,
+            opening,
             is_remote,
             terms,
             renewed,

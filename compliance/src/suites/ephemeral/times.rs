@@ -1,0 +1,269 @@
+//! Checks when a lease ends, and when it is renewed.
+
+use std::time::Instant;
+
+use chrono::{DateTime, FixedOffset};
+use serde_json::Value;
+
+use super::cycle::Term;
+use super::{
+    NEVER_RENEWED, each_cycle, first_cycle, is_renewed, main_resource, not_refused, opened,
+};
+use crate::case::{GrantedDuration, TimeUnit};
+use crate::check::{CheckResult, Finding, completed, not_applicable};
+use crate::context::Context;
+use crate::service::{Field, Variation};
+
+/// How much a renewal may shorten a lease through rounding, in seconds.
+const ROUNDING: u64 = 60;
+
+/// The time zone of a shortened time, in seconds east of UTC. Ignoring it gives a later time.
+const ZONE: i32 = 19_800;
+
+/// The maximum number of renewals that the lifetime check performs. A lease that never expires is
+/// still caught, because the check ends by renewing after the maximum lifetime.
+const MAXIMUM_RENEWALS: u32 = 1_000;
+
+pub(super) fn renew_at(context: &Context<'_>) -> CheckResult {
+    each_cycle(
+        context,
+        Some((is_renewed, NEVER_RENEWED)),
+        |block, cycle| {
+            // This may be intended, because the suite renews a remote lease before it is due.
+            if let [first, _, last] = cycle.terms[..]
+                && (last.ends_at.zip(first.ends_at))
+                    .is_some_and(|(last, first)| first.saturating_sub(last) > ROUNDING)
+            {
+                context.note(&format!(
+                    "a renewal makes the lease end sooner{}",
+                    block.suffix
+                ));
+            }
+            let mut terms = ["open", "renew", "the second renewal"]
+                .into_iter()
+                .zip(&cycle.terms);
+            terms.find_map(|(call, term)| untimely(call, *term))
+        },
+    )
+}
+
+fn untimely(call: &str, term: Term) -> Option<Finding> {
+    let at = term.renew_at?;
+    if at <= term.now {
+        let actual = format!("{} seconds ago", term.now - at);
+        return Some(Finding::new(call, "a time in the future", actual));
+    }
+    let end = term.ends_at.filter(|end| at > *end)?;
+    let actual = format!("{} seconds after the lease has ended", at - end);
+    Some(Finding::new(call, "a time before the end", actual))
+}
+
+pub(super) fn maximum_lifetime(context: &Context<'_>) -> CheckResult {
+    let Some(maximum) = context.ephemeral_case()?.0.maximum_lifetime else {
+        return not_applicable("the case has no maximum lifetime");
+    };
+    let (start, resource) = (Instant::now(), &*main_resource(context)?);
+    let mut lease = opened(resource)?.lease;
+    let end = resource.now().saturating_add(maximum);
+    let (is_remote, mut findings) = (resource.requests() > 0, Vec::new());
+    // A service does not follow the simulated clock, so further renewals would show nothing.
+    let mut renewals = context.until_timeout(0..if is_remote { 2 } else { MAXIMUM_RENEWALS });
+    loop {
+        let end = end.saturating_add(if is_remote { drift(start) } else { 0 });
+        let term = Term::of(resource, &lease);
+        findings.extend(outlives("the maximum lifetime", term, end));
+        let (Some(at), Some(_), []) = (lease.renew_at, renewals.next(), &findings[..]) else {
+            break;
+        };
+        if !is_remote {
+            resource.set_now(at);
+        }
+        let Ok(renewed) = resource.renew(&lease.private) else {
+            break;
+        };
+        lease = renewed;
+    }
+    if !is_remote {
+        resource.set_now(end.saturating_add(1));
+        let renewed = resource.renew(&lease.private);
+        findings.extend(not_refused("renewing an expired lease", &renewed));
+    }
+    completed(findings, "1 lease")
+}
+
+pub(super) fn granted_duration(context: &Context<'_>) -> CheckResult {
+    let Some(duration) = context
+        .declared()
+        .and_then(|it| it.granted_duration.as_ref())
+    else {
+        if first_cycle(context).is_ok_and(|it| it.is_remote && it.terms[0].ends_at.is_some()) {
+            context.note("not covered: a shorter lease; if the service returns its duration, declare `granted_duration`");
+        }
+        return not_applicable("the case file declares no granted_duration");
+    };
+    note_shorter_login(context, duration)?;
+    let (start, resource) = (Instant::now(), &*main_resource(context)?);
+    let (mut findings, mut private) = (Vec::new(), None::<String>);
+    for (call, divisor) in [("open", 2), ("renew", 4)] {
+        let variation = shortening(duration, resource.now(), divisor, None);
+        let (lease, traffic) = context.service.watch(variation, || match &private {
+            None => resource.open().map(|it| it.lease),
+            Some(private) => resource.renew(private),
+        });
+        let lease = match lease {
+            Err(it) if findings.is_empty() => return Err(format!("{call} failed: {}", it.message)),
+            Err(_) => break,
+            Ok(lease) => lease,
+        };
+        let granted = granted(duration, &traffic.fields, resource.now());
+        let Some((seconds, _)) = granted.into_iter().max() else {
+            let expected = format!(
+                "a response with a duration of that unit in `{}`",
+                duration.field
+            );
+            findings.extend(
+                private
+                    .is_none()
+                    .then(|| Finding::new(call, expected, "none")),
+            );
+            break;
+        };
+        let case = format!("{call}, if the service grants {seconds} seconds");
+        let term = Term::of(resource, &lease);
+        let end = (term.now + drift(start)).saturating_add(seconds);
+        findings.extend(match term.ends_at.or(term.renew_at) {
+            None => Some(Finding::new(case, "a lease that ends", "an endless one")),
+            Some(_) => outlives(&case, term, end).or_else(|| untimely(&case, term)),
+        });
+        if lease.renew_at.is_none() {
+            break;
+        }
+        private = Some(lease.private);
+    }
+    completed(findings, "1 lease")
+}
+
+/// Notes a lease that outlasts the login which it came from. Only some services end both together.
+fn note_shorter_login(context: &Context<'_>, duration: &GrantedDuration) -> Result<(), String> {
+    let usual = first_cycle(context)?;
+    let [(login, first), .., (lease, last)] =
+        granted(duration, &usual.opening.fields, usual.terms[0].now)[..]
+    else {
+        return Ok(());
+    };
+    if first == last {
+        return Ok(());
+    }
+    let (start, resource) = (Instant::now(), &*main_resource(context)?);
+    let divisor = login.div_ceil(lease).saturating_mul(2);
+    let variation = shortening(duration, resource.now(), divisor, Some(first));
+    let (opened, traffic) = context.service.watch(variation, || resource.open());
+    if let (Ok(_), [(login, _), ..]) = (
+        opened,
+        &granted(duration, &traffic.fields, resource.now())[..],
+    ) && resource.ends_at() > Some((resource.now() + drift(start)).saturating_add(*login))
+    {
+        context.note(&format!(
+            "the lease outlasts the `{}` of response {}; if that is a login, the service may end the lease with it",
+            duration.field, first + 1
+        ));
+    }
+    Ok(())
+}
+
+/// How far a real clock may be ahead of the simulated one, which stopped after `start`. Both are
+/// rounded to seconds.
+fn drift(start: Instant) -> u64 {
+    start.elapsed().as_secs() + 2
+}
+
+fn outlives(case: &str, term: Term, end: u64) -> Option<Finding> {
+    let last = term.ends_at.max(term.renew_at).filter(|it| *it > end)?;
+    let actual = format!("one that lasts at least {} seconds longer", last - end);
+    Some(Finding::new(case, "a lease that ends by then", actual))
+}
+
+/// Divides the granted duration, in all responses or only in one.
+fn shortening(
+    duration: &GrantedDuration,
+    now: u64,
+    divisor: u64,
+    only: Option<usize>,
+) -> Variation {
+    let duration = duration.clone();
+    Variation::Edited(Box::new(move |field| {
+        let amount =
+            amount(&duration, field, now).filter(|_| only.is_none_or(|it| it == field.response));
+        // Round up, because zero often means "never expires".
+        let amount = amount?.div_ceil(divisor);
+        Some(match (duration.unit, &field.value) {
+            (TimeUnit::Rfc3339, _) => {
+                let end = DateTime::from_timestamp((now + amount).try_into().ok()?, 0)?;
+                end.with_timezone(&FixedOffset::east_opt(ZONE)?)
+                    .to_rfc3339()
+                    .into()
+            }
+            (_, Value::String(_)) => amount.to_string().into(),
+            _ => amount.into(),
+        })
+    }))
+}
+
+/// The positive duration in a field, in the declared unit. A time counts in seconds from `now`.
+fn amount(duration: &GrantedDuration, field: &Field, now: u64) -> Option<u64> {
+    let value = (field.name == duration.field).then_some(&field.value)?;
+    let amount = match duration.unit {
+        TimeUnit::Rfc3339 => {
+            let end = DateTime::parse_from_rfc3339(value.as_str()?).ok()?;
+            u64::try_from(end.timestamp()).ok()?.checked_sub(now)?
+        }
+        _ => value.as_f64().or_else(|| value.as_str()?.parse().ok())? as u64,
+    };
+    (amount > 0).then_some(amount)
+}
+
+/// The duration in each field that has one, in seconds, with the number of its response.
+fn granted(duration: &GrantedDuration, fields: &[Field], now: u64) -> Vec<(u64, usize)> {
+    let seconds = |amount: u64| match duration.unit {
+        TimeUnit::Nanoseconds => amount.div_ceil(1_000_000_000),
+        TimeUnit::Milliseconds => amount.div_ceil(1_000),
+        TimeUnit::Seconds | TimeUnit::Rfc3339 => amount,
+        TimeUnit::Minutes => amount.saturating_mul(60),
+        TimeUnit::Hours => amount.saturating_mul(3_600),
+    };
+    let granted = |it: &Field| Some((seconds(amount(duration, it, now)?), it.response));
+    fields.iter().filter_map(granted).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::{Field, Variation, shortening};
+
+    #[test]
+    fn a_shortened_duration_keeps_its_type_and_never_becomes_zero() {
+        for (unit, value, expected) in [
+            ("seconds", json!("600"), json!("150")),
+            ("seconds", json!(1), json!(1)),
+            ("seconds", json!(0), Value::Null),
+            ("seconds", json!("1h"), Value::Null),
+            (
+                "rfc3339",
+                json!("1970-01-01T01:00:00Z"),
+                json!("1970-01-01T05:45:00+05:30"),
+            ),
+        ] {
+            let duration = serde_json::from_value(json!({"field": "ttl", "unit": unit})).unwrap();
+            let Variation::Edited(edit) = shortening(&duration, 0, 4, None) else {
+                unreachable!()
+            };
+            let field = Field {
+                response: 0,
+                name: "ttl".to_owned(),
+                value,
+            };
+            assert_eq!(edit(&field).unwrap_or_default(), expected);
+        }
+    }
+}
