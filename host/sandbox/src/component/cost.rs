@@ -10,7 +10,8 @@ mod module;
 
 use wasmparser::types::TypesRef;
 use wasmparser::{
-    Encoding, FuncValidatorAllocations, Parser, Payload, ValidPayload, Validator, WasmFeatures,
+    BinaryReaderError, Encoding, FuncValidatorAllocations, Parser, Payload, ValidPayload,
+    Validator, WasmFeatures,
 };
 use wasmtime::{bail, format_err};
 
@@ -58,9 +59,20 @@ impl Budget {
 /// be compiled in parallel.
 pub(crate) fn check(wasm: &[u8]) -> wasmtime::Result<usize> {
     estimate(wasm).map_err(|error| match error.downcast_ref() {
-        Some(error) => format_err!("the file is damaged: {}", damage(error)),
+        Some(error) => invalid(error),
         None => error,
     })
+}
+
+fn invalid(error: &BinaryReaderError) -> wasmtime::Error {
+    let missing = error.missing_wasm_feature();
+    match missing.and_then(|features| features.iter_names().next()) {
+        Some((name, _)) => format_err!(
+            "it uses the WebAssembly feature `{}`, which keyhost does not support",
+            name.to_lowercase().replace('_', "-")
+        ),
+        None => format_err!("the file is damaged: {}", damage(error)),
+    }
 }
 
 fn estimate(wasm: &[u8]) -> wasmtime::Result<usize> {

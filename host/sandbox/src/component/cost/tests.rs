@@ -98,5 +98,24 @@ fn unsupported_features_are_refused_before_type_checking() {
     let [types, catches] = ["i32 ", "(catch 0 0) "].map(|item| item.repeat(1_000));
     let function = format!("(func (result {types}) (try_table {catches}) unreachable)");
     let module = format!("(core module (tag (param {types})) {function})");
-    assert_refused(&module, "exceptions proposal not enabled");
+    assert_refused(&module, "feature `exceptions`");
+}
+
+#[test]
+fn an_unsupported_feature_is_named_instead_of_reported_as_damage() {
+    for (module, feature) in [
+        ("(func (try_table))", "exceptions"),
+        ("(func (param exnref))", "exceptions"),
+        ("(func try catch_all end)", "legacy-exceptions"),
+        ("(type (struct))", "gc"),
+        ("(type (array i8))", "gc"),
+        ("(rec (type (func)) (type (func)))", "gc"),
+        ("(func (param anyref))", "gc"),
+        ("(func (drop (ref.i31 (i32.const 0))))", "gc"),
+    ] {
+        assert_refused(
+            &format!("(core module {module})"),
+            &format!("feature `{feature}`"),
+        );
+    }
 }
