@@ -23,6 +23,8 @@ inputs:
   token:
     description: A token that can read those releases and their attestations
     default: ${{ github.token }}
+  sha256:
+    description: The digest of the release's archive for this runner. It is verified instead of an attestation, which a private repository may lack
 runs:
   using: composite
   steps:
@@ -33,6 +35,7 @@ runs:
         # action_repository is empty for a local action.
         REPOSITORY: ${{ inputs.repository || github.action_repository || github.repository }}
         GH_TOKEN: ${{ inputs.token }}
+        CHECKSUM: ${{ inputs.sha256 }}
     # Cached code runs outside the sandbox and could fake a result. So only the repository's own pull
     # requests use it. Forks, pushes and releases compile every component again.
     - name: Name the compile cache

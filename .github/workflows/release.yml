@@ -57,7 +57,9 @@ jobs:
             cp "$build"/*keyhost* files
             cat "$build/SHA256SUMS" >> files/SHA256SUMS
           done
+      # A private repository has attestations only with GitHub Enterprise Cloud.
       - uses: actions/attest@v4
+        continue-on-error: ${{ github.event.repository.private }}
         with:
           subject-path: files/*
       - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --generate-notes files/*

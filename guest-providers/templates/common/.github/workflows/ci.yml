@@ -15,19 +15,24 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       # Set the variable KEYHOST_REPOSITORY to the OWNER/NAME that publishes keyhost, under
-      # Settings > Secrets and variables > Actions > Variables.
+      # Settings > Secrets and variables > Actions > Variables. If that repository is private, also
+      # set the secret KEYHOST_TOKEN to a token that can read its contents, and the variable
+      # KEYHOST_SHA256 to the digest of the release's Linux-x86_64 archive.
       - if: vars.KEYHOST_REPOSITORY == ''
         run: echo "::error::Set the repository variable KEYHOST_REPOSITORY" && exit 1
       - uses: actions/checkout@v7
         with:
           repository: ${{ vars.KEYHOST_REPOSITORY }}
           ref: v{{version}}
+          token: ${{ secrets.KEYHOST_TOKEN || github.token }}
           path: .keyhost
           persist-credentials: false
       - name: Install keyhost
         uses: ./.keyhost/compliance
         with:
           repository: ${{ vars.KEYHOST_REPOSITORY }}
+          token: ${{ secrets.KEYHOST_TOKEN || github.token }}
+          sha256: ${{ vars.KEYHOST_SHA256 }}
           components: ""
       - if: hashFiles('go.mod') != ''
         uses: actions/setup-go@v6
@@ -76,12 +81,15 @@ jobs:
         with:
           repository: ${{ vars.KEYHOST_REPOSITORY }}
           ref: v{{version}}
+          token: ${{ secrets.KEYHOST_TOKEN || github.token }}
           path: .keyhost
           persist-credentials: false
       - name: Install keyhost
         uses: ./.keyhost/compliance
         with:
           repository: ${{ vars.KEYHOST_REPOSITORY }}
+          token: ${{ secrets.KEYHOST_TOKEN || github.token }}
+          sha256: ${{ vars.KEYHOST_SHA256 }}
           components: ""
       - uses: sigstore/cosign-installer@6f9f17788090df1f26f669e9d70d6ae9567deba6 # v4.1.2
       # Keyless signing records the repository's name in Sigstore's public transparency log.
