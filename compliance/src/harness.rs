@@ -196,6 +196,8 @@ impl Harness {
         let mut context = Context::hosted(&component, cases.as_ref(), self.options);
         context.previous = previous.as_ref();
         let (judgements, notes) = runner::run_in(&context, &self.checks);
+        let name = &report.verdict.component;
+        report.crash = component.crashes.describe_first(name, &judgements);
         report.verdict.result = Ok(judgements);
         report.notes = [notes, report.verdict.unexplained_skips()].concat();
         report.selects_key = context.attributes_that_select_the_key();
@@ -461,6 +463,8 @@ pub struct Report {
     pub cases_sha256: Option<String>,
     /// Whether the component makes HTTP requests, and had no mock to answer them.
     pub needs_mock: bool,
+    /// The backtrace and log of the first trap that kept a check from passing, as lines of text.
+    pub crash: Option<String>,
 }
 
 impl Report {
@@ -472,6 +476,7 @@ impl Report {
             sha256: None,
             cases_sha256: None,
             needs_mock: false,
+            crash: None,
         }
     }
 
@@ -492,6 +497,9 @@ impl fmt::Display for Report {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let details = Details::of(std::slice::from_ref(self));
         let verdicts = std::slice::from_ref(&self.verdict);
-        formatter.write_str(&text::render_with(verdicts, true, false, &details))
+        formatter.write_str(&text::render_with(verdicts, true, false, &details))?;
+        self.crash
+            .iter()
+            .try_for_each(|crash| writeln!(formatter, "\n{crash}"))
     }
 }

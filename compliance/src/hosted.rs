@@ -31,6 +31,7 @@ use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::shown_text;
 
 use crate::Subject;
+use crate::crashes::Crashes;
 use crate::kms::Exchange;
 use crate::service::Service;
 use crate::subject::{
@@ -54,6 +55,7 @@ pub(crate) struct HostedComponent {
     derived: DerivedKeys,
     kms: Option<HostedKms>,
     pub(crate) service: Arc<Service>,
+    pub(crate) crashes: Arc<Crashes>,
 }
 
 /// Chooses the seed for a component's random bytes, which must be the same in all calls that a
@@ -73,10 +75,11 @@ impl HostedComponent {
         request: &Request<'_>,
         log: Option<Arc<dyn LogSink>>,
     ) -> Result<Self, Refused> {
-        let (name, log) = (
-            shown_text::path(request.path),
-            Arc::new(ThreadLog { copy: log }),
-        );
+        let (name, crashes) = (shown_text::path(request.path), Arc::default());
+        let log = Arc::new(ThreadLog {
+            copy: log,
+            crashes: Arc::clone(&crashes),
+        });
         let component = Component::load(engine, cache, &name, request, log)?.without_redaction();
         let service = Arc::new(Service::default());
         let component = component.with_observer(service.clone());
@@ -87,6 +90,7 @@ impl HostedComponent {
             derived: DerivedKeys::default(),
             kms: None,
             service,
+            crashes,
         })
     }
 

@@ -22,6 +22,7 @@ pub mod subject;
 pub mod upgrade;
 
 mod context;
+mod crashes;
 mod harness;
 mod hosted;
 mod mutate;

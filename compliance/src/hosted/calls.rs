@@ -3,8 +3,9 @@
 use std::cell::RefCell;
 use std::sync::Arc;
 
+use crate::crashes::Crashes;
 use crate::subject::{Failure, FailureKind};
-use keyhost_policy::log::{Level, LogSink};
+use keyhost_policy::log::{Crash, Level, LogSink};
 use keyhost_sandbox::fault::Fault;
 use keyhost_sandbox::plugins::error::{CallError, ErrorKind};
 use keyhost_secrets::shown_text;
@@ -27,14 +28,23 @@ pub(super) fn take_visible_secrets() -> Vec<Vec<u8>> {
 /// Records messages for the checks, and passes them on if `copy` is set.
 pub(super) struct ThreadLog {
     pub(super) copy: Option<Arc<dyn LogSink>>,
+    pub(super) crashes: Arc<Crashes>,
 }
 
 impl LogSink for ThreadLog {
     fn record(&self, component: &str, level: Level, message: &str) {
+        self.record_raw(component, level, message, &shown_text::sanitize(message));
+    }
+
+    fn record_raw(&self, component: &str, level: Level, raw: &str, redacted: &str) {
         if let Some(copy) = &self.copy {
-            copy.record(component, level, &shown_text::sanitize(message));
+            copy.record(component, level, redacted);
         }
-        LOG.with_borrow_mut(|log| log.push(message.to_owned()));
+        LOG.with_borrow_mut(|log| log.push(raw.to_owned()));
+    }
+
+    fn crash(&self, _: &str, crash: &Crash) {
+        self.crashes.record(crash);
     }
 }
 

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 
 use keyhost::log_file;
-use keyhost_policy::log::{Level, LogSink};
+use keyhost_policy::log::{Crash, Level, LogSink};
 use keyhost_secrets::{shown_text, terminal};
 
 use crate::advice::{self, Advice};
@@ -139,6 +139,12 @@ impl StderrLog {
 impl LogSink for StderrLog {
     fn warn(&self, subject: &str, message: &str) {
         warning(&format!("{subject}: {message}"));
+    }
+
+    fn crash(&self, component: &str, crash: &Crash) {
+        for function in &crash.backtrace {
+            self.record(component, Level::Debug, &format!("backtrace: {function}"));
+        }
     }
 
     fn shows_decisions(&self) -> bool {

@@ -26,6 +26,18 @@ impl fmt::Display for Level {
     }
 }
 
+/// A call that trapped. Each string is length-limited, redacted and on one line.
+#[doc(hidden)]
+#[derive(Clone, Debug)]
+pub struct Crash {
+    /// The cause of the trap.
+    pub reason: String,
+    /// The named functions on the stack, innermost first.
+    pub backtrace: Vec<String>,
+    /// The last messages of the call.
+    pub log: Vec<String>,
+}
+
 /// Receives guests' messages, which are already length-limited, redacted and on one line.
 pub trait LogSink: Send + Sync {
     /// Records one message.
@@ -35,6 +47,16 @@ pub trait LogSink: Send + Sync {
     fn warn(&self, subject: &str, message: &str) {
         self.record(subject, Level::Warn, message);
     }
+
+    /// Records a message of a component that runs without redaction, in both forms.
+    #[doc(hidden)]
+    fn record_raw(&self, component: &str, level: Level, raw: &str, _redacted: &str) {
+        self.record(component, level, raw);
+    }
+
+    /// Records a call that trapped.
+    #[doc(hidden)]
+    fn crash(&self, _component: &str, _crash: &Crash) {}
 
     /// Whether [`LogSink::decision`] records anything.
     #[doc(hidden)]

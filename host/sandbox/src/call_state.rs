@@ -1,10 +1,10 @@
 //! The host's state for one call to a guest.
 
-use std::collections::HashSet;
+use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
 
 use keyhost_policy::limits::{Limit, LimitExceeded};
-use keyhost_policy::log::Level;
+use keyhost_policy::log::{Crash, Level};
 use keyhost_secrets::crypto::random::Random;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text::Redactions;
@@ -19,6 +19,9 @@ use crate::wasi::RestrictedWasi;
 
 /// Each message counts as at least this many bytes against the `log` limit.
 const MINIMUM_MESSAGE_COST: usize = 64;
+
+/// How many messages are kept for a crash. Go prints two for each frame of its stack.
+const RECENT_MESSAGES: usize = 60;
 
 /// Computes a key from the steps recorded so far.
 pub type Reveal = Arc<dyn Fn(&Made, Key) -> wasmtime::Result<Secret> + Send + Sync>;
@@ -41,6 +44,7 @@ pub(crate) struct State {
     /// Created when the guest first uses WASI.
     pub(crate) wasi: Option<RestrictedWasi>,
     pub(crate) network: Network,
+    recent_messages: VecDeque<String>,
 }
 
 impl State {
@@ -56,6 +60,7 @@ impl State {
             redactions: Redactions::default(),
             wasi: None,
             network: Network::new(sandbox),
+            recent_messages: VecDeque::new(),
             sandbox: sandbox.clone(),
         }
     }
@@ -82,8 +87,27 @@ impl State {
         let length = message.len().max(MINIMUM_MESSAGE_COST);
         self.meter.spend(Limit::Log, length as u64)?;
         let (log, component) = (&self.sandbox.log, &self.sandbox.component);
-        log.record(component, level, &self.sanitize(message));
+        let redacted = self.redactions.sanitize(message);
+        match self.sandbox.redacts {
+            true => log.record(component, level, &redacted),
+            false => log.record_raw(component, level, message, &redacted),
+        }
+        if self.recent_messages.len() == RECENT_MESSAGES {
+            self.recent_messages.pop_front();
+        }
+        self.recent_messages.push_back(redacted);
         Ok(())
+    }
+
+    /// Reports a trap to the log, with the messages that led up to it.
+    pub(crate) fn record_crash(&mut self, reason: &str, backtrace: Vec<String>) {
+        self.record_output();
+        let crash = Crash {
+            reason: self.redactions.sanitize(reason),
+            backtrace,
+            log: self.recent_messages.drain(..).collect(),
+        };
+        self.sandbox.log.crash(&self.sandbox.component, &crash);
     }
 
     /// Logs the guest's standard output and standard error, up to the `log` limit.

@@ -5,12 +5,18 @@ use std::io;
 use keyhost_policy::limits::{Limit, LimitExceeded};
 use keyhost_secrets::crypto::kdf::BudgetError;
 use keyhost_secrets::message::{Explain, Message, message};
-use keyhost_secrets::shown_text;
+use keyhost_secrets::shown_text::{self, Redactions};
 use keyhost_storage::StorageError;
-use wasmtime::{Store, Trap, WasmBacktrace};
+use wasmtime::{FrameInfo, Store, Trap, WasmBacktrace};
 use wasmtime_wasi::I32Exit;
 
 use super::call_state::State;
+
+/// The maximum number of frames in a backtrace.
+const MAXIMUM_FRAMES: usize = 20;
+
+/// The maximum length of a function name that is demangled, in bytes.
+const MAXIMUM_MANGLED: usize = 1 << 10;
 
 /// The host stopped a guest, or the guest trapped.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -61,8 +67,8 @@ impl Fault {
         Self::Internal(shown_text::sanitize(&error.root_cause().to_string()))
     }
 
-    /// Classifies the error of a call to a guest.
-    pub(crate) fn of(error: &wasmtime::Error, store: &Store<State>) -> Self {
+    /// Classifies the error of a call to a guest, and reports a trap to the log.
+    pub(crate) fn of(error: &wasmtime::Error, store: &mut Store<State>) -> Self {
         if let Some(exceeded) = error.downcast_ref::<LimitExceeded>() {
             return Self::Limit(exceeded.clone());
         }
@@ -88,10 +94,12 @@ impl Fault {
             (None, None) if error.root_cause().is::<io::Error>() => return Self::internal(error),
             (None, None) => store.data().sanitize(&error.root_cause().to_string()),
         };
-        Self::Trap {
-            reason,
-            function: error.downcast_ref().and_then(innermost_function),
-        }
+        let frames = error.downcast_ref().map_or(&[][..], WasmBacktrace::frames);
+        let names = frames.iter().filter_map(FrameInfo::func_name);
+        let backtrace = backtrace(names, &store.data().redactions);
+        let function = backtrace.first().cloned();
+        store.data_mut().record_crash(&reason, backtrace);
+        Self::Trap { reason, function }
     }
 }
 
@@ -108,11 +116,32 @@ fn describe(trap: Trap) -> String {
     }
 }
 
-fn innermost_function(backtrace: &WasmBacktrace) -> Option<String> {
-    let named = backtrace
-        .frames()
-        .iter()
-        .find_map(|frame| frame.func_name())?;
-    let readable = format!("{:#}", rustc_demangle::demangle(named));
-    Some(shown_text::sanitize(&readable))
+/// Makes function names, which the component chooses, readable and safe to show.
+fn backtrace<'a>(names: impl Iterator<Item = &'a str>, redactions: &Redactions) -> Vec<String> {
+    let readable = names.take(MAXIMUM_FRAMES).map(|name| match name.len() {
+        ..=MAXIMUM_MANGLED => redactions.sanitize(&format!("{:#}", rustc_demangle::demangle(name))),
+        _ => redactions.sanitize(name),
+    });
+    readable.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::iter::repeat_n;
+
+    use keyhost_secrets::secret::Secret;
+
+    use super::{MAXIMUM_FRAMES, Redactions, backtrace};
+
+    #[test]
+    fn function_names_are_demangled_redacted_escaped_and_bounded() {
+        let mut redactions = Redactions::default();
+        redactions.remember(&Secret::from(b"hunter22".as_slice()));
+        let long = "x".repeat(100_000);
+        let names = ["_ZN1a8hunter22E", "b\n\u{1b}[2J"].into_iter();
+        let frames = backtrace(names.chain(repeat_n(&*long, 100)), &redactions);
+        assert_eq!(frames[..2], ["a::[redacted]", r"b\u{a}\u{1b}[2J"]);
+        assert_eq!(frames.len(), MAXIMUM_FRAMES);
+        assert!(frames[2].len() < 2_000);
+    }
 }

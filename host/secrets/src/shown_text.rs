@@ -30,6 +30,12 @@ const MINIMUM_REDACTED_LENGTH: usize = 4;
 /// is hidden.
 const MAXIMUM_PATTERN_LENGTH: usize = 1 << 10;
 
+/// How many lines of a secret are also masked on their own. A 4096-bit RSA key has 52.
+const MAXIMUM_LINES: usize = 64;
+
+/// Shorter lines of a secret are masked only as part of it.
+const MINIMUM_LINE_LENGTH: usize = 8;
+
 /// The maximum number of secrets in each list of [`Redactions`]. Further secrets are ignored.
 const MAXIMUM_SECRETS: usize = 256;
 
@@ -202,8 +208,15 @@ pub fn cut(text: &str) -> String {
 
 /// The beginning of each encoding of a secret, up to [`MAXIMUM_PATTERN_LENGTH`].
 fn patterns(secret: &Secret) -> Vec<Zeroizing<Vec<u8>>> {
-    let bytes = secret.expose();
+    let bytes = &secret.expose()[..secret.len().min(MAXIMUM_SHOWN)];
     let mut patterns = search::encodings(&bytes[..bytes.len().min(MAXIMUM_PATTERN_LENGTH)]);
+    // Printing splits a secret of several lines, such as a PEM key, or drops its final newline.
+    if bytes.contains(&b'\n') {
+        let lines = bytes.split(|byte| *byte == b'\n').take(MAXIMUM_LINES);
+        let lines = lines.map(<[u8]>::trim_ascii);
+        let lines = lines.filter(|line| line.len() >= MINIMUM_LINE_LENGTH);
+        patterns.extend(lines.map(|line| Zeroizing::new(line.to_vec())));
+    }
     for pattern in &mut patterns {
         pattern.truncate(MAXIMUM_PATTERN_LENGTH);
     }
@@ -348,6 +361,13 @@ mod tests {
             redactions.remember(&Secret::from(secret.as_bytes()));
         }
         redactions
+    }
+
+    #[test]
+    fn redacts_each_line_of_a_secret() {
+        let redactions = redactions(&["{\n  first-line\r\nsecond-line\n"]);
+        assert_eq!(redactions.sanitize("{ first-line"), "{ [redacted]");
+        assert_eq!(redactions.sanitize("second-line"), "[redacted]");
     }
 
     #[test]

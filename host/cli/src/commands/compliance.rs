@@ -33,6 +33,9 @@ pub(crate) fn run(global: &Global, command: &Compliance) -> anyhow::Result<()> {
     }
     let results = test(global, command)?;
     write_report(command, &results)?;
+    for crash in results.iter().filter_map(|tested| tested.crash.as_ref()) {
+        stderr::note(&format!("\n{crash}\n"));
+    }
     if results.iter().any(|tested| tested.verdict.result.is_err()) {
         return Err(NotCompliant::Refused.into());
     }

@@ -91,7 +91,7 @@ impl CallError {
 
     /// Classifies the error of a call. If the component exceeded a limit and then returned its own
     /// error, the limit is reported instead.
-    pub(super) fn of(error: &wasmtime::Error, store: &Store<State>) -> Self {
+    pub(super) fn of(error: &wasmtime::Error, store: &mut Store<State>) -> Self {
         let state = store.data();
         match (error.downcast_ref(), state.meter.exceeded()) {
             (Some(Self::Guest { .. }), Some(exceeded)) => exceeded.clone().into(),

@@ -76,7 +76,11 @@ impl Output {
         for (level, segment) in &buffer.segments {
             let text = String::from_utf8_lossy(segment);
             let texts = text.lines().filter(|line| !line.trim().is_empty());
-            lines.extend(texts.map(|line| (*level, line.to_owned())));
+            // Go indents its stack traces with a tab, which the log would escape.
+            lines.extend(texts.map(|line| match line.strip_prefix('\t') {
+                Some(rest) => (*level, format!("  {rest}")),
+                None => (*level, line.to_owned()),
+            }));
         }
         lines
     }
