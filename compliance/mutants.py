@@ -104,7 +104,7 @@ def mutate(source: str, mutant: dict[str, Any]) -> str:
 def build(keyhost: Path, directory: Path, component: Path) -> str | None:
     """Returns the compiler's errors, if there are any."""
     # The templates' script selects the toolchain, and builds the package in the current directory.
-    command = ["sh", str(SOURCES / "templates/rust/common/build.sh")]
+    command = ["sh", str(SOURCES / "templates/rust/common/keyhost-sdk/build.sh")]
     environment = os.environ | BUILD_ENVIRONMENT
     process = subprocess.run(command, cwd=directory, env=environment, capture_output=True, text=True, check=False)
     if process.returncode != 0:

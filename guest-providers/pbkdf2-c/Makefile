@@ -9,7 +9,7 @@ VENV ?= .venv
 ZIG ?= $(VENV)/bin/python -m ziglang
 
 # The same as in new projects.
-PINS = ../templates/c/common
+PINS = ../templates/c/common/keyhost-sdk
 
 BINDINGS = build/bindings
 YYJSON = build/yyjson-4.0.6/yyjson

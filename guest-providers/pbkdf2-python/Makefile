@@ -19,7 +19,7 @@ $(OUTPUT): $(wildcard src/*.py) $(wildcard $(WIT)/*.wit) $(VENV)/.installed Make
 		componentize --stub-wasi --python-path src --output $@ app
 
 # The same pins as in new projects.
-$(VENV)/.installed: ../templates/python/common/requirements.txt
+$(VENV)/.installed: ../templates/python/common/keyhost-sdk/requirements.txt
 	$(PYTHON) -m venv $(VENV)
 	$(VENV)/bin/python -m pip install --quiet --disable-pip-version-check --require-hashes \
 		--requirement $<

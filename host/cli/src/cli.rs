@@ -491,16 +491,20 @@ fn parse_shard(text: &str) -> Result<(usize, usize), &'static str> {
 #[derive(Args)]
 pub(crate) struct New {
     /// The component's name: the type that users write, such as my-provider
-    pub(crate) name: ProjectName,
+    #[arg(required_unless_present = "refresh")]
+    pub(crate) name: Option<ProjectName>,
     /// The programming language
-    #[arg(long, value_name = "LANGUAGE")]
-    pub(crate) language: Language,
+    #[arg(long, value_name = "LANGUAGE", required_unless_present = "refresh")]
+    pub(crate) language: Option<Language>,
     /// The kind of plugin; kms means the latest KMS interface
     #[arg(long, value_name = "KIND", default_value = "key-provider")]
     pub(crate) kind: Kind,
-    /// Where to write the project [default: NAME]
+    /// The project's directory [default: NAME, or the current one with --refresh]
     #[arg(long, value_name = "DIRECTORY")]
     pub(crate) directory: Option<PathBuf>,
+    /// Update the generated keyhost-sdk directory of an existing project
+    #[arg(long, conflicts_with_all = ["name", "language", "kind"])]
+    pub(crate) refresh: bool,
 }
 
 #[derive(Args)]

@@ -18,7 +18,7 @@ const GRANTED: &str = "granted";
 
 /// The WIT of `wasi:http` and its dependency, in dependency order. It is among the templates,
 /// because the host has its own copy in wasmtime.
-const HTTP_PACKAGES: [&str; 2] = ["common/wit/deps/io", "common/wit/deps/http"];
+const HTTP_PACKAGES: [&str; 2] = ["wit/deps/io", "wit/deps/http"];
 
 /// The imports of the `network` grant.
 const NETWORK: &str = "

@@ -1,13 +1,16 @@
 //! The component projects that `keyhost new` generates.
 
 pub(crate) mod bindings;
+pub(crate) mod sdk;
+mod subset;
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
 use clap::ValueEnum;
 
-use crate::contract::{self, Kind};
+use crate::contract::Kind;
 use crate::embedded;
 
 /// The maximum length of a name, in characters.
@@ -30,36 +33,49 @@ impl fmt::Display for Language {
     }
 }
 
-/// The relative path and contents of every file of a new project, which uses the latest interface
-/// of its kind.
-pub(crate) fn files(name: &ProjectName, language: Language, kind: Kind) -> Vec<(String, String)> {
-    let folder = language.to_string().to_lowercase();
+/// The contents of files, by relative path.
+type Files = BTreeMap<String, String>;
+
+/// Every file of a new project, which uses the latest interface of its kind.
+pub(crate) fn files(name: &ProjectName, language: Language, kind: Kind) -> Files {
     let kind = kind.latest();
-    let network = kind.has_handles().then(|| format!("{folder}/network"));
-    let (world, kind) = (kind.world(), kind.name());
-    let expand = |text: &str| {
+    let expand = |text: String| {
         text.replace("{{name}}", name.as_str())
             .replace("{{identifier}}", &name.identifier())
-            .replace("{{kind}}", kind)
+    };
+    let own = templates(language, kind, "").into_iter();
+    let mut files: Files = own
+        .map(|(path, text)| (expand(path), expand(text)))
+        .collect();
+    let generated = sdk::files(language, kind).into_iter();
+    files.extend(generated.map(|(path, text)| (format!("{}/{path}", sdk::DIRECTORY), text)));
+    files
+}
+
+/// The templates under a directory of the project. A file in several layers is their concatenation.
+fn templates(language: Language, kind: Kind, directory: &str) -> Files {
+    let expand = |text: &str| {
+        text.replace("{{kind}}", kind.name())
             .replace("{{version}}", env!("CARGO_PKG_VERSION"))
-            .replace("{{world}}", &world)
+            .replace("{{world}}", &kind.world())
             // The templates name their manifest `{{cargo}}.toml`, because Cargo would leave a
             // directory with a Cargo.toml out of keyhost's package.
             .replace("{{cargo}}", "Cargo")
     };
+    let folder = language.to_string().to_lowercase();
     let layers = [
+        kind.name(),
         "common",
-        kind,
         &format!("{folder}/common"),
-        &format!("{folder}/{kind}"),
+        &format!("{folder}/{}", kind.name()),
     ];
-    let layers = layers.into_iter().chain(network.as_deref());
-    let mut files: Vec<_> = layers
-        .flat_map(embedded::template_layer)
-        .map(|(path, text)| (expand(&path), expand(text)))
-        .collect();
-    let contract = contract::files().into_iter();
-    files.extend(contract.map(|(path, text)| (format!("wit/{path}"), text.to_owned())));
+    let network = kind.has_handles().then(|| format!("{folder}/network"));
+    let mut files = Files::new();
+    for layer in layers.into_iter().chain(network.as_deref()) {
+        for (path, text) in embedded::template_layer(&format!("{layer}/{directory}")) {
+            *files.entry(expand(&path)).or_default() += &expand(text);
+        }
+    }
     files
 }
 
@@ -119,7 +135,6 @@ impl FromStr for ProjectName {
 #[cfg(test)]
 mod tests {
     use super::ProjectName;
-    use std::collections::BTreeSet;
 
     use clap::ValueEnum;
 
@@ -130,14 +145,13 @@ mod tests {
         let name = "my-thing".parse().expect("name");
         let include = "include kms-provider-v2-plugin;";
         for (language, file, expected) in [
-            (Language::C, "Makefile", "--kind kms-v2 "),
-            (Language::Go, "Makefile", "--kind kms-v2 "),
+            (Language::C, "keyhost-sdk/rules.mk", "--kind kms-v2 "),
+            (Language::Go, "keyhost-sdk/rules.mk", "--kind kms-v2 "),
             (Language::Python, "wit/project.wit", include),
             (Language::JavaScript, "wit/project.wit", include),
         ] {
             let files = super::files(&name, language, Kind::Kms);
-            let (_, text) = files.iter().find(|(path, _)| path == file).expect(file);
-            assert!(text.contains(expected), "{language}");
+            assert!(files[file].contains(expected), "{language}");
         }
     }
 
@@ -147,18 +161,17 @@ mod tests {
         for &language in Language::value_variants() {
             for kind in Kind::all() {
                 let files = super::files(&name, language, kind);
-                let paths: BTreeSet<_> = files.iter().map(|(path, _)| path.as_str()).collect();
-                assert_eq!(paths.len(), files.len(), "{language}: duplicate path");
+                let own = files.keys().filter(|it| !it.starts_with("keyhost-sdk/"));
+                assert!(own.count() <= 10, "{language}, {kind}");
                 for path in [
                     "Makefile",
                     "README.md",
-                    "BUILDING.md",
                     "my-thing.compliance.toml",
                     ".gitignore",
                     ".github/workflows/ci.yml",
-                    "wit/world.wit",
+                    "keyhost-sdk/wit/configuration.wit",
                 ] {
-                    assert!(paths.contains(path), "{language}, {kind}: {path}");
+                    assert!(files.contains_key(path), "{language}, {kind}: {path}");
                 }
                 for (path, text) in &files {
                     assert!(!path.contains("{{"), "{path}");
@@ -169,6 +182,14 @@ mod tests {
                 }
             }
         }
+    }
+
+    #[test]
+    fn a_rust_key_provider_is_small() {
+        let name = "my-thing".parse().expect("name");
+        let files = super::files(&name, Language::Rust, Kind::KeyProvider);
+        let lines = files.values().flat_map(|text| text.lines()).count();
+        assert!(lines <= 4_200, "{lines}");
     }
 
     #[test]

@@ -7,18 +7,35 @@ use anyhow::{Context, bail};
 use keyhost_secrets::message::message;
 
 use crate::cli::New;
+use crate::contract::Kind;
 use crate::files;
-use crate::project;
+use crate::project::{self, Language, ProjectName, sdk};
+
+pub(crate) fn run(command: &New) -> anyhow::Result<()> {
+    let directory = command.directory.clone();
+    match (command.refresh, &command.name, command.language) {
+        (false, Some(name), Some(language)) => create(name, language, command.kind, directory),
+        _ => refresh(&directory.unwrap_or_default().join(sdk::DIRECTORY)),
+    }
+}
+
+fn refresh(directory: &Path) -> anyhow::Result<()> {
+    let (shown, version) = (files::shown(directory), env!("CARGO_PKG_VERSION"));
+    files::print(match sdk::refresh(directory)? {
+        true => format!(
+            "updated {shown}; run `make test`, and check that your CI installs keyhost {version}\n"
+        ),
+        false => format!("{shown} is up to date\n"),
+    })
+}
 
 /// Atomically writes a project for a new component.
-pub(crate) fn run(command: &New) -> anyhow::Result<()> {
-    let New {
-        name,
-        language,
-        kind,
-        directory,
-    } = command;
-    let directory = directory.clone();
+fn create(
+    name: &ProjectName,
+    language: Language,
+    kind: Kind,
+    directory: Option<PathBuf>,
+) -> anyhow::Result<()> {
     let directory = directory.unwrap_or_else(|| PathBuf::from(name.as_str()));
     let shown = files::shown(&directory);
     if fs::symlink_metadata(&directory).is_ok() && !is_empty(&directory) {
@@ -41,7 +58,7 @@ pub(crate) fn run(command: &New) -> anyhow::Result<()> {
         .permissions(fs::Permissions::from_mode(0o755))
         .tempdir_in(parent)
         .with_context(write_failed)?;
-    for (path, text) in project::files(name, *language, *kind) {
+    for (path, text) in project::files(name, language, kind) {
         write(&staging.path().join(path), &text).with_context(write_failed)?;
     }
     // `rename` can replace only an empty directory, so no existing file is lost.
@@ -54,7 +71,7 @@ pub(crate) fn run(command: &New) -> anyhow::Result<()> {
     // The temporary directory has been renamed, so cancel its deletion.
     let _ = staging.keep();
     files::print(format!(
-        "wrote {shown}: {article} {kind} in {language}\n\n    cd {shown}\n    make         # builds {name}.wasm; see BUILDING.md for the requirements\n    make test    # runs the compliance suite\n",
+        "wrote {shown}: {article} {kind} in {language}\n\n    cd {shown}\n    make         # builds {name}.wasm; see README.md for the requirements\n    make test    # runs the compliance suite\n",
         article = kind.article(),
     ))
 }
@@ -65,9 +82,5 @@ fn is_empty(directory: &Path) -> bool {
 
 fn write(path: &Path, text: &str) -> std::io::Result<()> {
     fs::create_dir_all(files::parent(path))?;
-    fs::write(path, text)?;
-    if text.starts_with("#!") {
-        fs::set_permissions(path, fs::Permissions::from_mode(0o755))?;
-    }
-    Ok(())
+    fs::write(path, text)
 }

@@ -104,7 +104,7 @@ void exports_kms_provider_v2_authentication_schemes(plugin_list_string_t *scheme
     *schemes = (plugin_list_string_t){&bearer, 1};
 }
 
-/* wit/kms-provider-v2.wit lists the properties. Put a field that names the key or the algorithm
+/* kms-provider-v2.wit lists the properties. Put a field that names the key or the algorithm
  * in both `wrap_fields` and `fixed_unwrap_fields`, so that stored metadata cannot change it. */
 bool exports_kms_provider_v2_describe_service(plugin_string_t *attributes, plugin_string_t *service,
                                               plugin_string_t *error) {

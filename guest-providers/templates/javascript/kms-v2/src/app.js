@@ -29,7 +29,7 @@ export const kmsProviderV2 = {
   describeService(attributes) {
     const block = JSON.parse(attributes);
     const engine = `${trimSlashes(block.address)}/v1/${trimSlashes(block.mount)}`;
-    /** @type {import("./kms-types.js").Service} */
+    /** @type {import("../keyhost-sdk/kms-types.js").Service} */
     const service = {
       wrap_url: `${engine}/encrypt/${block.key_name}`,
       unwrap_url: `${engine}/decrypt/${block.key_name}`,
@@ -44,7 +44,7 @@ export const kmsProviderV2 = {
   },
 
   unwrap(attributes, metadata) {
-    /** @type {import("./kms-types.js").UnwrapRequest} */
+    /** @type {import("../keyhost-sdk/kms-types.js").UnwrapRequest} */
     const request = { fields: { ciphertext: ciphertext(JSON.parse(metadata)) } };
     return JSON.stringify(request);
   },

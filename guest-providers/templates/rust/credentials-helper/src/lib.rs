@@ -1,6 +1,9 @@
 //! The `{{name}}` credentials helper is read-only, and serves the tokens in
 //! keyhost's configuration.
 
+#[macro_use]
+extern crate keyhost_guest;
+
 use keyhost_guest::{Answer, CredentialsHelper, Descriptor, Keys, NoAttributes, Plugin};
 
 /// Selects the token that a client receives. The component never sees the token itself.
@@ -33,4 +36,4 @@ impl CredentialsHelper for Helper {
 #[global_allocator]
 static ALLOCATOR: keyhost_guest::CallAllocator = keyhost_guest::CallAllocator::new();
 
-keyhost_guest::export_credentials_helper!(Helper);
+export_credentials_helper!(Helper);

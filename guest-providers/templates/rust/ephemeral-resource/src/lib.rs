@@ -1,6 +1,9 @@
 //! The `{{name}}` ephemeral resource: a random password that is generated on demand
 //! and never stored.
 
+#[macro_use]
+extern crate keyhost_guest;
+
 use keyhost_guest::ephemeral_resource::{Lease, Opened, Output};
 use keyhost_guest::outputs::{Encoding, random};
 use keyhost_guest::{Attribute, AttributeType, Descriptor, EphemeralResource, Keys, Plugin};
@@ -70,4 +73,4 @@ impl EphemeralResource for Password {
 #[global_allocator]
 static ALLOCATOR: keyhost_guest::CallAllocator = keyhost_guest::CallAllocator::new();
 
-keyhost_guest::export_ephemeral_resource!(Password);
+export_ephemeral_resource!(Password);

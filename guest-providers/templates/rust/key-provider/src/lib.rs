@@ -1,6 +1,9 @@
 //! The `{{name}}` key provider: a key derived from a passphrase with PBKDF2-SHA512
 //! and a random salt, which is stored in the metadata.
 
+#[macro_use]
+extern crate keyhost_guest;
+
 use keyhost_guest::derivation::pbkdf2;
 use keyhost_guest::handles::random_bytes;
 use keyhost_guest::{
@@ -82,4 +85,4 @@ fn decode(text: &str) -> Result<Vec<u8>, Error> {
 #[global_allocator]
 static ALLOCATOR: keyhost_guest::CallAllocator = keyhost_guest::CallAllocator::new();
 
-keyhost_guest::export_key_provider!(Provider);
+export_key_provider!(Provider);

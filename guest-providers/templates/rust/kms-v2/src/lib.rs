@@ -1,5 +1,8 @@
 //! A key provider for OpenBao's transit secrets engine.
 
+#[macro_use]
+extern crate keyhost_guest;
+
 use keyhost_guest::kms::v2::{Authentication, KmsProvider, Service, UnwrapRequest, path, segment};
 use keyhost_guest::{Attribute, Descriptor, Plugin};
 use serde_json::{Value, json};
@@ -53,4 +56,4 @@ fn ciphertext(object: &Value) -> Result<&str, &str> {
     object["ciphertext"].as_str().ok_or("missing ciphertext")
 }
 
-keyhost_guest::export_kms_provider_v2!(Transit);
+export_kms_provider_v2!(Transit);

@@ -67,6 +67,8 @@ pub(super) const EXAMPLES: &[(&str, &str, &str)] = &[
         "keyhost new my-provider --language rust"),
     ("new", "Start a KMS component in Go",
         "keyhost new my-kms --language go --kind kms"),
+    ("new", "Update a project after upgrading keyhost",
+        "keyhost new --refresh"),
     ("pin", "Pin every component in the configuration",
         "keyhost pin"),
     ("pin", "Accept a new build of one component",

@@ -9,12 +9,8 @@ use keyhost_test_support::{tool, tools};
 
 use super::support::{CACHE, GUESTS, KEYHOST, run};
 
-const KINDS: [&str; 4] = [
-    "kms",
-    "key-provider",
-    "credentials-helper",
-    "ephemeral-resource",
-];
+/// `crashes.md` builds and tests the KMS projects of every language but Go.
+const KINDS: [&str; 3] = ["key-provider", "credentials-helper", "ephemeral-resource"];
 
 /// Creates an empty directory for one test.
 fn directory(name: &str) -> PathBuf {
@@ -40,7 +36,10 @@ fn make_in(project: &Path, cache: &Path) -> Command {
 fn build_and_test(make: &mut Command) {
     // An unoptimized keyhost on a busy machine can exceed the default.
     make.arg("REPORT=--time-limit=30m");
-    let report = String::from_utf8(run(make.args(["all", "test"])).stdout).expect("UTF-8");
+    let output = run(make.args(["all", "test"]));
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert!(!errors.contains("--> "), "a Rust warning: {errors}");
+    let report = String::from_utf8(output.stdout).expect("UTF-8");
     assert!(report.contains("1 of 1 components passed"), "{report}");
 }
 
@@ -57,9 +56,16 @@ fn each_kind(
     let (project, previous) = (parent.join("my_own-plugin"), parent.join("before"));
     for kind in kinds {
         let mut new = Command::new(KEYHOST);
+        // With the name in `kms-templates.md`, both tests share one compilation.
+        let name = if *kind == "kms" {
+            "my-plugin"
+        } else {
+            "my_own-plugin"
+        };
         new.args([
             "new",
-            "my_own-plugin",
+            name,
+            "--directory=my_own-plugin",
             "--language",
             language,
             "--kind",
@@ -127,7 +133,8 @@ fn use_go(make: &mut Command) {
 #[test]
 #[ignore = "needs the guest toolchains: `make test-all`"]
 fn new_go_projects_build_and_pass() {
-    each_kind(&KINDS, "go", None, |_, make| use_go(make));
+    let kinds = [&KINDS[..], &["kms"]].concat();
+    each_kind(&kinds, "go", None, |_, make| use_go(make));
 }
 
 /// Copies a KMS project created by release f32acbc, and returns its `make` command. The project
@@ -160,28 +167,17 @@ fn a_c_kms_project_from_an_earlier_release_builds_and_passes() {
 #[test]
 #[ignore = "needs the guest toolchains: `make test-all`"]
 fn new_javascript_projects_build_and_pass() {
-    let modules = Some(("node_modules", ".installed"));
+    let modules = Some(("build/toolchain/node_modules", ".installed"));
     each_kind(&KINDS, "javascript", modules, |_, _| {});
 }
 
-fn build_and_test_python_projects(kinds: &[&str]) {
-    each_kind(kinds, "python", None, |_, make| {
-        share_environment(make, "pbkdf2-python")
-    });
-}
-
-/// Tests only one kind, because each Python component embeds an interpreter, which is slow to
-/// compile.
-#[test]
-#[ignore = "needs the guest toolchains: `make test-all`"]
-fn new_python_projects_build_and_pass() {
-    build_and_test_python_projects(&KINDS[..1]);
-}
-
+/// Each Python component embeds an interpreter, which is slow to compile.
 #[test]
 #[ignore = "takes minutes: `make endurance`"]
 fn new_python_projects_of_the_remaining_kinds_build_and_pass() {
-    build_and_test_python_projects(&KINDS[1..]);
+    each_kind(&KINDS, "python", None, |_, make| {
+        share_environment(make, "pbkdf2-python");
+    });
 }
 
 #[test]

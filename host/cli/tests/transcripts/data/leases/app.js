@@ -3,8 +3,8 @@
 import { concealText, reveal } from "keyhost:plugin/secrets@0.2.0";
 import { open as openBucket } from "wasi:keyvalue/store@0.2.0-draft";
 
-import { fetch } from "./fetch.js";
-import { decode, encode } from "./utf8.js";
+import { fetch } from "../keyhost-sdk/fetch.js";
+import { decode, encode } from "../keyhost-sdk/utf8.js";
 
 /** @typedef {{address: string, token: string, id?: string}} State */
 

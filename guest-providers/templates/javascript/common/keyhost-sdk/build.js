@@ -5,11 +5,11 @@
  * placeholder for wasi:http, and refuses the mismatch. So the build gives wasi:http and its streams
  * a version that it does not know, and restores the real one in the component's imports.
  *
- * Usage: node build.js OUTPUT ARGUMENT...
+ * Usage: node build.js COMPONENTIZE_QJS OUTPUT ARGUMENT...
  */
 
 import { execFileSync } from "node:child_process";
-import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 
 const WIT = "build/wit";
 const REAL_VERSION = "0.2.0";
@@ -44,17 +44,18 @@ function restoreImports(component) {
   }
 }
 
-const [output, ...options] = process.argv.slice(2);
+const [program, output, ...options] = process.argv.slice(2);
 
 rmSync(WIT, { recursive: true, force: true });
-cpSync("wit", WIT, { recursive: true });
+for (const source of ["keyhost-sdk/wit", "wit"]) cpSync(source, WIT, { recursive: true });
 for (const name of ["project.wit", "deps/io/io.wit", "deps/http/http.wit"]) {
   const file = `${WIT}/${name}`;
+  if (!existsSync(file)) continue;
   writeFileSync(file, changeVersion(readFileSync(file, "utf8"), REAL_VERSION, UNKNOWN_VERSION));
 }
 
 try {
-  execFileSync("node_modules/.bin/componentize-qjs", ["--wit", WIT, "--output", output, ...options], {
+  execFileSync(program, ["--wit", WIT, "--output", output, ...options], {
     stdio: "inherit",
   });
 } catch (error) {

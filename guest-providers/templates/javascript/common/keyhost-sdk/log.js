@@ -1,0 +1,73 @@
+/** Sends `console` output and uncaught exceptions to keyhost's log. */
+
+import { write } from "keyhost:plugin/log@0.2.0";
+
+// A message that exceeded the log's limit would hide the exception.
+const MAXIMUM_MESSAGE = 10240;
+
+/**
+ * The build runs top-level code without keyhost, so its messages wait for a call.
+ * @type {[string, string][] | null}
+ */
+let waiting = [];
+
+/** @type {(level: string, message: string) => void} */
+function log(level, message) {
+  if (waiting) waiting.push([level, message]);
+  else write(level, message.slice(0, MAXIMUM_MESSAGE).toWellFormed());
+}
+
+/** @type {(value: unknown) => string} */
+function format(value) {
+  if (typeof value !== "object" || value instanceof Error) return String(value);
+  try {
+    // keyhost recognizes a secret in hexadecimal, but not as an object with a field for each byte.
+    return JSON.stringify(value, (_, item) => (item instanceof Uint8Array ? item.toHex() : item));
+  } catch {
+    return Object.prototype.toString.call(value);
+  }
+}
+
+/** @type {(level: string) => (...values: unknown[]) => void} */
+function printer(level) {
+  return (...values) => log(level, values.map(format).join(" "));
+}
+
+globalThis.console = {
+  log: printer("debug"),
+  debug: printer("debug"),
+  info: printer("info"),
+  warn: printer("warn"),
+  error: printer("error"),
+};
+
+/** @type {(error: Error) => never} */
+function crash(error) {
+  log("error", String(error));
+  for (const frame of String(error.stack).split("\n")) {
+    if (frame && !frame.includes("keyhost-sdk/log.js")) log("error", `  ${frame.trim().replace("(/", "(")}`);
+  }
+  // This fits no WIT type, so it traps. An `Error` could pass for a deliberate refusal.
+  throw Symbol("uncaught exception");
+}
+
+/**
+ * Wraps the functions of an exported interface.
+ * @type {(app: Record<string, any>, name: string) => object}
+ */
+export function logged(app, name) {
+  /** @type {(method: string, values: unknown[]) => unknown} */
+  function call(method, values) {
+    const messages = waiting ?? [];
+    waiting = null;
+    for (const [level, message] of messages) log(level, message);
+    try {
+      if (!app[name]?.[method]) throw new TypeError(`src/app.js does not export ${name}.${method}`);
+      return app[name][method](...values);
+    } catch (error) {
+      if (error instanceof Error) crash(error);
+      throw error;
+    }
+  }
+  return new Proxy({}, { get: (_, method) => (...values) => call(String(method), values) });
+}

@@ -1,0 +1,1 @@
+export const credentialsHelper = logged(app, "credentialsHelper");

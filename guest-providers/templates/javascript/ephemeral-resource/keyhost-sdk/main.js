@@ -1,0 +1,1 @@
+export const ephemeralResource = logged(app, "ephemeralResource");

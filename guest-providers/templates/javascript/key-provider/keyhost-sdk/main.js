@@ -1,0 +1,1 @@
+export const keyProvider = logged(app, "keyProvider");

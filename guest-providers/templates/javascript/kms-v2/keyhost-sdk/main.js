@@ -1,0 +1,1 @@
+export const kmsProviderV2 = logged(app, "kmsProviderV2");

@@ -1,0 +1,1 @@
+//! Key providers for a key management service (KMS). Start with [`v2`].
