@@ -46,6 +46,7 @@ pub static BUNDLED: &[Official] = &[
     bundled!("exoscale_kms"),
     bundled!("gcp_kms"),
     bundled!("hkdf"),
+    bundled!("http_kms"),
     bundled!("oci_kms"),
     bundled!("openbao-kv"),
     bundled!("openbao-lease"),

@@ -7,6 +7,7 @@ mod credentials;
 mod description;
 mod error;
 mod grants;
+mod http_kms;
 mod interface;
 mod protocol;
 mod provider;

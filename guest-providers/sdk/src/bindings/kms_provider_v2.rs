@@ -344,7 +344,7 @@ pub mod exports {
                     ///
                     /// - `none`
                     /// - `bearer`, `basic`: the `Authorization` header
-                    /// - `x-auth-token`, `x-api-key`, `x-ncp-ocapi-token`: a token in that header
+                    /// - `x-auth-token`, `x-api-key`, `x-ncp-ocapi-token`, `x-token-auth`: a token in that header
                     /// - `body-token`: a token in the body field `token`
                     /// - `exoscale`, `oci`: that vendor's request signature
                     #[allow(async_fn_in_trait)]

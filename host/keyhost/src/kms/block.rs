@@ -9,6 +9,7 @@ use serde_json::Value;
 use super::component::KmsComponent;
 use super::description::fields::unquoted;
 use super::description::fixed::keys_in_body;
+use super::http_kms;
 use super::protocol::Protocol;
 use super::provider::block_error;
 
@@ -28,7 +29,7 @@ pub(super) fn configure(
 ) -> crate::Result<Protocol> {
     let attributes = config.decode_plain(address, &component.descriptor())?;
     let protocol = component.configure(&attributes);
-    protocol.map_err(|error| block_error(address, error))
+    protocol.map_err(|error| block_error(address, http_kms::for_operator(component, error)))
 }
 
 /// The attributes that a block sets, and whether each is a constant.

@@ -18,7 +18,7 @@ use super::grants::is_same;
 use super::interface::{self, Interface};
 use super::protocol::Protocol;
 use super::protocol::response::MAX_KEY;
-use super::{attributes, description};
+use super::{attributes, description, http_kms};
 
 /// The digests of bundled components that have been rebuilt since a release, so that a copy of the
 /// released file keeps working: `gcp_kms` and `oci_kms` of 0.2.0.
@@ -38,6 +38,8 @@ pub struct KmsComponent {
     /// The declared authentication schemes. Never empty.
     pub(super) schemes: Vec<Scheme>,
     is_bundled: bool,
+    /// Whether keyhost itself describes the requests. For `http_kms`, the block does.
+    is_trusted: bool,
 }
 
 impl KmsComponent {
@@ -47,10 +49,11 @@ impl KmsComponent {
         let is_bundled = keyhost_components::named(&declared.id).is_some_and(|bundled| {
             Digest::of(bundled.bytes) == digest || EARLIER_RELEASES.contains(&&*digest.to_string())
         });
+        let is_trusted = is_bundled && declared.id != http_kms::ID;
         let interface = interface::of(component);
         let mut schemes = Vec::new();
         for name in interface.scheme_names(component)? {
-            let scheme = Scheme::parse(&name, interface.schemes(), is_bundled)?;
+            let scheme = Scheme::parse(&name, interface.schemes(), is_trusted)?;
             if !schemes.contains(&scheme) {
                 schemes.push(scheme);
             }
@@ -68,12 +71,24 @@ impl KmsComponent {
             withheld,
             schemes,
             is_bundled,
+            is_trusted,
         })
     }
 
     /// Whether the component is part of keyhost, and so needs no `kms` grant.
     pub fn is_bundled(&self) -> bool {
         self.is_bundled
+    }
+
+    /// Whether the operator must approve a block's requests. The grant also records that they have
+    /// confirmed an unknown key field.
+    pub(super) fn needs_grant(&self, protocol: &Protocol) -> bool {
+        !self.is_bundled || protocol.unknown_key_field().is_some()
+    }
+
+    /// Whether the operator wrote the description, and so has to correct it.
+    pub(super) fn is_described_by_block(&self) -> bool {
+        self.declared.id == http_kms::ID
     }
 
     /// The name of the authentication scheme, or of the first one if the component has several.
@@ -118,6 +133,9 @@ impl KmsComponent {
             .map_err(|error| self.mention_withheld(error))?;
         let scheme = self.scheme(&service.authentication)?;
         let (mut endpoints, encoding) = description::check(&service, interface, &given.attributes)?;
+        if endpoints.wrap.path().ends_with('/') {
+            self.require_values(&given.attributes)?;
+        }
         let host = endpoints.wrap.host_str().unwrap_or_default().to_owned();
         match attributes::string(attributes, "endpoint_override") {
             Some(origin) => endpoints.override_origin(origin)?,
@@ -126,10 +144,8 @@ impl KmsComponent {
         // OpenTofu allows key lengths below keyhost's minimum, and a block with such a length must
         // still decrypt. `Protocol::wrap` enforces the minimum for new data.
         let key_length = attributes::integer(attributes, "key_length", 1..=MAX_KEY)?;
-        // The host restricts the field values that stored metadata can put in an unwrap request
-        // only for third-party components. The bundled `azure_vault` restricts the algorithms in
-        // stored metadata itself.
-        let approved_values = (!self.is_bundled).then(|| ApprovedValues::new(&service, interface));
+        // A trusted component, such as `azure_vault`, restricts the values in stored metadata itself.
+        let approved_values = (!self.is_trusted).then(|| ApprovedValues::new(&service, interface));
         Ok(Protocol {
             component: self.component.clone(),
             given,
@@ -141,6 +157,19 @@ impl KmsComponent {
             key_length: key_length.unwrap_or(attributes::DEFAULT_KEY_LENGTH).into(),
             approved_values,
         })
+    }
+
+    /// Tells a URL that ends in `/encrypt/` on purpose from `/encrypt/NAME` with an empty name.
+    fn require_values(&self, attributes: &Map<String, Value>) -> Result<(), Error> {
+        let is_empty =
+            |it: &&Attribute| it.required && attributes.get(&it.name).is_some_and(|it| it == "");
+        match self.declared.attributes.iter().find(is_empty) {
+            Some(it) => Err(Rule::Urls.violated(format!(
+                "`{}` is empty, and the URL ends in an empty segment",
+                it.name
+            ))),
+            None => Ok(()),
+        }
     }
 
     /// The grants without the values of withheld attributes, which 0.2.0 recorded.

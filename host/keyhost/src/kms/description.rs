@@ -20,7 +20,7 @@ use fields::normalize;
 const REQUEST_OBJECTS: [(&str, &str); 2] = [("Key", "Key"), ("encryptRequest", "decryptRequest")];
 
 /// The headers that a component may set. They select a tenant, and carry no credential.
-const HEADERS: [&str; 3] = ["Bluemix-Instance", "X-Kms-Key-Ring", "X-Vault-Namespace"];
+pub(super) const HEADERS: [&str; 3] = ["Bluemix-Instance", "X-Kms-Key-Ring", "X-Vault-Namespace"];
 
 const MAX_HEADER: usize = 256;
 

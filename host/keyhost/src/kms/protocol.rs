@@ -39,7 +39,7 @@ pub struct Protocol {
     pub(super) endpoints: Endpoints,
     pub(super) encoding: Encoding,
     pub(super) key_length: usize,
-    /// The values that stored metadata may supply. `None` for bundled components, whose stored
+    /// The values that stored metadata may supply. `None` for trusted components, whose stored
     /// values the host does not restrict.
     pub(super) approved_values: Option<ApprovedValues>,
 }
@@ -97,7 +97,7 @@ impl Protocol {
         let body = body::wrap(&self.service, &encoding::encode(&key, self.encoding));
         let response = transport
             .post(self.destination(), &body)?
-            .for_component(&key)?;
+            .for_component(&key, &self.service)?;
         let interface = interface::of(&self.component);
         let result = match interface.metadata(&self.component, &self.given, &response) {
             Err(CallError::Guest { message, .. }) => return Err(Error::Response(message)),

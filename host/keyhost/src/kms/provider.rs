@@ -7,7 +7,6 @@ use keyhost_sandbox::plugins::error::CallError;
 use keyhost_secrets::message::{Explain, message};
 use keyhost_secrets::secret::Secret;
 
-use super::attributes;
 use super::component::KmsComponent;
 use super::credentials::scheme::Scheme;
 use super::credentials::{Credentials, Source};
@@ -15,6 +14,7 @@ use super::error::{Error, Rule};
 use super::grants::BlockGrants;
 use super::protocol::Protocol;
 use super::protocol::http::HttpTransport;
+use super::{attributes, http_kms, review};
 use crate::keys::key_provider::registry::ProviderType;
 use crate::keys::loaded::Loaded;
 
@@ -23,6 +23,7 @@ const TRAP_HELP: &str = "report this to the component's author; a KMS component 
 struct KmsProvider {
     protocol: Protocol,
     transport: HttpTransport,
+    is_described_by_block: bool,
 }
 
 /// Validates a KMS component, and binds it to the grants of a block.
@@ -49,10 +50,17 @@ fn configure(
 ) -> Result<Box<dyn KeyProvider>> {
     let mut protocol = component
         .configure(&settings.attributes)
-        .map_err(setup_error)?;
-    if !component.is_bundled() {
-        require_grant(&protocol, grants)?;
+        .map_err(|error| setup_error(http_kms::for_operator(component, error)))?;
+    if component.needs_grant(&protocol) {
+        require_grant(component, &protocol, grants)?;
         grants.approve_earlier_values(&mut protocol);
+    }
+    let is_described_by_block = component.is_described_by_block();
+    if is_described_by_block {
+        protocol
+            .service
+            .headers
+            .extend(http_kms::tenant_headers(&settings.attributes));
     }
     let settings = &host_settings(component, protocol.scheme, settings)?;
     let credentials = Credentials::new(protocol.scheme, settings, &protocol.host)?;
@@ -60,6 +68,7 @@ fn configure(
     Ok(Box::new(KmsProvider {
         protocol,
         transport,
+        is_described_by_block,
     }))
 }
 
@@ -98,8 +107,15 @@ fn violation_help(rule: Rule) -> &'static str {
     }
 }
 
-fn require_grant(protocol: &Protocol, grants: &BlockGrants) -> Result<()> {
+fn require_grant(
+    component: &KmsComponent,
+    protocol: &Protocol,
+    grants: &BlockGrants,
+) -> Result<()> {
     grants.check(protocol).map_err(|cause| {
+        if component.is_bundled() {
+            return setup_error(review::unconfirmed(protocol));
+        }
         ProviderError::Configuration(
             message!(
                 "sending the data key to {} is not approved",
@@ -183,6 +199,8 @@ impl KmsProvider {
                 "restore the file if it was modified; otherwise report this to the component's author"
             }
         };
+        let own = http_kms::help(&error, operation == "wrap");
+        let help = own.filter(|_| self.is_described_by_block).unwrap_or(help);
         let identity = self.transport.identity();
         let message = message!("cannot {operation} the data key with {url}", cause = error);
         let message = message

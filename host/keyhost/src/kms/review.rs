@@ -59,11 +59,11 @@ impl Review {
                 .map_err(|error| block_error(address, error))?;
             let protocol = block::configure(config, address, &component)?;
             check_login(config, address, &component)?;
-            match component.is_bundled() {
-                true => {
+            match component.needs_grant(&protocol) {
+                false => {
                     text += &format!("{address} sends data keys to {}\n", protocol.destination())
                 }
-                false => blocks.push((address, component, protocol)),
+                true => blocks.push((address, component, protocol)),
             }
         }
         let required = blocks
@@ -143,10 +143,16 @@ fn require_confirmation(
     protocol: &Protocol,
     confirmed: &[String],
 ) -> crate::Result<()> {
-    let unknown = protocol.unknown_key_field();
-    let Some(name) = unknown.filter(|name| !confirmed.iter().any(|it| it == name)) else {
-        return Ok(());
-    };
+    match protocol.unknown_key_field() {
+        Some(name) if !confirmed.iter().any(|it| it == name) => {
+            Err(block_error(address, unconfirmed(protocol)))
+        }
+        _ => Ok(()),
+    }
+}
+
+pub(super) fn unconfirmed(protocol: &Protocol) -> Error {
+    let name = &protocol.service.key_field;
     let message = message!(
         "sending the data key to {} needs your confirmation",
         protocol.destination(),
@@ -154,10 +160,7 @@ fn require_confirmation(
             "keyhost does not know the field `{name}`, which the service might log"
         )),
         help = "if the service's API reference says that `{name}` holds the plaintext, run `keyhost pin {} --allow-key-field {name}`",
-        address.kind()
+        protocol.component.name()
     );
-    Err(block_error(
-        address,
-        Error::Configuration(message.to_string()),
-    ))
+    Error::Configuration(message.to_string())
 }

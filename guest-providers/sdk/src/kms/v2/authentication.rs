@@ -22,6 +22,8 @@ pub enum Authentication {
     Exoscale,
     /// Oracle Cloud's request signature.
     Oci,
+    /// A token in the header `X-Token-Auth`.
+    XTokenAuth,
 }
 
 impl Authentication {
@@ -37,6 +39,7 @@ impl Authentication {
             Self::BodyToken => "body-token",
             Self::Exoscale => "exoscale",
             Self::Oci => "oci",
+            Self::XTokenAuth => "x-token-auth",
         }
     }
 }

@@ -37,6 +37,7 @@ const (
 	AuthXAuthToken     Authentication = "x-auth-token"      // A token in that header.
 	AuthXAPIKey        Authentication = "x-api-key"         // A token in that header.
 	AuthXNCPOCAPIToken Authentication = "x-ncp-ocapi-token" // A token in that header.
+	AuthXTokenAuth     Authentication = "x-token-auth"      // A token in that header.
 	AuthBodyToken      Authentication = "body-token"        // A token in the body field "token".
 	AuthExoscale       Authentication = "exoscale"          // Exoscale's request signature.
 	AuthOCI            Authentication = "oci"               // Oracle Cloud's request signature.

@@ -2,7 +2,7 @@
 
 /**
  * @typedef {"none" | "bearer" | "basic" | "x-auth-token" | "x-api-key" | "x-ncp-ocapi-token"
- *   | "body-token" | "exoscale" | "oci"} Authentication
+ *   | "x-token-auth" | "body-token" | "exoscale" | "oci"} Authentication
  */
 
 /**

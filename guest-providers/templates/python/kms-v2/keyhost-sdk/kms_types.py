@@ -10,6 +10,7 @@ Authentication = Literal[
     "x-auth-token",
     "x-api-key",
     "x-ncp-ocapi-token",
+    "x-token-auth",
     "body-token",
     "exoscale",
     "oci",

@@ -31,12 +31,13 @@ pub(crate) enum Scheme {
 }
 
 impl Scheme {
-    pub(crate) const ALL: [Self; 11] = [
+    pub(crate) const ALL: [Self; 12] = [
         Self::None,
         Self::Bearer,
         Self::Header("x-auth-token"),
         Self::Header("x-api-key"),
         Self::Header("x-ncp-ocapi-token"),
+        Self::Header("x-token-auth"),
         Self::BodyToken,
         Self::Basic,
         Self::Exoscale,

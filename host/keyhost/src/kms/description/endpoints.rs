@@ -189,6 +189,13 @@ fn remove_placeholder<'a>(wrap: &[&'a str], path: &mut Vec<&'a str>) -> Result<b
     }
 }
 
+fn ends_in_verb(path: &str) -> bool {
+    let last = path.rsplit(['/', ':']).next();
+    VERBS
+        .iter()
+        .any(|(wrap, unwrap)| last == Some(wrap) || last == Some(unwrap))
+}
+
 fn parse_origin(text: &str) -> Result<Url, Error> {
     let url = Url::parse(text).map_err(|error| {
         Rule::Urls.violated(format!(
@@ -222,6 +229,11 @@ fn parse(text: &str) -> Result<Url, Error> {
     }
     let before_query = plain.split('?').next().unwrap_or_default();
     let rest = before_query.split_once("://").map_or("", |(_, rest)| rest);
+    // After a key's name, a final slash could be the remains of an empty segment.
+    let rest = rest
+        .strip_suffix('/')
+        .filter(|it| ends_in_verb(it))
+        .unwrap_or(rest);
     if rest
         .split('/')
         .any(|segment| matches!(segment, "" | "." | ".."))

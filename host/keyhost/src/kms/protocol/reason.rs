@@ -1,5 +1,7 @@
 //! Extracts the reason from a service's error response, without any secret in it.
 
+use std::collections::BTreeSet;
+
 use keyhost_policy::kms::Service;
 use keyhost_secrets::crypto::encoding::{Encoding, encode};
 use keyhost_secrets::secret::Secret;
@@ -23,47 +25,43 @@ const REASONS: [&str; 11] = [
     "/reason",
 ];
 
-/// The length of a 16-byte key in base64, without padding.
-const MIN_ENCODED_KEY: usize = 22;
+/// The number of bytes outside ordinary words from which a passage is hidden. The shortest key has 22
+/// in base64, but some of them may form words by chance.
+const MIN_HIDDEN: usize = 12;
 
-/// The number of unprintable bytes at which a reason counts as binary data.
-const MIN_RAW_BYTES: usize = 3;
+/// The number of ordinary words in a row that ends a passage.
+const GAP: usize = 4;
 
-/// The secrets, besides the credentials, to keep out of the reason that is quoted from a service's
-/// error response.
+/// The length of the longest ordinary word.
+const LONGEST_WORD: usize = 20;
+
+/// The ordinary words of fewer than three letters.
+const SHORT_WORDS: &str = "a an as at be by do id if in is it no of on or to";
+
+/// What a reason may repeat from the request, besides the credentials.
 #[derive(Clone, Copy)]
 pub(crate) enum Hidden<'a> {
     /// The key of a wrap request.
-    Key(&'a Secret),
-    /// For an unwrap request: anything that could encode a key or a token, because the host does
-    /// not know the data key yet. Values from the service's description are public, and stay
-    /// visible.
+    Key(&'a Secret, &'a Service),
+    /// For an unwrap request, the host does not know the key yet.
     AnyKey(&'a Service),
-    /// Anything that could be a token. Every value of a login counts as a credential, even an
-    /// ordinary word such as a role's name. These values are therefore masked where possible,
-    /// instead of causing the whole reason to be withheld.
+    /// Every value of a login counts as a credential, even an ordinary word such as a role's name.
+    /// These values are therefore masked where possible, instead of causing the whole reason to be
+    /// withheld.
     Login,
 }
 
 pub(super) fn find(body: &[u8], credentials: &[Secret], hidden: Hidden<'_>) -> Option<String> {
     let reason = &text(body)?;
-    let key = match hidden {
-        Hidden::Key(key) => Some(key),
-        Hidden::AnyKey(_) | Hidden::Login => None,
+    let (key, service) = match hidden {
+        Hidden::Key(key, service) => (Some(key), service),
+        Hidden::AnyKey(service) => (None, service),
+        Hidden::Login => (None, &Service::default()),
     };
     let secrets = redactions(credentials.iter().chain(key));
     let masked = matches!(hidden, Hidden::Login).then(|| secrets.sanitize(reason));
     let reason = masked.as_deref().unwrap_or(reason);
-    if secrets.occur_in(reason.as_bytes()) || has_byte_list(reason) || has_raw_bytes(reason) {
-        return None;
-    }
-    let hide = |word| match hidden {
-        Hidden::AnyKey(service) if could_encode_key(word, service) => "[redacted]",
-        Hidden::Login if could_encode_key(word, &Service::default()) => "[redacted]",
-        _ => word,
-    };
-    let words: Vec<_> = reason.split_whitespace().map(hide).collect();
-    Some(secrets.sanitize(&words.join(" ")))
+    (!secrets.occur_in(reason.as_bytes())).then(|| secrets.sanitize(&only_words(reason, service)))
 }
 
 /// The reason in a JSON body, or all of a body that is plain text.
@@ -98,58 +96,86 @@ pub(super) fn redactions<'a>(secrets: impl IntoIterator<Item = &'a Secret>) -> R
     redactions
 }
 
-fn could_encode_key(word: &str, service: &Service) -> bool {
-    let mut runs = word.split(|c: char| !c.is_ascii_alphanumeric() && !"+/-_\\%".contains(c));
-    runs.any(|run| run.len() >= MIN_ENCODED_KEY && !is_resource_name(run, service))
-}
-
-/// Whether `run` is a path made only of public parts of the wrap request, and perhaps a project
-/// number or key version.
-fn is_resource_name(run: &str, service: &Service) -> bool {
-    let is_number = |part: &str| part.parse::<u64>().is_ok();
-    let is_public = |part: &str| {
-        let mut values = service.wrap_fields.iter().map(|(_, value)| value);
-        service.wrap_url.contains(part) || values.any(|value| value.contains(part))
-    };
-    let parts: Vec<_> = run.split('/').collect();
-    parts
+/// Hides each passage with enough room for a key. A service can encode and group a key in any way, so
+/// this recognizes what is safe instead: ordinary words, and names from the service's description.
+fn only_words(reason: &str, service: &Service) -> String {
+    let fields = service
+        .wrap_fields
         .iter()
-        .any(|part| !part.is_empty() && !is_number(part))
-        && parts.iter().all(|part| {
-            is_public(part) || is_number(part) || matches!(*part, "versions" | "cryptoKeyVersions")
-        })
+        .chain(&service.headers)
+        .flat_map(|(name, value)| [name, value]);
+    let public = fields
+        .chain(&service.unwrap_field_names)
+        .chain([&service.wrap_url, &service.encoding]);
+    let public = BTreeSet::from_iter(public.flat_map(|it| parts(it)));
+    let words = Vec::from_iter(reason.split_whitespace());
+    let sizes = words.iter().map(|it| opaque_bytes(it, &public));
+    let opaque = Vec::from_iter(sizes.enumerate().filter(|it| it.1 > 0));
+    let (mut shown, mut next) = (Vec::new(), 0);
+    for passage in opaque.chunk_by(|a, b| b.0 - a.0 <= GAP) {
+        if passage.iter().map(|it| it.1).sum::<usize>() >= MIN_HIDDEN {
+            shown.extend(&words[next..passage[0].0]);
+            shown.push("[redacted]");
+            next = passage[passage.len() - 1].0 + 1;
+        }
+    }
+    shown.extend(&words[next..]);
+    shown.join(" ")
 }
 
-/// Whether the text lists enough bytes for a key, as in `[12, 255, …]` or `0c:ff:…`.
-fn has_byte_list(text: &str) -> bool {
-    let is_byte = |word: &str| {
-        let digits = word.trim_start_matches("0x").trim_start_matches('x');
-        digits.len() <= 3 && digits.bytes().all(|byte| byte.is_ascii_hexdigit())
-    };
-    let words = text.split(|c: char| !c.is_ascii_alphanumeric());
-    let words: Vec<_> = words.filter(|word| !word.is_empty()).collect();
-    let mut runs = words.split(|word| !is_byte(word));
-    runs.any(|run| run.len() >= MINIMUM_LENGTH)
+fn parts(text: &str) -> impl Iterator<Item = &str> {
+    let is_punctuation =
+        |it: char| it.is_ascii_punctuation() || " 、。，：（）「」‘’“”".contains(it);
+    text.split(is_punctuation).filter(|it| !it.is_empty())
 }
 
-/// Whether the text quotes binary data, as in Python's `b'a\xc2,\x0f'`. Most bytes of a key are not
-/// printable, so they appear as escapes, control characters or replacement characters.
-fn has_raw_bytes(text: &str) -> bool {
-    let is_unprintable = |rest: &str, digits: usize, radix| {
-        let value = rest.get(..digits).map(|it| u32::from_str_radix(it, radix));
-        matches!(value, Some(Ok(..0x20 | 0x7f..)))
+/// How many bytes of a word could be data.
+fn opaque_bytes(word: &str, public: &BTreeSet<&str>) -> usize {
+    let (known, others): (Vec<_>, Vec<_>) = parts(word).partition(|it| public.contains(it));
+    // The key's own path may have a project number or a version.
+    let is_path = word.contains('/') && known.len() > others.len();
+    // Groups of base64 are the most likely to form words, so the others count twice.
+    let weight = |part: &str| {
+        let is_mixed = part.contains(char::is_uppercase) && part.contains(char::is_lowercase);
+        part.len() << u8::from(is_mixed)
     };
-    let escapes = [("\\x", 2, 16), ("\\u", 4, 16), ("\\", 3, 8), ("%", 2, 16)];
-    let escaped = escapes.into_iter().flat_map(|(prefix, digits, radix)| {
-        let rests = text.split(prefix).skip(1);
-        rests.filter(move |rest| is_unprintable(rest, digits, radix))
-    });
-    let is_raw = |c: &char| *c == '\u{fffd}' || (c.is_control() && !c.is_whitespace());
-    escaped.count() + text.chars().filter(is_raw).count() >= MIN_RAW_BYTES
+    let is_safe = |part: &&str| is_ordinary(part) || is_path && part.parse::<u64>().is_ok();
+    others
+        .into_iter()
+        .filter(|it| !is_safe(it))
+        .map(weight)
+        .sum()
+}
+
+/// Whether the text looks like a word in capitals, or like words in lowercase or camel case.
+fn is_ordinary(text: &str) -> bool {
+    let is_word = |word: &[u8]| match word.len() {
+        ..3 => SHORT_WORDS
+            .split(' ')
+            .any(|it| it.as_bytes().eq_ignore_ascii_case(word)),
+        length => {
+            length <= LONGEST_WORD
+                && word
+                    .iter()
+                    .any(|it| b"aeiouy".contains(&it.to_ascii_lowercase()))
+                && (length < 6 || !word.iter().all(u8::is_ascii_hexdigit))
+        }
+    };
+    match text.as_bytes() {
+        _ if !text.chars().all(char::is_alphabetic) => false,
+        _ if !text.is_ascii() => !text.chars().skip(1).any(char::is_uppercase),
+        capitals if capitals.iter().all(u8::is_ascii_uppercase) => {
+            capitals.len() > 4 && is_word(capitals)
+        }
+        letters => letters
+            .chunk_by(|_, next| next.is_ascii_lowercase())
+            .all(is_word),
+    }
 }
 
 #[cfg(test)]
 mod tests {
+    use keyhost_secrets::crypto::random::Random;
     use serde_json::json;
 
     use super::*;
@@ -163,35 +189,18 @@ mod tests {
     }
 
     #[test]
-    fn a_reason_is_withheld_if_it_contains_a_key_encoded_twice_or_listed_as_bytes() {
+    fn a_reason_is_withheld_if_it_contains_a_key_encoded_twice() {
         let key = Secret::new((200..232).collect());
         let twice = encode(&encode(&key, Encoding::Base64), Encoding::Base64);
         let twice = str::from_utf8(twice.expose()).expect("ASCII");
-        assert_eq!(reason(twice, Hidden::Key(&key)), None);
-        let bytes = key.expose();
-        for list in [
-            format!("{bytes:?}"),
-            format!("{bytes:#04x?}"),
-            format!("{bytes:02X?}").replace(", ", ":"),
-        ] {
-            assert_eq!(
-                reason(&list, Hidden::AnyKey(&Service::default())),
-                None,
-                "{list}"
-            );
-        }
+        assert_eq!(reason(twice, Hidden::Key(&key, &Service::default())), None);
     }
 
     #[test]
-    fn a_reason_that_quotes_raw_bytes_is_withheld() {
-        let service = Service::default();
-        let shown = |reason: &str| {
-            let body = json!({ "message": reason }).to_string();
-            find(body.as_bytes(), &[], Hidden::AnyKey(&service))
-        };
-        let mut random = keyhost_secrets::crypto::random::Random::new(Some(1));
-        for _ in 0..200 {
-            let key = random.bytes(32).expect("seeded");
+    fn a_key_is_hidden_however_it_is_encoded_and_grouped() {
+        let mut random = Random::new(Some(1));
+        for length in [16, 32].repeat(100) {
+            let key = random.bytes(length).expect("seeded");
             let escaped = |escape: fn(u8) -> String| {
                 let shown = |byte: &u8| match byte.is_ascii_graphic() {
                     true => char::from(*byte).to_string(),
@@ -199,18 +208,50 @@ mod tests {
                 };
                 String::from_iter(key.iter().map(shown))
             };
-            for text in [
+            let mut forms = vec![
+                format!("{key:?}"),
+                format!("{key:#04x?}"),
                 key.escape_ascii().to_string(),
                 escaped(|byte| format!("\\{byte:03o}")),
                 escaped(|byte| format!("\\u{byte:04x}")),
                 escaped(|byte| format!("%{byte:02X}")),
                 String::from_utf8_lossy(&key).into_owned(),
-            ] {
-                assert_eq!(shown(&format!("cannot decode {text}")), None);
+            ];
+            for encoding in [Encoding::Hex, Encoding::Base64, Encoding::Base64Url] {
+                let text = encode(&Secret::new(key.clone()), encoding);
+                for (size, separator) in [
+                    (1, b' '),
+                    (2, b':'),
+                    (4, b' '),
+                    (8, b'-'),
+                    (20, b'\n'),
+                    (64, b' '),
+                ] {
+                    let grouped = Vec::from_iter(text.expose().chunks(size)).join(&separator);
+                    forms.push(String::from_utf8(grouped).expect("ASCII"));
+                }
+            }
+            for text in forms {
+                // A group at either end may look like a word.
+                let shown = only_words(&text, &Service::default()).replace("[redacted]", "");
+                assert!(shown.len() * 2 < text.len(), "{shown} of {text}");
             }
         }
-        let reason = r"no key a%2Fb%2Fc%2Fd in C:\users\xavier, 100% déjà vu";
-        assert!(shown(reason).is_some());
+    }
+
+    #[test]
+    fn ordinary_reasons_are_shown() {
+        for reason in [
+            "1 error occurred: * permission denied",
+            "cipher: message authentication failed",
+            "ciphertext or signature version is disallowed by policy (too old)",
+            "InvalidCiphertextException: version 12 of the KMS key is DISABLED",
+            "Permission 'cloudkms.cryptoKeyVersions.useToDecrypt' denied (or it may not exist).",
+            "Der Schlüssel ist ungültig",
+            "密钥不存在，请检查密钥是否正确。",
+        ] {
+            assert_eq!(only_words(reason, &Service::default()), reason);
+        }
     }
 
     #[test]
@@ -223,11 +264,19 @@ mod tests {
         let encoded = str::from_utf8(encoded.expose()).expect("ASCII");
         let (service, echo) = (Service::default(), format!("bad key {encoded}"));
         for (body, hidden, expected) in [
-            ("no such\nkey\n", Hidden::Key(&key), Some("no such key")),
-            (r#""no such key""#, Hidden::Key(&key), Some("no such key")),
-            (&*echo, Hidden::Key(&key), None),
+            (
+                "no such\nkey\n",
+                Hidden::Key(&key, &service),
+                Some("no such key"),
+            ),
+            (
+                r#""no such key""#,
+                Hidden::Key(&key, &service),
+                Some("no such key"),
+            ),
+            (&*echo, Hidden::Key(&key, &service), None),
             (&*echo, Hidden::AnyKey(&service), Some("bad key [redacted]")),
-            ("bad token swordfish", Hidden::Key(&key), None),
+            ("bad token swordfish", Hidden::Key(&key, &service), None),
             ("bad swordfish", Hidden::Login, Some("bad [redacted]")),
             (" \n", Hidden::Login, None),
             ("<html>Bad Gateway</html>", Hidden::Login, None),

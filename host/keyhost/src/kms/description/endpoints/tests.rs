@@ -37,6 +37,7 @@ fn the_url_shapes_of_known_vendors_are_accepted() {
             Some("1a"),
             "/k/1a/decrypt?v=7",
         ),
+        ("/1.0/encrypt/", "/1.0/decrypt/", None, "/1.0/decrypt/"),
         ("/k/encrypt", "/k/{version}/decrypt", None, "/k/decrypt"),
         (
             "/k/versions/3/encrypt",
@@ -60,6 +61,11 @@ fn the_url_shapes_of_known_vendors_are_accepted() {
 fn urls_that_could_address_another_key_are_refused() {
     for (wrap, unwrap, expected) in [
         ("/a/encrypt", "/b/decrypt", Rule::Urls),
+        ("/encrypt/", "/decrypt/b", Rule::Urls),
+        ("/encrypt/", "/decrypt", Rule::Urls),
+        ("/encrypt//", "/decrypt//", Rule::Urls),
+        ("/encrypt/a/", "/decrypt/a/", Rule::Urls),
+        ("/encrypt/", "/decrypt/{version}", Rule::Version),
         ("/a:encrypt", "/b:decrypt", Rule::Urls),
         ("/a/encrypt", "/a/decrypt/b", Rule::Urls),
         ("/a/encrypt", "/a/decrypt?key=b", Rule::Urls),

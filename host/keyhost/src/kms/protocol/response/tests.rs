@@ -1,7 +1,7 @@
 use keyhost_secrets::crypto::encoding::{Encoding, encode};
 use keyhost_secrets::crypto::random::Random;
 
-use super::{Response, Secret, parse_all};
+use super::{Response, Secret, Service, parse_all};
 
 #[test]
 fn an_echoed_secret_reaches_neither_the_component_nor_the_user() {
@@ -47,7 +47,9 @@ fn a_ciphertext_that_resembles_the_token_is_not_an_echo() {
         let body = format!(r#"{{"ciphertext":"{ciphertext}"}}"#);
         let response = Response::new(200, body.clone().into(), vec![token.into()]);
         assert_eq!(
-            response.for_component(&Secret::new(vec![7; 32])).ok(),
+            response
+                .for_component(&Secret::new(vec![7; 32]), &Service::default())
+                .ok(),
             Some(body)
         );
     }
@@ -73,14 +75,14 @@ fn a_short_credential_counts_as_echoed_only_as_the_last_word_of_a_json_string() 
     ] {
         let body = body.replace('@', token);
         let response = Response::new(200, body.clone().into(), vec![token.to_owned().into()]);
-        let result = response.for_component(&Secret::new(vec![7; 32]));
+        let result = response.for_component(&Secret::new(vec![7; 32]), &Service::default());
         assert_eq!(result.is_err(), is_echo, "{body}");
     }
 }
 
 #[test]
 fn an_unwrapped_key_has_1_to_1024_bytes() {
-    let mut service = crate::kms::protocol::response::Service::default();
+    let mut service = Service::default();
     service.key_field = "plaintext".to_owned();
     for (length, is_accepted) in [(0, false), (1, true), (1024, true), (1025, false)] {
         let key = Secret::new(vec![7; length]);
@@ -93,7 +95,7 @@ fn an_unwrapped_key_has_1_to_1024_bytes() {
 
 #[test]
 fn a_value_of_the_unwrap_request_is_never_taken_as_the_key() {
-    let mut service = crate::kms::protocol::response::Service::default();
+    let mut service = Service::default();
     service.key_field = "input".to_owned();
     let response = Response::new(200, r#"{"input":"a2V5IQ=="}"#.to_owned().into(), Vec::new());
     for (sent, is_accepted) in [("a2V5IQ==", false), ("a2V5IQ", false), ("a2V5IQAA", true)] {
@@ -109,7 +111,7 @@ fn a_response_has_at_most_256_kib() {
     for (size, is_accepted) in [(256 << 10, true), ((256 << 10) + 1, false)] {
         let body = " ".repeat(size - 2) + "{}";
         let response = Response::new(200, body.into(), Vec::new());
-        let result = response.for_component(&Secret::new(vec![7; 32]));
+        let result = response.for_component(&Secret::new(vec![7; 32]), &Service::default());
         assert_eq!(result.is_ok(), is_accepted, "{size}");
     }
 }

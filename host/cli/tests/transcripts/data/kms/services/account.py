@@ -1,4 +1,4 @@
-"""The keys and credentials that the emulator knows. keyhost.hcl repeats them for keyhost."""
+"""The keys and credentials that the emulator knows. The examples in docs/key-services repeat them."""
 
 import json
 from pathlib import Path

@@ -170,3 +170,15 @@ def encedo(request):
         return {"plaintext": encode(key.decrypt(body["iv"], body["msg"], body["tag"]))}
     iv, ciphertext, tag = map(encode, key.encrypt(body["msg"]))
     return {"ciphertext": ciphertext, "iv": iv, "tag": tag}
+
+
+@route("entrust", "wrap", "/token/1.0/encrypt/")
+@route("entrust", "unwrap", "/token/1.0/decrypt/")
+def entrust(request):
+    verify_token(request, request.header("X-TOKEN-AUTH"))
+    body = request.json({"keyGuid": str, "mode": "AES_GCM", "data": binary, **({"iv": binary} if request.step == "unwrap" else {})})
+    key = Key(request, body["keyGuid"])
+    if request.step == "unwrap":
+        return {"data": encode(key.decrypt(body["iv"], body["data"], b""))}
+    iv, ciphertext, tag = key.encrypt(body["data"])
+    return {"data": encode(ciphertext + tag), "iv": encode(iv)}

@@ -82,3 +82,9 @@ def akeyless(request):
     body = request.json({"access-id": str, "access-key": str, "access-type?": "access_key", **defaults})
     authenticate((body["access-id"], body["access-key"]) == (USER, SECRET))
     return {"token": new_token(request)}
+
+
+@route("entrust", "login", f"/token/1.0/Login/{TENANT}/")
+def entrust(request):
+    authenticate(request.json({"username": str, "password": str}) == {"username": USER, "password": SECRET})
+    return {"access_token": new_token(request), "expires_at": expiry(), "user": USER}

@@ -1,8 +1,8 @@
-"""Emulates 21 key services, and relays OpenBao's requests to the real server at $BAO_ADDR.
+"""Emulates 22 key services, and relays OpenBao's requests to the real server at $BAO_ADDR.
 
 Usage: server.py PORT DIRECTORY
 
-One loopback port serves HTTP and TLS. docs/kms-components.md names the source for each service.
+One loopback port serves HTTP and TLS. docs/reference/key-services.md names the source for each service.
 Files in DIRECTORY:
 
   server.pem, server.key, ca.pem   TLS

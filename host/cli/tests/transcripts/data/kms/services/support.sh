@@ -25,3 +25,22 @@ start_server services python3 "$SERVICES/server.py" @PORT@ "$KMS"
 export SERVICES_URL=http://127.0.0.1:$PORT
 # The emulator refuses to be a proxy, so a request for a vendor's host stops there.
 export HTTPS_PROXY=$SERVICES_URL
+
+EXAMPLES=$TESTDIR/../../../../docs/key-services
+
+# example NAME: prints the manual's block, with the emulator in place of each URL's host.
+example() {
+    local origin=$SERVICES_URL
+    if grep -q tls_ca_file "$EXAMPLES/$1.hcl"; then origin=${origin/http/https}; fi
+    case $1 in delinea | evervault) origin+=/$1 ;; esac
+    sed -E "s,(url += \")https://[^/]*,\1$origin," "$EXAMPLES/$1.hcl"
+}
+
+# example_config NAME...: prints a configuration with these examples, which encrypts with the first.
+example_config() {
+    local name
+    printf 'variable "%s" { sensitive = true }\n' secret private_key
+    echo 'encryption {'
+    for name; do example "$name"; done
+    printf 'method "aes_gcm" "main" {\nkeys = key_provider.http_kms.%s\n}\nstate { method = method.aes_gcm.main }\n}\n' "$1"
+}

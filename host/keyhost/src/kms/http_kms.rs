@@ -1,0 +1,81 @@
+//! What the host knows about `http_kms`: its operator writes the description, so advice names the
+//! attributes to correct instead of the component's author.
+
+use keyhost_secrets::message::Explain;
+use serde_json::{Map, Value};
+
+use super::component::KmsComponent;
+use super::description::HEADERS;
+use super::error::{Error, Rule};
+
+pub(super) const ID: &str = "http_kms";
+
+/// Adds advice to a description's violation of a rule.
+pub(super) fn for_operator(component: &KmsComponent, error: Error) -> Error {
+    let (Error::Violation(rule, text), true) = (&error, component.is_described_by_block()) else {
+        return error;
+    };
+    let attributes = match rule {
+        Rule::Urls | Rule::Verbs | Rule::Version => "`wrap_url` or `unwrap_url`",
+        Rule::Headers => {
+            "`wrap_url` and `unwrap_url`, or `wrap_media_type` and `unwrap_media_type`"
+        }
+        Rule::DataKey => "`key_field`, `fields` or `wrap_fields`",
+        Rule::KeyField => {
+            "`key_field`, `response_key_field`, `encoding` or the `…_object` attributes"
+        }
+        Rule::KeyId | Rule::Description => "`key_id_field` or `key_id`",
+        _ => "`fields`, `wrap_fields`, `fixed_unwrap_fields` or `stored_fields`",
+    };
+    // The only property whose attribute has another name.
+    let error = Error::Violation(*rule, text.replace("`unwrap_fields`", "`stored_fields`"));
+    Error::Configuration(
+        error
+            .explain()
+            .help(format!("correct {attributes}"))
+            .to_string(),
+    )
+}
+
+/// Advice for a failed request, if the description may be the cause.
+pub(super) fn help(error: &Error, is_wrap: bool) -> Option<&'static str> {
+    Some(match error {
+        Error::Status(401, _) => {
+            "check the credentials, and that `authentication` sends them as the service expects"
+        }
+        Error::Status(404 | 405, _) => "check `wrap_url`, `unwrap_url` and the key's name",
+        Error::Status(400 | 415 | 422, _) if is_wrap => {
+            "check that the key exists, and compare `key_field`, `encoding`, `fields`, `wrap_fields` and `integer_fields` with the service's API reference"
+        }
+        Error::Status(400 | 415 | 422, _) => {
+            "check that the key is enabled and encrypted this data, and that `stored_fields`, `fields` and `fixed_unwrap_fields` have all that the service needs"
+        }
+        Error::Response(_) | Error::Component(_) if is_wrap => {
+            "compare `wrap_url`, `stored_fields` and `version_field` with the service's API reference"
+        }
+        Error::Response(_) | Error::Violation(Rule::KeyField, _) => {
+            "compare `response_object`, `response_key_field` and `encoding` with the service's API reference"
+        }
+        Error::Violation(Rule::KeyId, _) => {
+            "check `key_id_field` and `key_id`; if another key encrypted this data, add a block for it as a fallback"
+        }
+        Error::Violation(Rule::FixedFields, _) => {
+            "if other `fields` or `wrap_fields` encrypted this data, add a block with them as a fallback; otherwise the file was modified"
+        }
+        Error::Component(_) | Error::Violation(..) if !is_wrap => {
+            "restore the file if it was modified; otherwise check `stored_fields` and `version_field`"
+        }
+        _ => return None,
+    })
+}
+
+/// The headers of a block that select a tenant, and so a key. Other components describe these.
+pub(super) fn tenant_headers(attributes: &Map<String, Value>) -> Vec<(String, String)> {
+    let headers = attributes.get("headers").and_then(Value::as_object);
+    Vec::from_iter(headers.into_iter().flatten().filter_map(|(name, value)| {
+        let name = HEADERS
+            .into_iter()
+            .find(|it| it.eq_ignore_ascii_case(name))?;
+        Some((name.to_owned(), value.as_str()?.to_owned()))
+    }))
+}
