@@ -26,7 +26,8 @@ EXPLANATIONS = ROOT / "compliance/mutants.toml"
 WORK = ROOT / "target/mutants"
 TEMPLATES = ["key-provider", "kms-v2", "credentials-helper", "ephemeral-resource"]
 # Only the bundled azure_vault and gcp_kms may use their clouds' credentials.
-EXCLUDED = {"sdk", "faulty", "azure_vault", "gcp_kms"}
+# The behaviour of http_kms is in its blocks, which the examples of key services test.
+EXCLUDED = {"sdk", "faulty", "azure_vault", "gcp_kms", "http_kms"}
 # The case files of the OpenBao guests expect this token and entry.
 ROOT_TOKEN = "root-token-for-tests"
 ENTRY = ["-mount=secret", "terraform/registry.example.com", "token=example-token"]
