@@ -123,7 +123,11 @@ impl Redactions {
                 redacted.push(character);
             }
         }
-        if self.is_escaped_in(&redacted) {
+        let is_regrouped = |secret: &[u8]| {
+            secret.len() <= redacted.len()
+                && search::contains_regrouped(redacted.as_bytes(), secret)
+        };
+        if self.is_escaped_in(&redacted) || self.masked().any(is_regrouped) {
             return MARKER.to_owned();
         }
         // Shorten runs of spaces. A long run could wrap the line and make the rest look like
@@ -361,6 +365,21 @@ mod tests {
             redactions.remember(&Secret::from(secret.as_bytes()));
         }
         redactions
+    }
+
+    #[test]
+    fn redacts_a_secret_with_other_separators() {
+        let secret = "correct\nhorse\nbattery\nstaple";
+        let bytes = secret.as_bytes();
+        for text in [
+            secret.replace('\n', " "),
+            format!("{bytes:?}").replace(' ', ""),
+            format!("{bytes:#?}"),
+            format!("{bytes:x?}"),
+            format!("{bytes:02X?}"),
+        ] {
+            assert_eq!(redactions(&[secret]).sanitize(&text), "[redacted]");
+        }
     }
 
     #[test]

@@ -254,7 +254,8 @@ mod tests {
                 json!("1970-01-01T05:45:00+05:30"),
             ),
         ] {
-            let duration = serde_json::from_value(json!({"field": "ttl", "unit": unit})).unwrap();
+            let duration =
+                serde_json::from_value(json!({"field": "ttl", "unit": unit})).expect("valid");
             let Variation::Edited(edit) = shortening(&duration, 0, 4, None) else {
                 unreachable!()
             };

@@ -76,8 +76,8 @@ pub(crate) fn refresh(directory: &Path) -> anyhow::Result<bool> {
         message!(
             "{} does not exist",
             shown(MANIFEST),
-            help = "run this in a project's directory, or pass --directory",
-            help = "a project without {DIRECTORY} builds as it is; to update it, copy its sources and cases into a new one"
+            help = "run this in a project's directory, or pass --directory; if you deleted the file, restore it from version control",
+            help = "a project from before {DIRECTORY} builds as it is; to update it, copy its sources and cases into a new one"
         )
     })?;
     let (old, new) = parse(&manifest).with_context(|| {

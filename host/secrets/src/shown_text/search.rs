@@ -39,6 +39,18 @@ pub(super) fn contains(body: &[u8], secret: &[u8]) -> bool {
         .any(|window| fragments.contains(window))
 }
 
+/// Whether `text` has all of `secret` with other separators, as in a printed list of its bytes.
+pub(super) fn contains_regrouped(text: &[u8], secret: &[u8]) -> bool {
+    let text = alphanumeric(text);
+    let mut unpadded = Zeroizing::new(Vec::with_capacity(secret.len() * "ff, ".len()));
+    let _ = write!(unpadded, "{secret:x?}");
+    let mut forms = encodings(secret)
+        .into_iter()
+        .chain([unpadded])
+        .map(|it| alphanumeric(&it));
+    forms.any(|it| it.len() >= FRAGMENT && memmem::find(&text, &it).is_some())
+}
+
 /// Returns the signature if `secret` is a JWT. Only the signature is searched for: a JWT is useless
 /// without it, and a JWT's header could match the header of an unrelated JWE ciphertext.
 fn jwt_signature(secret: &[u8]) -> Option<&[u8]> {

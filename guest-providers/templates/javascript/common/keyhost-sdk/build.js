@@ -53,6 +53,7 @@ for (const name of ["project.wit", "deps/io/io.wit", "deps/http/http.wit"]) {
   if (!existsSync(file)) continue;
   writeFileSync(file, changeVersion(readFileSync(file, "utf8"), REAL_VERSION, UNKNOWN_VERSION));
 }
+writeFileSync("build/options.js", `export const hasClock = ${!options.includes("--stub-wasi")};\n`);
 
 try {
   execFileSync(program, ["--wit", WIT, "--output", output, ...options], {

@@ -2,6 +2,8 @@
 
 import { write } from "keyhost:plugin/log@0.2.0";
 
+import { hasClock } from "../build/options.js";
+
 // A message that exceeded the log's limit would hide the exception.
 const MAXIMUM_MESSAGE = 10240;
 
@@ -41,6 +43,18 @@ globalThis.console = {
   error: printer("error"),
 };
 
+// The clock's stub would trap without naming a line.
+if (!hasClock) {
+  const realNow = Date.now;
+  Date.now = () => {
+    if (!waiting) throw new Error("this component has no clock");
+    return realNow();
+  };
+  globalThis.Date = new Proxy(Date, {
+    construct: (date, values, target) => Reflect.construct(date, values.length ? values : [date.now()], target),
+  });
+}
+
 /** @type {(error: Error) => never} */
 function crash(error) {
   log("error", String(error));
@@ -66,6 +80,7 @@ export function logged(app, name) {
       return app[name][method](...values);
     } catch (error) {
       if (error instanceof Error) crash(error);
+      if (method === "provide" && !error?.tag) crash(new TypeError(`provide must throw { tag, val }, not ${format(error)}`));
       throw error;
     }
   }

@@ -55,7 +55,7 @@ def call(function: Callable[..., Any], *arguments: Any) -> Any:
         return function(*arguments)
     except Err:
         raise
-    except BaseException as error:
+    except BaseException as error:  # noqa: BLE001 - every exception is logged, and then traps
         log_exception(error)
     finally:
         for output in OUTPUTS:
