@@ -1,4 +1,4 @@
-# Delinea DevOps Secrets Vault.
+# Delinea DevOps Secrets Vault. Keep `path` in `fields`: it selects the key, and keyhost cannot tell.
 key_provider "http_kms" "delinea" {
   wrap_url           = "https://delinea.example/v1/crypto/encrypt"
   unwrap_url         = "https://delinea.example/v1/crypto/decrypt"

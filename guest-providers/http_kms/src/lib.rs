@@ -39,10 +39,10 @@ const PROPERTIES: [(&str, &str); 8] = [
     ("response_object", "The object that encloses the fields of the unwrap response."),
     ("key_id_field", "The field of the unwrap response that names the master key."),
     ("key_id", "The value that key_id_field must have."),
-    ("wrap_object", "The object that encloses the fields of the wrap request."),
-    ("unwrap_object", "The object that encloses the fields of the unwrap request."),
-    ("wrap_media_type", "The Content-Type of the wrap request, if it is not application/json."),
-    ("unwrap_media_type", "The Content-Type of the unwrap request, if it is not application/json."),
+    ("wrap_object", "The object that encloses the fields of the wrap request: Key or encryptRequest."),
+    ("unwrap_object", "The object that encloses the fields of the unwrap request: Key or decryptRequest."),
+    ("wrap_media_type", "The Content-Type of the wrap request: application/json, or IBM Key Protect's."),
+    ("unwrap_media_type", "The Content-Type of the unwrap request: application/json, or IBM Key Protect's."),
 ];
 
 type Fields = BTreeMap<String, String>;
@@ -60,6 +60,7 @@ struct HttpKms {
     fixed_unwrap_fields: Fields,
     integer_fields: Vec<String>,
     key_field: String,
+    response_key_field: String,
     encoding: String,
     symmetric: bool,
 }
@@ -144,12 +145,15 @@ impl Guest for HttpKms {
         let (block, metadata): (Self, Value) = (parse(&attributes)?, parse(&metadata)?);
         let read = |attribute: &str, name: &str| {
             scalar(&metadata[name]).ok_or_else(|| {
-                format!("`{attribute}` needs `{name}`, which is not stored as a string or integer")
+                format!("`{attribute}` needs `{name}`, which is not stored; if you changed the block, undo that")
             })
         };
         let mut request = json!({ "fields": {} });
-        for name in block.stored_fields.keys() {
-            request["fields"][name] = read("stored_fields", name)?;
+        for (name, path) in &block.stored_fields {
+            // The operator may learn only after a rotation that the request needs the version.
+            let is_version = metadata[name].is_null() && *path == block.version_field;
+            request["fields"][name] =
+                read("stored_fields", if is_version { KEY_VERSION } else { name })?;
         }
         if block.has_versioned_url() {
             request["version"] = match read("unwrap_url", KEY_VERSION)? {
@@ -172,6 +176,11 @@ impl HttpKms {
         }
         if self.stored_fields.is_empty() {
             return Err("`stored_fields` must name the field of the wrapped key".to_owned());
+        }
+        if self.response_key_field.contains('.') {
+            return Err(
+                "`response_key_field` is one name; put its object in `response_object`".to_owned(),
+            );
         }
         let has_version_field = !self.version_field.is_empty();
         if has_version_field
@@ -225,7 +234,13 @@ impl HttpKms {
 
     /// The version in a wrap URL that ends in `/versions/N/VERB`.
     fn version_in_url(&self) -> Option<&str> {
-        let mut segments = self.wrap_url.split('?').next()?.rsplit('/').skip(1);
+        let mut segments = self
+            .wrap_url
+            .split('?')
+            .next()?
+            .trim_end_matches('/')
+            .rsplit('/')
+            .skip(1);
         let version = segments.next().filter(|it| it.parse::<u64>().is_ok());
         version.filter(|_| segments.next() == Some("versions"))
     }

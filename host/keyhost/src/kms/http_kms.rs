@@ -45,7 +45,7 @@ pub(super) fn help(error: &Error, is_wrap: bool) -> Option<&'static str> {
         }
         Error::Status(404 | 405, _) => "check `wrap_url`, `unwrap_url` and the key's name",
         Error::Status(400 | 415 | 422, _) if is_wrap => {
-            "check that the key exists, and compare `key_field`, `encoding`, `fields`, `wrap_fields` and `integer_fields` with the service's API reference"
+            "check that the key exists, and compare `wrap_url`, `key_field`, `encoding`, `fields`, `wrap_fields` and `integer_fields` with the service's API reference"
         }
         Error::Status(400 | 415 | 422, _) => {
             "check that the key is enabled and encrypted this data, and that `stored_fields`, `fields` and `fixed_unwrap_fields` have all that the service needs"

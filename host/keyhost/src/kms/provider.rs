@@ -114,7 +114,7 @@ fn require_grant(
 ) -> Result<()> {
     grants.check(protocol).map_err(|cause| {
         if component.is_bundled() {
-            return setup_error(review::unconfirmed(protocol));
+            return setup_error(review::unconfirmed(protocol, Some(cause)));
         }
         ProviderError::Configuration(
             message!(

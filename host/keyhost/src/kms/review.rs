@@ -145,13 +145,13 @@ fn require_confirmation(
 ) -> crate::Result<()> {
     match protocol.unknown_key_field() {
         Some(name) if !confirmed.iter().any(|it| it == name) => {
-            Err(block_error(address, unconfirmed(protocol)))
+            Err(block_error(address, unconfirmed(protocol, None)))
         }
         _ => Ok(()),
     }
 }
 
-pub(super) fn unconfirmed(protocol: &Protocol) -> Error {
+pub(super) fn unconfirmed(protocol: &Protocol, cause: Option<String>) -> Error {
     let name = &protocol.service.key_field;
     let message = message!(
         "sending the data key to {} needs your confirmation",
@@ -162,5 +162,5 @@ pub(super) fn unconfirmed(protocol: &Protocol) -> Error {
         help = "if the service's API reference says that `{name}` holds the plaintext, run `keyhost pin {} --allow-key-field {name}`",
         protocol.component.name()
     );
-    Error::Configuration(message.to_string())
+    Error::Configuration(message.causes(cause.as_slice()).to_string())
 }

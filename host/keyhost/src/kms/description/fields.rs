@@ -72,8 +72,9 @@ pub(crate) fn normalize(name: &str) -> String {
 /// Whether a field or an attribute of this name selects a key. The name `key` does not match,
 /// because such a field may hold the wrapped key. Callers that can rule this out use `selects_key`.
 pub(super) fn names_key(name: &str) -> bool {
-    const ENDINGS: [&str; 8] = [
-        "keyalias", "keyarn", "keyid", "keylabel", "keyname", "keypath", "keyuri", "keyurl",
+    const ENDINGS: [&str; 9] = [
+        "keyalias", "keyarn", "keyguid", "keyid", "keylabel", "keyname", "keypath", "keyuri",
+        "keyurl",
     ];
     let name = normalize(name);
     matches!(&*name, "id" | "kid" | "name") || ENDINGS.iter().any(|end| name.ends_with(end))

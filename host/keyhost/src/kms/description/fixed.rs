@@ -1,8 +1,11 @@
 //! Restricts an unwrap request to the approved key and algorithm, regardless of stored metadata.
 
+use std::fmt;
+
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use keyhost_policy::kms::Service;
+use serde::de::{Deserializer, MapAccess, Visitor};
 use serde_json::{Map, Value};
 
 use super::endpoints::{Endpoints, check_version_text, opposite};
@@ -219,12 +222,30 @@ fn jwe_header(fields: &[(String, String)]) -> Result<Vec<(String, String)>, Erro
         return Ok(Vec::new());
     };
     let json = URL_SAFE_NO_PAD.decode(encoded).unwrap_or_default();
-    let header: Map<String, Value> = serde_json::from_slice(&json)
-        .map_err(|_| Error::Metadata("`protected` is not a JWE header".to_owned()))?;
-    Ok(header
-        .into_iter()
-        .map(|(name, value)| (name, unquoted(&value)))
-        .collect())
+    let mut json = serde_json::Deserializer::from_slice(&json);
+    let members = json
+        .deserialize_map(Members)
+        .and_then(|it| json.end().map(|()| it));
+    members.map_err(|_| Error::Metadata("`protected` is not a JWE header".to_owned()))
+}
+
+/// Reads every member of an object. If a name is repeated, a service may use either value.
+struct Members;
+
+impl<'de> Visitor<'de> for Members {
+    type Value = Vec<(String, String)>;
+
+    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("an object")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
+        let mut members = Vec::new();
+        while let Some((name, value)) = map.next_entry()? {
+            members.push((name, unquoted(&value)));
+        }
+        Ok(members)
+    }
 }
 
 /// Whether a field of this name selects the KMS key. Unlike [`names_key`], this also matches the

@@ -61,7 +61,8 @@ pub(super) fn find(body: &[u8], credentials: &[Secret], hidden: Hidden<'_>) -> O
     let secrets = redactions(credentials.iter().chain(key));
     let masked = matches!(hidden, Hidden::Login).then(|| secrets.sanitize(reason));
     let reason = masked.as_deref().unwrap_or(reason);
-    (!secrets.occur_in(reason.as_bytes())).then(|| secrets.sanitize(&only_words(reason, service)))
+    (!secrets.occur_in(reason.as_bytes()))
+        .then(|| secrets.sanitize(&only_words(reason, service, key)))
 }
 
 /// The reason in a JSON body, or all of a body that is plain text.
@@ -98,26 +99,25 @@ pub(super) fn redactions<'a>(secrets: impl IntoIterator<Item = &'a Secret>) -> R
 
 /// Hides each passage with enough room for a key. A service can encode and group a key in any way, so
 /// this recognizes what is safe instead: ordinary words, and names from the service's description.
-fn only_words(reason: &str, service: &Service) -> String {
-    let fields = service
-        .wrap_fields
-        .iter()
-        .chain(&service.headers)
-        .flat_map(|(name, value)| [name, value]);
-    let public = fields
-        .chain(&service.unwrap_field_names)
-        .chain([&service.wrap_url, &service.encoding]);
-    let public = BTreeSet::from_iter(public.flat_map(|it| parts(it)));
+fn only_words(reason: &str, service: &Service, key: Option<&Secret>) -> String {
+    let description = Value::from_iter(service.attributes()).to_string();
+    let public = BTreeSet::from_iter(parts(&description));
     let words = Vec::from_iter(reason.split_whitespace());
-    let sizes = words.iter().map(|it| opaque_bytes(it, &public));
+    let sizes = words
+        .iter()
+        .map(|it| opaque_bytes(it, &public, key.is_some()));
     let opaque = Vec::from_iter(sizes.enumerate().filter(|it| it.1 > 0));
+    let has_room = |passage: &&[(usize, usize)]| match passage {
+        [(only, _)] if words[*only].len() < MINIMUM_LENGTH => false,
+        _ => passage.iter().map(|it| it.1).sum::<usize>() >= key.map_or(MIN_HIDDEN, Secret::len),
+    };
+    let passages = opaque.chunk_by(|a, b| b.0 - a.0 <= GAP).filter(has_room);
     let (mut shown, mut next) = (Vec::new(), 0);
-    for passage in opaque.chunk_by(|a, b| b.0 - a.0 <= GAP) {
-        if passage.iter().map(|it| it.1).sum::<usize>() >= MIN_HIDDEN {
-            shown.extend(&words[next..passage[0].0]);
-            shown.push("[redacted]");
-            next = passage[passage.len() - 1].0 + 1;
-        }
+    // Two ordinary words in a row stay, because they may be the cause.
+    for run in passages.flat_map(|it| it.chunk_by(|a, b| b.0 - a.0 <= 2)) {
+        shown.extend(&words[next..run[0].0]);
+        shown.push("[redacted]");
+        next = run[run.len() - 1].0 + 1;
     }
     shown.extend(&words[next..]);
     shown.join(" ")
@@ -130,7 +130,7 @@ fn parts(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// How many bytes of a word could be data.
-fn opaque_bytes(word: &str, public: &BTreeSet<&str>) -> usize {
+fn opaque_bytes(word: &str, public: &BTreeSet<&str>, is_key_known: bool) -> usize {
     let (known, others): (Vec<_>, Vec<_>) = parts(word).partition(|it| public.contains(it));
     // The key's own path may have a project number or a version.
     let is_path = word.contains('/') && known.len() > others.len();
@@ -139,7 +139,13 @@ fn opaque_bytes(word: &str, public: &BTreeSet<&str>) -> usize {
         let is_mixed = part.contains(char::is_uppercase) && part.contains(char::is_lowercase);
         part.len() << u8::from(is_mixed)
     };
-    let is_safe = |part: &&str| is_ordinary(part) || is_path && part.parse::<u64>().is_ok();
+    // A known key has been searched for in base64 and hexadecimal, which leaves forms such as `\u00ff`.
+    let is_searched = |part: &str| {
+        is_key_known && part.len() > 5 && part.bytes().all(|it| it.is_ascii_alphanumeric())
+    };
+    let is_safe = |part: &&str| {
+        is_ordinary(part) || is_searched(part) || is_path && part.parse::<u64>().is_ok()
+    };
     others
         .into_iter()
         .filter(|it| !is_safe(it))
@@ -199,7 +205,7 @@ mod tests {
     #[test]
     fn a_key_is_hidden_however_it_is_encoded_and_grouped() {
         let mut random = Random::new(Some(1));
-        for length in [16, 32].repeat(100) {
+        for length in [16, 32].repeat(50) {
             let key = random.bytes(length).expect("seeded");
             let escaped = |escape: fn(u8) -> String| {
                 let shown = |byte: &u8| match byte.is_ascii_graphic() {
@@ -231,11 +237,36 @@ mod tests {
                     forms.push(String::from_utf8(grouped).expect("ASCII"));
                 }
             }
+            let (key, service) = (Secret::new(key), Service::default());
             for text in forms {
-                // A group at either end may look like a word.
-                let shown = only_words(&text, &Service::default()).replace("[redacted]", "");
-                assert!(shown.len() * 2 < text.len(), "{shown} of {text}");
+                for hidden in [Hidden::AnyKey(&service), Hidden::Key(&key, &service)] {
+                    // Some groups look like words.
+                    let shown = reason(&text, hidden)
+                        .unwrap_or_default()
+                        .replace("[redacted]", "");
+                    assert!(shown.len() * 2 < text.len(), "{shown} of {text}");
+                }
             }
+        }
+    }
+
+    #[test]
+    fn an_id_never_hides_the_cause_and_is_shown_if_the_key_is_known() {
+        let (key, service) = (Secret::new(vec![7; 32]), Service::default());
+        let text = "Key 5f0c9a1e-7b3d-4c62-9e84-d21a6b70f3c5 is disabled (code 409)";
+        let shown = reason(text, Hidden::AnyKey(&service));
+        assert_eq!(
+            shown.as_deref(),
+            Some("Key [redacted] is disabled (code [redacted]")
+        );
+        for text in [
+            text,
+            "alg must be one of AES256-GCM, AES128-CBC, RSA-OAEP-256",
+        ] {
+            assert_eq!(
+                reason(text, Hidden::Key(&key, &service)).as_deref(),
+                Some(text)
+            );
         }
     }
 
@@ -247,10 +278,11 @@ mod tests {
             "ciphertext or signature version is disallowed by policy (too old)",
             "InvalidCiphertextException: version 12 of the KMS key is DISABLED",
             "Permission 'cloudkms.cryptoKeyVersions.useToDecrypt' denied (or it may not exist).",
+            "AADSTS7000215: Invalid client secret provided.",
             "Der Schlüssel ist ungültig",
             "密钥不存在，请检查密钥是否正确。",
         ] {
-            assert_eq!(only_words(reason, &Service::default()), reason);
+            assert_eq!(only_words(reason, &Service::default(), None), reason);
         }
     }
 
