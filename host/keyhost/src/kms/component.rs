@@ -88,7 +88,7 @@ impl KmsComponent {
 
     /// Whether the operator wrote the description, and so has to correct it.
     pub(super) fn is_described_by_block(&self) -> bool {
-        self.declared.id == http_kms::ID
+        self.is_bundled && !self.is_trusted
     }
 
     /// The name of the authentication scheme, or of the first one if the component has several.
