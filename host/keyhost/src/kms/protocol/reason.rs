@@ -38,6 +38,9 @@ const LONGEST_WORD: usize = 20;
 /// The ordinary words of fewer than three letters.
 const SHORT_WORDS: &str = "a an as at be by do id if in is it no of on or to";
 
+/// The number of unprintable bytes at which a reason counts as binary data.
+const MIN_RAW_BYTES: usize = 3;
+
 /// What a reason may repeat from the request, besides the credentials.
 #[derive(Clone, Copy)]
 pub(crate) enum Hidden<'a> {
@@ -61,8 +64,10 @@ pub(super) fn find(body: &[u8], credentials: &[Secret], hidden: Hidden<'_>) -> O
     let secrets = redactions(credentials.iter().chain(key));
     let masked = matches!(hidden, Hidden::Login).then(|| secrets.sanitize(reason));
     let reason = masked.as_deref().unwrap_or(reason);
-    (!secrets.occur_in(reason.as_bytes()))
-        .then(|| secrets.sanitize(&only_words(reason, service, key)))
+    if secrets.occur_in(reason.as_bytes()) || has_byte_list(reason) || has_raw_bytes(reason) {
+        return None;
+    }
+    Some(secrets.sanitize(&only_words(reason, service, key)))
 }
 
 /// The reason in a JSON body, or all of a body that is plain text.
@@ -179,6 +184,34 @@ fn is_ordinary(text: &str) -> bool {
     }
 }
 
+/// Whether the text lists enough bytes for a key, as in `[12, 255, …]` or `0c:ff:…`.
+fn has_byte_list(text: &str) -> bool {
+    let is_byte = |word: &str| {
+        let digits = word.trim_start_matches("0x").trim_start_matches('x');
+        digits.len() <= 3 && digits.bytes().all(|byte| byte.is_ascii_hexdigit())
+    };
+    let words = text.split(|c: char| !c.is_ascii_alphanumeric());
+    let words: Vec<_> = words.filter(|word| !word.is_empty()).collect();
+    let mut runs = words.split(|word| !is_byte(word));
+    runs.any(|run| run.len() >= MINIMUM_LENGTH)
+}
+
+/// Whether the text quotes binary data, as in Python's `b'a\xc2,\x0f'`. Most bytes of a key are not
+/// printable, so they appear as escapes, control characters or replacement characters.
+fn has_raw_bytes(text: &str) -> bool {
+    let is_unprintable = |rest: &str, digits: usize, radix| {
+        let value = rest.get(..digits).map(|it| u32::from_str_radix(it, radix));
+        matches!(value, Some(Ok(..0x20 | 0x7f..)))
+    };
+    let escapes = [("\\x", 2, 16), ("\\u", 4, 16), ("\\", 3, 8), ("%", 2, 16)];
+    let escaped = escapes.into_iter().flat_map(|(prefix, digits, radix)| {
+        let rests = text.split(prefix).skip(1);
+        rests.filter(move |rest| is_unprintable(rest, digits, radix))
+    });
+    let is_raw = |c: &char| *c == '\u{fffd}' || (c.is_control() && !c.is_whitespace());
+    escaped.count() + text.chars().filter(is_raw).count() >= MIN_RAW_BYTES
+}
+
 #[cfg(test)]
 mod tests {
     use keyhost_secrets::crypto::random::Random;
@@ -195,11 +228,54 @@ mod tests {
     }
 
     #[test]
-    fn a_reason_is_withheld_if_it_contains_a_key_encoded_twice() {
+    fn a_reason_is_withheld_if_it_contains_a_key_encoded_twice_or_listed_as_bytes() {
         let key = Secret::new((200..232).collect());
         let twice = encode(&encode(&key, Encoding::Base64), Encoding::Base64);
         let twice = str::from_utf8(twice.expose()).expect("ASCII");
         assert_eq!(reason(twice, Hidden::Key(&key, &Service::default())), None);
+        let bytes = key.expose();
+        for list in [
+            format!("{bytes:?}"),
+            format!("{bytes:#04x?}"),
+            format!("{bytes:02X?}").replace(", ", ":"),
+        ] {
+            assert_eq!(
+                reason(&list, Hidden::AnyKey(&Service::default())),
+                None,
+                "{list}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_reason_that_quotes_raw_bytes_is_withheld() {
+        let service = Service::default();
+        let shown = |reason: &str| {
+            let body = json!({ "message": reason }).to_string();
+            find(body.as_bytes(), &[], Hidden::AnyKey(&service))
+        };
+        let mut random = Random::new(Some(1));
+        for _ in 0..200 {
+            let key = random.bytes(32).expect("seeded");
+            let escaped = |escape: fn(u8) -> String| {
+                let shown = |byte: &u8| match byte.is_ascii_graphic() {
+                    true => char::from(*byte).to_string(),
+                    false => escape(*byte),
+                };
+                String::from_iter(key.iter().map(shown))
+            };
+            for text in [
+                key.escape_ascii().to_string(),
+                escaped(|byte| format!("\\{byte:03o}")),
+                escaped(|byte| format!("\\u{byte:04x}")),
+                escaped(|byte| format!("%{byte:02X}")),
+                String::from_utf8_lossy(&key).into_owned(),
+            ] {
+                assert_eq!(shown(&format!("cannot decode {text}")), None);
+            }
+        }
+        let reason = r"no key a%2Fb%2Fc%2Fd in C:\users\xavier, 100% déjà vu";
+        assert!(shown(reason).is_some());
     }
 
     #[test]
