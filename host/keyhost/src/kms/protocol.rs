@@ -97,7 +97,7 @@ impl Protocol {
         let body = body::wrap(&self.service, &encoding::encode(&key, self.encoding));
         let response = transport
             .post(self.destination(), &body)?
-            .for_component(&key, &self.service)?;
+            .for_component(&key)?;
         let interface = interface::of(&self.component);
         let result = match interface.metadata(&self.component, &self.given, &response) {
             Err(CallError::Guest { message, .. }) => return Err(Error::Response(message)),

@@ -25,12 +25,11 @@ const REASONS: [&str; 11] = [
     "/reason",
 ];
 
-/// The number of bytes outside ordinary words from which a passage is hidden. The shortest key has 22
-/// in base64, but some of them may form words by chance.
+/// The number of bytes outside ordinary words from which a text could hold a key. The shortest key has
+/// 22 in base64, but some of them may form words by chance.
 const MIN_HIDDEN: usize = 12;
 
-/// The number of ordinary words in a row that ends a passage.
-const GAP: usize = 4;
+const REDACTED: &str = "[redacted]";
 
 /// The length of the longest ordinary word.
 const LONGEST_WORD: usize = 20;
@@ -45,7 +44,7 @@ const MIN_RAW_BYTES: usize = 3;
 #[derive(Clone, Copy)]
 pub(crate) enum Hidden<'a> {
     /// The key of a wrap request.
-    Key(&'a Secret, &'a Service),
+    Key(&'a Secret),
     /// For an unwrap request, the host does not know the key yet.
     AnyKey(&'a Service),
     /// Every value of a login counts as a credential, even an ordinary word such as a role's name.
@@ -57,7 +56,7 @@ pub(crate) enum Hidden<'a> {
 pub(super) fn find(body: &[u8], credentials: &[Secret], hidden: Hidden<'_>) -> Option<String> {
     let reason = &text(body)?;
     let (key, service) = match hidden {
-        Hidden::Key(key, service) => (Some(key), service),
+        Hidden::Key(key) => (Some(key), &Service::default()),
         Hidden::AnyKey(service) => (None, service),
         Hidden::Login => (None, &Service::default()),
     };
@@ -67,7 +66,11 @@ pub(super) fn find(body: &[u8], credentials: &[Secret], hidden: Hidden<'_>) -> O
     if secrets.occur_in(reason.as_bytes()) || has_byte_list(reason) || has_raw_bytes(reason) {
         return None;
     }
-    Some(secrets.sanitize(&only_words(reason, service, key)))
+    let words = Vec::from_iter(reason.split_whitespace());
+    Some(secrets.sanitize(&match key {
+        Some(_) => words.join(" "),
+        None => safe_beginning(&words, service)?,
+    }))
 }
 
 /// The reason in a JSON body, or all of a body that is plain text.
@@ -102,30 +105,32 @@ pub(super) fn redactions<'a>(secrets: impl IntoIterator<Item = &'a Secret>) -> R
     redactions
 }
 
-/// Hides each passage with enough room for a key. A service can encode and group a key in any way, so
-/// this recognizes what is safe instead: ordinary words, and names from the service's description.
-fn only_words(reason: &str, service: &Service, key: Option<&Secret>) -> String {
+/// The first clauses of a reason, for as long as they have no room for a key. A service can encode and
+/// group a key in any way, so this recognizes what is safe instead: ordinary words, and names from the
+/// service's description. Some groups of a key look like words, so a clause is never shown in part.
+fn safe_beginning(words: &[&str], service: &Service) -> Option<String> {
     let description = Value::from_iter(service.attributes()).to_string();
     let public = BTreeSet::from_iter(parts(&description));
-    let words = Vec::from_iter(reason.split_whitespace());
-    let sizes = words
-        .iter()
-        .map(|it| opaque_bytes(it, &public, key.is_some()));
-    let opaque = Vec::from_iter(sizes.enumerate().filter(|it| it.1 > 0));
-    let has_room = |passage: &&[(usize, usize)]| match passage {
-        [(only, _)] if words[*only].len() < MINIMUM_LENGTH => false,
-        _ => passage.iter().map(|it| it.1).sum::<usize>() >= key.map_or(MIN_HIDDEN, Secret::len),
-    };
-    let passages = opaque.chunk_by(|a, b| b.0 - a.0 <= GAP).filter(has_room);
-    let (mut shown, mut next) = (Vec::new(), 0);
-    // Two ordinary words in a row stay, because they may be the cause.
-    for run in passages.flat_map(|it| it.chunk_by(|a, b| b.0 - a.0 <= 2)) {
-        shown.extend(&words[next..run[0].0]);
-        shown.push("[redacted]");
-        next = run[run.len() - 1].0 + 1;
+    let (mut shown, mut opaque) = (Vec::new(), Vec::new());
+    for clause in words.split_inclusive(|it| it.ends_with(['.', ':'])) {
+        // A key's ID often precedes the cause.
+        let clause = clause
+            .iter()
+            .map(|it| if is_uuid(it) { REDACTED } else { it });
+        let sizes = clause.clone().map(|it| (it, opaque_bytes(it, &public)));
+        opaque.extend(sizes.filter(|it| it.1 > 0));
+        let is_one_code = matches!(opaque[..], [(only, _)] if only.len() < MINIMUM_LENGTH);
+        if !is_one_code && opaque.iter().map(|it| it.1).sum::<usize>() >= MIN_HIDDEN {
+            return (!shown.is_empty()).then(|| format!("{} {REDACTED}", shown.join(" ")));
+        }
+        shown.extend(clause);
     }
-    shown.extend(&words[next..]);
-    shown.join(" ")
+    Some(shown.join(" "))
+}
+
+fn is_uuid(word: &str) -> bool {
+    let is_hex = |part: &str| part.bytes().all(|it| it.is_ascii_hexdigit());
+    parts(word).map(str::len).eq([8, 4, 4, 4, 12]) && parts(word).all(is_hex)
 }
 
 fn parts(text: &str) -> impl Iterator<Item = &str> {
@@ -135,7 +140,7 @@ fn parts(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// How many bytes of a word could be data.
-fn opaque_bytes(word: &str, public: &BTreeSet<&str>, is_key_known: bool) -> usize {
+fn opaque_bytes(word: &str, public: &BTreeSet<&str>) -> usize {
     let (known, others): (Vec<_>, Vec<_>) = parts(word).partition(|it| public.contains(it));
     // The key's own path may have a project number or a version.
     let is_path = word.contains('/') && known.len() > others.len();
@@ -144,13 +149,7 @@ fn opaque_bytes(word: &str, public: &BTreeSet<&str>, is_key_known: bool) -> usiz
         let is_mixed = part.contains(char::is_uppercase) && part.contains(char::is_lowercase);
         part.len() << u8::from(is_mixed)
     };
-    // A known key has been searched for in base64 and hexadecimal, which leaves forms such as `\u00ff`.
-    let is_searched = |part: &str| {
-        is_key_known && part.len() > 5 && part.bytes().all(|it| it.is_ascii_alphanumeric())
-    };
-    let is_safe = |part: &&str| {
-        is_ordinary(part) || is_searched(part) || is_path && part.parse::<u64>().is_ok()
-    };
+    let is_safe = |part: &&str| is_ordinary(part) || is_path && part.parse::<u64>().is_ok();
     others
         .into_iter()
         .filter(|it| !is_safe(it))
@@ -232,7 +231,7 @@ mod tests {
         let key = Secret::new((200..232).collect());
         let twice = encode(&encode(&key, Encoding::Base64), Encoding::Base64);
         let twice = str::from_utf8(twice.expose()).expect("ASCII");
-        assert_eq!(reason(twice, Hidden::Key(&key, &Service::default())), None);
+        assert_eq!(reason(twice, Hidden::Key(&key)), None);
         let bytes = key.expose();
         for list in [
             format!("{bytes:?}"),
@@ -275,7 +274,7 @@ mod tests {
             }
         }
         let reason = r"no key a%2Fb%2Fc%2Fd in C:\users\xavier, 100% déjà vu";
-        assert!(shown(reason).is_some());
+        assert!(!has_raw_bytes(reason));
     }
 
     #[test]
@@ -315,34 +314,36 @@ mod tests {
             }
             let (key, service) = (Secret::new(key), Service::default());
             for text in forms {
-                for hidden in [Hidden::AnyKey(&service), Hidden::Key(&key, &service)] {
-                    // Some groups look like words.
-                    let shown = reason(&text, hidden)
-                        .unwrap_or_default()
-                        .replace("[redacted]", "");
-                    assert!(shown.len() * 2 < text.len(), "{shown} of {text}");
+                for hidden in [Hidden::AnyKey(&service), Hidden::Key(&key)] {
+                    let shown = reason(&format!("cannot decrypt: got {text}"), hidden);
+                    let is_hidden = shown
+                        .as_ref()
+                        .is_none_or(|it| it == "cannot decrypt: [redacted]");
+                    assert!(is_hidden, "{shown:?} of {text}");
                 }
             }
         }
     }
 
     #[test]
-    fn an_id_never_hides_the_cause_and_is_shown_if_the_key_is_known() {
+    fn a_uuid_does_not_hide_the_cause_and_is_shown_if_the_key_is_known() {
         let (key, service) = (Secret::new(vec![7; 32]), Service::default());
         let text = "Key 5f0c9a1e-7b3d-4c62-9e84-d21a6b70f3c5 is disabled (code 409)";
         let shown = reason(text, Hidden::AnyKey(&service));
         assert_eq!(
             shown.as_deref(),
-            Some("Key [redacted] is disabled (code [redacted]")
+            Some("Key [redacted] is disabled (code 409)")
+        );
+        let login = "AADSTS7000215: Invalid secret for app '5f0c9a1e-7b3d-4c62-9e84-d21a6b70f3c5'. Timestamp: 2026-01-02 03:04:05Z";
+        assert_eq!(
+            reason(login, Hidden::Login).as_deref(),
+            Some("AADSTS7000215: Invalid secret for app [redacted] Timestamp: [redacted]")
         );
         for text in [
             text,
             "alg must be one of AES256-GCM, AES128-CBC, RSA-OAEP-256",
         ] {
-            assert_eq!(
-                reason(text, Hidden::Key(&key, &service)).as_deref(),
-                Some(text)
-            );
+            assert_eq!(reason(text, Hidden::Key(&key)).as_deref(), Some(text));
         }
     }
 
@@ -358,7 +359,10 @@ mod tests {
             "Der Schlüssel ist ungültig",
             "密钥不存在，请检查密钥是否正确。",
         ] {
-            assert_eq!(only_words(reason, &Service::default(), None), reason);
+            assert_eq!(
+                self::reason(reason, Hidden::AnyKey(&Service::default())).as_deref(),
+                Some(reason)
+            );
         }
     }
 
@@ -372,19 +376,11 @@ mod tests {
         let encoded = str::from_utf8(encoded.expose()).expect("ASCII");
         let (service, echo) = (Service::default(), format!("bad key {encoded}"));
         for (body, hidden, expected) in [
-            (
-                "no such\nkey\n",
-                Hidden::Key(&key, &service),
-                Some("no such key"),
-            ),
-            (
-                r#""no such key""#,
-                Hidden::Key(&key, &service),
-                Some("no such key"),
-            ),
-            (&*echo, Hidden::Key(&key, &service), None),
-            (&*echo, Hidden::AnyKey(&service), Some("bad key [redacted]")),
-            ("bad token swordfish", Hidden::Key(&key, &service), None),
+            ("no such\nkey\n", Hidden::Key(&key), Some("no such key")),
+            (r#""no such key""#, Hidden::Key(&key), Some("no such key")),
+            (&*echo, Hidden::Key(&key), None),
+            (&*echo, Hidden::AnyKey(&service), None),
+            ("bad token swordfish", Hidden::Key(&key), None),
             ("bad swordfish", Hidden::Login, Some("bad [redacted]")),
             (" \n", Hidden::Login, None),
             ("<html>Bad Gateway</html>", Hidden::Login, None),
@@ -405,6 +401,6 @@ mod tests {
         assert_eq!(reason(&message, Hidden::AnyKey(&service)), Some(message));
         let message = format!("{name}/ZXhhbXBsZSBrZXkgb2YgMjQ is not enabled");
         let hidden = reason(&message, Hidden::AnyKey(&service));
-        assert_eq!(hidden.as_deref(), Some("[redacted] is not enabled"));
+        assert_eq!(hidden, None);
     }
 }

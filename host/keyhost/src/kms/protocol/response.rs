@@ -41,8 +41,8 @@ impl Response {
 
     /// Returns the body of a successful wrap response, for the component to read. Fails if the body
     /// contains the data key or a credential.
-    pub(crate) fn for_component(&self, key: &Secret, service: &Service) -> Result<String, Error> {
-        let body = serde_json::from_slice::<Map<_, _>>(self.success(Hidden::Key(key, service))?);
+    pub(crate) fn for_component(&self, key: &Secret) -> Result<String, Error> {
+        let body = serde_json::from_slice::<Map<_, _>>(self.success(Hidden::Key(key))?);
         let text = Value::from(body.map_err(|_| not_an_object())?).to_string();
         let echoes =
             |credential: &Secret| echoes_credential(&text, credential.expose().trim_ascii());
@@ -160,7 +160,7 @@ pub fn parse_all(body: &[u8], key: &Secret, token: &Secret) -> String {
         service.response_key_field = name.map(str::to_owned);
         let response = Response::new(status, body.into(), vec![token.clone()]);
         visible += &response
-            .for_component(key, &service)
+            .for_component(key)
             .unwrap_or_else(|error| error.to_string());
         for key_id in [None, Some(("kid".to_owned(), "k".to_owned()))] {
             service.key_id = key_id;

@@ -47,9 +47,7 @@ fn a_ciphertext_that_resembles_the_token_is_not_an_echo() {
         let body = format!(r#"{{"ciphertext":"{ciphertext}"}}"#);
         let response = Response::new(200, body.clone().into(), vec![token.into()]);
         assert_eq!(
-            response
-                .for_component(&Secret::new(vec![7; 32]), &Service::default())
-                .ok(),
+            response.for_component(&Secret::new(vec![7; 32])).ok(),
             Some(body)
         );
     }
@@ -75,7 +73,7 @@ fn a_short_credential_counts_as_echoed_only_as_the_last_word_of_a_json_string() 
     ] {
         let body = body.replace('@', token);
         let response = Response::new(200, body.clone().into(), vec![token.to_owned().into()]);
-        let result = response.for_component(&Secret::new(vec![7; 32]), &Service::default());
+        let result = response.for_component(&Secret::new(vec![7; 32]));
         assert_eq!(result.is_err(), is_echo, "{body}");
     }
 }
@@ -111,7 +109,7 @@ fn a_response_has_at_most_256_kib() {
     for (size, is_accepted) in [(256 << 10, true), ((256 << 10) + 1, false)] {
         let body = " ".repeat(size - 2) + "{}";
         let response = Response::new(200, body.into(), Vec::new());
-        let result = response.for_component(&Secret::new(vec![7; 32]), &Service::default());
+        let result = response.for_component(&Secret::new(vec![7; 32]));
         assert_eq!(result.is_ok(), is_accepted, "{size}");
     }
 }
