@@ -5,7 +5,6 @@ use keyhost_config::components::{ComponentConfig, ComponentEditor};
 use keyhost_config::module::own_file;
 use keyhost_config::pin::pinned;
 use keyhost_policy::grants::Grants;
-use keyhost_policy::kind::PluginKind;
 use keyhost_sandbox::plugins::component::Component;
 
 use crate::cli::{Global, Pin};
@@ -27,9 +26,7 @@ pub(crate) fn run(global: &Global, command: &Pin) -> anyhow::Result<()> {
     for configured in config.chosen_components(&command.components)? {
         let name = &configured.name;
         let needs_pin = configured.official.is_none() || configured.sha256.is_some();
-        // Its blocks may have a key field to confirm.
-        let mut blocks = config.addresses(PluginKind::KeyProvider);
-        let needs_review = name == "http_kms" && blocks.any(|it| it.kind() == name);
+        let needs_review = Review::concerns_bundled(&config, name);
         if !needs_pin && !needs_review && command.components.is_empty() {
             continue;
         }

@@ -4,11 +4,12 @@ use keyhost_config::Config;
 use keyhost_config::reference::Address;
 use keyhost_policy::kind::PluginKind;
 use keyhost_policy::kms::Service;
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use super::component::KmsComponent;
 use super::description::fields::unquoted;
 use super::description::fixed::keys_in_body;
+use super::error::Error;
 use super::http_kms;
 use super::protocol::Protocol;
 use super::provider::block_error;
@@ -28,8 +29,8 @@ pub(super) fn configure(
     component: &KmsComponent,
 ) -> crate::Result<Protocol> {
     let attributes = config.decode_plain(address, &component.descriptor())?;
-    let protocol = component.configure(&attributes);
-    protocol.map_err(|error| block_error(address, http_kms::for_operator(component, error)))
+    let protocol = BlockAttributes::of(config, address).configure(component, &attributes);
+    protocol.map_err(|error| block_error(address, error))
 }
 
 /// The attributes that a block sets, and whether each is a constant.
@@ -44,6 +45,23 @@ impl BlockAttributes {
             address: address.clone(),
             attributes: config.written_attributes(address),
         }
+    }
+
+    /// Describes the block's requests, given the values of its attributes.
+    pub(super) fn configure(
+        &self,
+        component: &KmsComponent,
+        values: &Map<String, Value>,
+    ) -> Result<Protocol, Error> {
+        let protocol = component.configure(values);
+        match component.is_described_by_block() {
+            true => http_kms::check_final_slash(protocol.map_err(http_kms::for_operator)?, self),
+            false => protocol,
+        }
+    }
+
+    pub(super) fn is_constant(&self, name: &str) -> bool {
+        self.attributes.contains(&(name.to_owned(), true))
     }
 
     /// The grant that approves exactly these requests for this block. It records only the

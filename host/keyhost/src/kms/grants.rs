@@ -17,7 +17,7 @@ use super::protocol::Protocol;
 
 /// A component's grants, and the subset that one block may use.
 pub(crate) struct BlockGrants {
-    attributes: BlockAttributes,
+    pub(super) attributes: BlockAttributes,
     all: Vec<Service>,
     /// The grants that do not belong to another block.
     own: Vec<Service>,

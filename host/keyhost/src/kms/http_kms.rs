@@ -1,18 +1,34 @@
 //! What the host knows about `http_kms`: its operator writes the description, so advice names the
 //! attributes to correct instead of the component's author.
 
-use keyhost_secrets::message::Explain;
+use keyhost_secrets::message::{Explain, message};
 use serde_json::{Map, Value};
 
-use super::component::KmsComponent;
+use super::block::BlockAttributes;
 use super::description::HEADERS;
 use super::error::{Error, Rule};
+use super::protocol::Protocol;
 
 pub(super) const ID: &str = "http_kms";
 
+/// Refuses `/encrypt/${var.name}` with an empty name, which a service might take for its default key.
+pub(super) fn check_final_slash(
+    protocol: Protocol,
+    block: &BlockAttributes,
+) -> Result<Protocol, Error> {
+    if !protocol.endpoints.wrap.path().ends_with('/') || block.is_constant("wrap_url") {
+        return Ok(protocol);
+    }
+    let message = message!(
+        "`wrap_url` ends in a slash, which may come from an empty variable",
+        help = "set the variable; if the service needs the slash, write the URL as a literal string in the file, and select the server with `endpoint_override`"
+    );
+    Err(Error::Configuration(message.to_string()))
+}
+
 /// Adds advice to a description's violation of a rule.
-pub(super) fn for_operator(component: &KmsComponent, error: Error) -> Error {
-    let (Error::Violation(rule, text), true) = (&error, component.is_described_by_block()) else {
+pub(super) fn for_operator(error: Error) -> Error {
+    let Error::Violation(rule, text) = &error else {
         return error;
     };
     let attributes = match rule {
@@ -62,7 +78,7 @@ pub(super) fn help(error: &Error, is_wrap: bool) -> Option<&'static str> {
         Error::Violation(Rule::FixedFields, _) => {
             "if other `fields` or `wrap_fields` encrypted this data, add a block with them as a fallback; otherwise the file was modified"
         }
-        Error::Component(_) | Error::Violation(..) if !is_wrap => {
+        Error::Component(_) | Error::Metadata(_) | Error::Violation(..) if !is_wrap => {
             "restore the file if it was modified; otherwise check `stored_fields` and `version_field`"
         }
         _ => return None,

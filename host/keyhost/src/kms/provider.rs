@@ -4,7 +4,7 @@ use keyhost_config::Config;
 use keyhost_config::reference::Address;
 use keyhost_native::{Error as ProviderError, KeyProvider, NewKey, Result, Settings};
 use keyhost_sandbox::plugins::error::CallError;
-use keyhost_secrets::message::{Explain, message};
+use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::secret::Secret;
 
 use super::component::KmsComponent;
@@ -48,9 +48,8 @@ fn configure(
     grants: &BlockGrants,
     settings: &Settings,
 ) -> Result<Box<dyn KeyProvider>> {
-    let mut protocol = component
-        .configure(&settings.attributes)
-        .map_err(|error| setup_error(http_kms::for_operator(component, error)))?;
+    let protocol = grants.attributes.configure(component, &settings.attributes);
+    let mut protocol = protocol.map_err(setup_error)?;
     if component.needs_grant(&protocol) {
         require_grant(component, &protocol, grants)?;
         grants.approve_earlier_values(&mut protocol);
@@ -163,9 +162,13 @@ impl KmsProvider {
         error: Error,
         others: &[String],
     ) -> ProviderError {
+        let own =
+            http_kms::help(&error, operation == "wrap").filter(|_| self.is_described_by_block);
         let help = match error {
             Error::Configuration(message) => return ProviderError::Configuration(message),
-            Error::Metadata(message) => return ProviderError::Metadata(message),
+            Error::Metadata(text) => {
+                return ProviderError::Metadata(Message::parse(&text).or_help(own).to_string());
+            }
             Error::Status(300..=399, _) => {
                 "keyhost does not follow redirects; configure the final address"
             }
@@ -199,8 +202,7 @@ impl KmsProvider {
                 "restore the file if it was modified; otherwise report this to the component's author"
             }
         };
-        let own = http_kms::help(&error, operation == "wrap");
-        let help = own.filter(|_| self.is_described_by_block).unwrap_or(help);
+        let help = own.unwrap_or(help);
         let identity = self.transport.identity();
         let message = message!("cannot {operation} the data key with {url}", cause = error);
         let message = message

@@ -17,6 +17,7 @@ use super::component::KmsComponent;
 use super::credentials::login;
 use super::error::{Error, Rule};
 use super::grants::{self, BlockGrants};
+use super::http_kms;
 use super::protocol::Protocol;
 use super::provider::block_error;
 
@@ -31,6 +32,12 @@ pub struct Review {
 }
 
 impl Review {
+    /// Whether a bundled component has blocks that may need a grant, for a key field to confirm.
+    #[doc(hidden)]
+    pub fn concerns_bundled(config: &Config, name: &str) -> bool {
+        name == http_kms::ID && block::addresses(config, name).next().is_some()
+    }
+
     /// Reviews every block that uses this KMS component. Reads no secret and sends no request.
     ///
     /// Fails if a new grant would put the data key into a field that keyhost does not know.

@@ -28,9 +28,22 @@ impl Row {
     }
 }
 
-/// Lists a block's requests, and marks with `^` each URL segment and field value that
-/// did not come from the operator. A default counts as the component's choice.
+/// Lists a block's requests, with warnings.
 pub(super) fn review(component: &KmsComponent, protocol: &Protocol) -> String {
+    let mut text = match component.is_described_by_block() {
+        true => rows(protocol).iter().map(Row::text).collect(),
+        false => compare_with_attributes(component, protocol),
+    };
+    if let Some(name) = protocol.unknown_key_field() {
+        text +=
+            &format!("  warning: keyhost does not know `{name}`; the service must not log it\n");
+    }
+    text
+}
+
+/// Marks with `^` each URL segment and field value that did not come from the operator, and reports
+/// ignored attributes. A default counts as the component's choice.
+fn compare_with_attributes(component: &KmsComponent, protocol: &Protocol) -> String {
     let mut chosen = protocol.given.attributes.clone();
     chosen.retain(|name, value| !component.is_default(name, value));
     let mut known = BTreeSet::new();
@@ -49,11 +62,6 @@ pub(super) fn review(component: &KmsComponent, protocol: &Protocol) -> String {
         }
     }
     text += "  ^ marks what the component chose; the rest comes from your attributes\n";
-    if !key_field::is_known(&protocol.service) {
-        let name = &protocol.service.key_field;
-        text +=
-            &format!("  warning: keyhost does not know `{name}`; the service must not log it\n");
-    }
     for name in chosen.keys() {
         if component.reaches_request(&protocol.given.attributes, name, &[], None) == Some(false) {
             text += &format!(
