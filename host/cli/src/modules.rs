@@ -89,7 +89,7 @@ pub(crate) fn select<'a>(
     encryption: Encryption,
     migration: Migration,
 ) -> anyhow::Result<Inventory<'a>> {
-    let mut inventory = inventory(global, encryption, migration)?;
+    let mut inventory = inventory(global, encryption, migration)?.jobs(arguments.jobs);
     if let Some(program) = &arguments.tofu {
         inventory = inventory.program(program);
     }

@@ -14,10 +14,12 @@ mod discovery;
 mod evidence;
 mod locate;
 mod scan;
+mod units;
 mod visit;
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
+use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 
 use keyhost_config::inputs::Inputs;
@@ -61,6 +63,7 @@ pub struct Inventory<'a> {
     key_versions: CurrentVersions,
     /// Limits the inventory to the states of this team key file.
     key_file: Option<PathBuf>,
+    jobs: NonZeroUsize,
 }
 
 type Factory<'a> = dyn Fn(&Path, Inputs) -> Result<Options> + 'a;
@@ -137,7 +140,16 @@ impl<'a> Inventory<'a> {
             servers: Vec::new(),
             key_versions: CurrentVersions::default(),
             key_file: None,
+            jobs: NonZeroUsize::MIN,
         }
+    }
+
+    /// Lets [`Inventory::scan`] evaluate this many independent Terragrunt units at once.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn jobs(mut self, jobs: NonZeroUsize) -> Self {
+        self.jobs = jobs;
+        self
     }
 
     /// Skips the states that are not configured for this team key file.

@@ -60,7 +60,7 @@ pub(super) fn unit(
     runner: &Runner<'_>,
     candidate: &Candidate,
     rendered: &Rendered,
-    outputs: &mut Outputs,
+    outputs: &Outputs,
 ) -> Result<Located> {
     let (working, launch) = candidate.terragrunt(runner).prepare(rendered, outputs)?;
     let evidence = Evidence {
@@ -117,7 +117,7 @@ impl<'a> Module<'a> {
             source,
         };
         let located = if candidate.listing.is_unit() {
-            let outputs = &mut Outputs::default();
+            let outputs = &Outputs::default();
             let rendered = candidate.terragrunt(&runner).render(outputs)?;
             unit(
                 &runner,

@@ -8,6 +8,7 @@ use keyhost_config::module_values::encryption_variables;
 
 use super::discovery::{Candidate, Found, search};
 use super::locate::{self, Located};
+use super::units::{self, Evaluated};
 use super::users::{SelectedFile, Use};
 use super::{Entry, Gap, Inventory, Location, Skipped, Verdict};
 use crate::error::Result;
@@ -125,13 +126,18 @@ impl Inventory<'_> {
         let parents: BTreeSet<_> = parents.map(Path::to_owned).collect();
         let (mut verdicts, mut has_root) = (BTreeMap::new(), false);
         let skipped = |reason| Ok(Judged::from(Verdict::Skipped(reason)));
+        let identify = |it: &Candidate| match it.listing.is_unit() {
+            true => it.logical_path(&lookup.environment),
+            false => it.source.clone(),
+        };
         // Terragrunt units come first, because a module that only serves as a unit's source is
         // skipped.
+        let new = units
+            .iter()
+            .filter_map(|(path, it)| Some((path, it.candidate()?)));
+        let new = new.filter(|(_, it)| !progress.listed.contains(&identify(it)));
+        let mut evaluated = self.units(top, new.collect(), &parents, progress);
         for (path, found) in units.into_iter().chain(others) {
-            let identify = |it: &Candidate| match it.listing.is_unit() {
-                true => it.logical_path(&lookup.environment),
-                false => it.source.clone(),
-            };
             let source = found.candidate().map(identify);
             let result = match found {
                 Found::Skipped(reason) => skipped(reason),
@@ -139,9 +145,7 @@ impl Inventory<'_> {
                 Found::Directory(it) if progress.listed.contains(&identify(&it)) => {
                     Ok(Judged::default())
                 }
-                Found::Directory(it) if it.listing.is_unit() => {
-                    self.unit(&path, &it, parents.contains(&path), progress)
-                }
+                Found::Directory(_) if let Some(judged) = evaluated.remove(&path) => judged,
                 Found::Directory(it) if !it.listing.is_module() => {
                     if parents.contains(&path) || !it.declared.locations.is_empty() {
                         continue;
@@ -192,26 +196,38 @@ impl Inventory<'_> {
         Ok(self.covered(server, located))
     }
 
-    fn unit(
+    /// Judges the units that no earlier search has listed.
+    fn units(
         &mut self,
-        path: &Path,
-        candidate: &Candidate,
-        has_units_below: bool,
+        top: &Path,
+        candidates: Vec<(&PathBuf, &Candidate)>,
+        parents: &BTreeSet<PathBuf>,
         progress: &mut Progress,
-    ) -> Result<Judged> {
-        let server = self.server(path)?;
-        let runner = self.runner(server);
-        let terragrunt = candidate.terragrunt(&runner);
-        let is_own_unit = candidate.listing.is_module() || !candidate.declared.locations.is_empty();
-        if has_units_below && !is_own_unit && terragrunt.is_included()? {
-            return Ok(Verdict::Skipped(Skipped::Included).into());
+    ) -> BTreeMap<PathBuf, Result<Judged>> {
+        let (mut judged, mut served) = (BTreeMap::new(), Vec::new());
+        for (path, candidate) in candidates {
+            match self.server(path) {
+                Ok(server) => served.push((path, candidate, server)),
+                Err(error) => drop(judged.insert(path.clone(), Err(error))),
+            }
         }
-        let Some(rendered) = terragrunt.render(&mut progress.outputs)? else {
-            return Ok(Verdict::Skipped(Skipped::Template).into());
-        };
-        progress.sources.extend(rendered.source.clone());
-        let located = locate::unit(&runner, candidate, &rendered, &mut progress.outputs)?;
-        Ok(self.covered(server, located))
+        let units = Vec::from_iter(served.iter().map(|&(path, candidate, server)| units::Unit {
+            runner: self.runner(server),
+            candidate,
+            has_units_below: parents.contains(path),
+        }));
+        let results = units::evaluate(top, &units, self.jobs, &progress.outputs);
+        for ((path, _, server), result) in served.into_iter().zip(results) {
+            let result = result.and_then(|evaluated| match evaluated {
+                Evaluated::Skipped(reason) => Ok(Verdict::Skipped(reason).into()),
+                Evaluated::Rendered { source, located } => {
+                    progress.sources.extend(source);
+                    Ok(self.covered(server, (*located)?))
+                }
+            });
+            judged.insert(path.clone(), result);
+        }
+        judged
     }
 
     /// Returns a verdict for each location. A location is covered only if its configuration can be

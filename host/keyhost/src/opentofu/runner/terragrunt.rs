@@ -9,6 +9,7 @@ use std::ffi::{OsStr, OsString};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::sync::Mutex;
 
 use keyhost_config::Context;
 use keyhost_config::states::Declaration;
@@ -16,6 +17,7 @@ use keyhost_secrets::file;
 use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text::sanitize;
 use memchr::memmem;
+use serde::Deserialize;
 use serde_json::Value;
 
 use super::error::TofuError;
@@ -25,6 +27,7 @@ use super::process::{self, Finished};
 use super::relay::{Call, FINAL_CALL, PROGRAM, Relay};
 use super::{Launch, Runner};
 use crate::error::{Error, Result, failure};
+use crate::keys::cache::lock;
 use crate::opentofu::agent::protocol::Payload;
 use crate::opentofu::encryption::Access;
 use crate::opentofu::paths::{canonical, shown};
@@ -50,7 +53,12 @@ const IGNORED_SETTINGS: [&str; 10] = [
     "WORKING_DIR",
 ];
 
+const FIND: [&str; 4] = ["find", "--json", "--include", "--no-filters-file"];
+
 const MAXIMUM_LINES: usize = 4;
+
+/// The size limit for the Terragrunt files that keyhost reads.
+pub(crate) const MAXIMUM_FILE: usize = 16 << 20;
 
 /// Runs Terragrunt commands in one directory.
 pub(crate) struct Terragrunt<'a> {
@@ -66,6 +74,16 @@ pub(crate) struct Rendered {
     pub(crate) source: Option<PathBuf>,
     program: OsString,
     bucket: Option<Value>,
+}
+
+/// A unit in the output of `terragrunt find`. Its paths are relative to the searched directory.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Listed {
+    pub(crate) path: PathBuf,
+    pub(crate) include: BTreeMap<String, PathBuf>,
+    pub(crate) dependencies: Vec<PathBuf>,
+    pub(crate) reading: Vec<PathBuf>,
 }
 
 /// How Terragrunt is run when a stand-in for `tofu` relays its calls to keyhost.
@@ -111,15 +129,8 @@ impl<'a> Terragrunt<'a> {
 
     /// Whether a unit below this directory includes this directory's `terragrunt.hcl`.
     pub(crate) fn is_included(&self) -> Result<bool> {
-        let mut command = self.command(&["find", "--json", "--include", "--no-filters-file"])?;
-        let finished = process::run(&mut command, Stdio::piped())?;
-        let units = json(&finished)
-            .ok_or_else(|| self.error(&finished, "Terragrunt failed to list the units"))?;
-        let includes = units.as_array().into_iter().flatten();
-        let includes = includes.filter_map(|unit| unit["include"].as_object());
-        let mut paths = includes
-            .flat_map(|named| named.values())
-            .filter_map(Value::as_str);
+        let units = self.find(&mut self.command(&FIND)?)?;
+        let mut paths = units.iter().flat_map(|unit| unit.include.values());
         Ok(paths.any(|path| {
             let path = self.directory.join(path);
             UNIT_FILES.iter().any(|name| path.ends_with(name))
@@ -127,9 +138,39 @@ impl<'a> Terragrunt<'a> {
         }))
     }
 
+    /// Lists these units below `top` with their dependencies, but omits any whose path could be
+    /// taken for a filter expression. Excluded units are not evaluated, because they may run commands.
+    pub(crate) fn list<'p>(
+        &self,
+        top: &Path,
+        units: impl Iterator<Item = &'p Path>,
+    ) -> Result<Vec<Listed>> {
+        let is_plain = |path: &&str| {
+            !path.contains("...")
+                && path
+                    .chars()
+                    .all(|it| it.is_alphanumeric() || "-_./".contains(it))
+        };
+        let units = units.filter_map(Path::to_str).filter(is_plain);
+        let filters = Vec::from_iter(units.map(|path| format!("--filter=./{path}")));
+        if filters.is_empty() {
+            return Ok(Vec::new());
+        }
+        let mut command = self.command(&FIND)?;
+        command.args(["--dependencies", "--reading", "--working-dir"]);
+        self.find(command.arg(top).args(filters))
+    }
+
+    fn find(&self, command: &mut Command) -> Result<Vec<Listed>> {
+        let finished = process::run(command, Stdio::piped())?;
+        let units = json(&finished).and_then(|it| serde_json::from_value::<Option<_>>(it).ok());
+        (units.map(Option::unwrap_or_default))
+            .ok_or_else(|| self.error(&finished, "Terragrunt failed to list the units"))
+    }
+
     /// Evaluates a unit. Returns `None` if it is a template, which works only with the `values` of
     /// a stack.
-    pub(crate) fn render(&self, outputs: &mut Outputs) -> Result<Option<Rendered>> {
+    pub(crate) fn render(&self, outputs: &Outputs) -> Result<Option<Rendered>> {
         let environment = self.runner.agent().environment();
         let named = environment
             .get("TG_TF_PATH")
@@ -174,7 +215,7 @@ impl<'a> Terragrunt<'a> {
     fn lacks_values(&self, names: &[&str]) -> bool {
         let mut texts = names
             .iter()
-            .flat_map(|name| file::read(&self.directory.join(name), 16 << 20));
+            .flat_map(|name| file::read(&self.directory.join(name), MAXIMUM_FILE));
         texts.any(|text| memmem::find(&text, b"values.").is_some())
             && !self.directory.join("terragrunt.values.hcl").exists()
             && self.directory.iter().all(|part| part != STACK_DIRECTORY)
@@ -184,9 +225,9 @@ impl<'a> Terragrunt<'a> {
     pub(crate) fn prepare(
         &self,
         rendered: &Rendered,
-        outputs: &mut Outputs,
+        outputs: &Outputs,
     ) -> Result<(PathBuf, Launch)> {
-        let mut run = |mode| self.relayed(mode, &rendered.program, outputs);
+        let run = |mode| self.relayed(mode, &rendered.program, outputs);
         let mut result = run(RelayMode::Init)?;
         let finished = &result.finished;
         let retry = match &result.prepared {
@@ -211,7 +252,7 @@ impl<'a> Terragrunt<'a> {
     }
 
     /// Runs Terragrunt with a stand-in for `tofu`, which relays each call to this process.
-    fn relayed(&self, mode: RelayMode, program: &OsStr, outputs: &mut Outputs) -> Result<Relayed> {
+    fn relayed(&self, mode: RelayMode, program: &OsStr, outputs: &Outputs) -> Result<Relayed> {
         let relay = Relay::new(
             &self.runner.encryption,
             mode == RelayMode::InitWithDependencies,
@@ -369,16 +410,11 @@ fn shorten(diagnostic: &str) -> String {
 
 /// The outputs that were read so far, by their backend and workspace.
 #[derive(Default)]
-pub(crate) struct Outputs(BTreeMap<String, Payload>);
+pub(crate) struct Outputs(Mutex<BTreeMap<String, Payload>>);
 
 impl Outputs {
     /// Responds to a call of `tofu output -json`.
-    pub(super) fn read(
-        &mut self,
-        runner: &Runner<'_>,
-        call: &Call,
-        launch: Launch,
-    ) -> Result<Payload> {
+    pub(super) fn read(&self, runner: &Runner<'_>, call: &Call, launch: Launch) -> Result<Payload> {
         let lookup = &runner.agent().resolver.lookup;
         let caller = Caller::new(&call.environment, &call.directory).running(call.command.clone());
         let mut site = Site::of(lookup, &caller)?;
@@ -402,12 +438,15 @@ impl Outputs {
         let key = format!("{place} {workspace} {:?}", backend.settings);
         // Cached outputs are not used for a partial backend, because the environment supplies its
         // missing settings and can differ between units.
-        if let Some(outputs) = self.0.get(&key).filter(|_| backend.missing.is_none()) {
+        if let Some(outputs) = lock(&self.0)
+            .get(&key)
+            .filter(|_| backend.missing.is_none())
+        {
             return Ok(outputs.clone());
         }
         let outputs =
             Module::at(runner.clone(), Location::new(site), launch)?.outputs(workspace)?;
-        self.0.insert(key, outputs.clone());
+        lock(&self.0).insert(key, outputs.clone());
         Ok(outputs)
     }
 }

@@ -1,0 +1,195 @@
+//! Has Terragrunt evaluate many units, in parallel where they cannot disturb each other.
+//!
+//! A run writes to the download directory of its unit, whose name has a hash of the unit's path, and
+//! to those of the unit's dependencies. So units that dependencies connect form a group, and take
+//! turns. Units whose dependencies are not all known run while nothing else does.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroUsize;
+use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
+
+use keyhost_secrets::{file, threads};
+
+use super::Skipped;
+use super::discovery::Candidate;
+use super::locate::{self, Located};
+use crate::error::Result;
+use crate::opentofu::paths::canonical;
+use crate::opentofu::runner::Runner;
+use crate::opentofu::runner::terragrunt::{Listed, MAXIMUM_FILE, Outputs};
+
+pub(super) struct Unit<'a> {
+    pub(super) runner: Runner<'a>,
+    pub(super) candidate: &'a Candidate,
+    pub(super) has_units_below: bool,
+}
+
+pub(super) enum Evaluated {
+    Skipped(Skipped),
+    Rendered {
+        /// The unit's `source`, if that is a local directory.
+        source: Option<PathBuf>,
+        located: Box<Result<Located>>,
+    },
+}
+
+impl Unit<'_> {
+    fn evaluate(&self, outputs: &Outputs) -> Result<Evaluated> {
+        let (candidate, terragrunt) = (self.candidate, self.candidate.terragrunt(&self.runner));
+        let is_own_unit = candidate.listing.is_module() || !candidate.declared.locations.is_empty();
+        if self.has_units_below && !is_own_unit && terragrunt.is_included()? {
+            return Ok(Evaluated::Skipped(Skipped::Included));
+        }
+        let Some(rendered) = terragrunt.render(outputs)? else {
+            return Ok(Evaluated::Skipped(Skipped::Template));
+        };
+        Ok(Evaluated::Rendered {
+            located: Box::new(locate::unit(&self.runner, candidate, &rendered, outputs)),
+            source: rendered.source,
+        })
+    }
+}
+
+/// Returns a result for each of the `units` below `top`, in order.
+pub(super) fn evaluate(
+    top: &Path,
+    units: &[Unit<'_>],
+    jobs: NonZeroUsize,
+    outputs: &Outputs,
+) -> Vec<Result<Evaluated>> {
+    let results = Vec::from_iter(units.iter().map(|_| OnceLock::new()));
+    let run = |index: usize| {
+        results[index].get_or_init(|| units[index].evaluate(outputs));
+    };
+    if jobs.get() > 1 && units.len() > 2 {
+        // The first unit runs alone, so that a login or a version manager's download happens once.
+        run(0);
+        let groups = groups(&dependencies(top, units));
+        threads::map(&groups, jobs.get(), |group| {
+            group.iter().copied().for_each(run)
+        });
+    }
+    (0..units.len()).for_each(run);
+    results
+        .into_iter()
+        .filter_map(OnceLock::into_inner)
+        .collect()
+}
+
+/// For each unit, the indices of its dependencies, or `None` if it may have others.
+fn dependencies(top: &Path, units: &[Unit<'_>]) -> Vec<Option<Vec<usize>>> {
+    let paths = units
+        .iter()
+        .map(|it| it.candidate.listing.path.strip_prefix(top).ok());
+    let (top, paths) = (canonical(top), Vec::from_iter(paths));
+    let terragrunt = units[0].candidate.terragrunt(&units[0].runner);
+    // After a failure, the units take turns, and each reports its own error.
+    let listed = terragrunt
+        .list(&top, paths.iter().flatten().copied())
+        .unwrap_or_default();
+    let indices = paths
+        .iter()
+        .zip(0..)
+        .filter_map(|(path, index)| Some((top.join((*path)?), index)));
+    let indices = BTreeMap::<_, usize>::from_iter(indices);
+    let index = |path: &PathBuf| indices.get(&top.join(path)).copied();
+    let mut all = vec![None; units.len()];
+    for unit in listed.iter().filter(|it| is_complete(&top, it)) {
+        if let Some(own) = index(&unit.path) {
+            all[own] = unit.dependencies.iter().map(index).collect();
+        }
+    }
+    all
+}
+
+/// Whether `terragrunt find` has listed every dependency. It silently omits those that it cannot
+/// evaluate, and those that come through `read_terragrunt_config`.
+fn is_complete(top: &Path, unit: &Listed) -> bool {
+    let blocks = |path: &PathBuf| {
+        let text = file::read(&top.join(path), MAXIMUM_FILE).ok()?;
+        dependency_blocks(&String::from_utf8_lossy(&text))
+    };
+    let config = unit.path.join("terragrunt.hcl");
+    let own = BTreeSet::from_iter(unit.include.values().chain([&config]));
+    let declared: Option<usize> = own.iter().copied().map(blocks).sum();
+    declared.is_some_and(|it| it <= unit.dependencies.len())
+        && (unit.reading.iter()).all(|it| own.contains(it) || blocks(it) == Some(0))
+}
+
+/// Counts a file's `dependency` blocks. Returns `None` if they are in JSON, or if the file reads a
+/// configuration outside `locals`, where `terragrunt find` does not look.
+fn dependency_blocks(text: &str) -> Option<usize> {
+    let (mut count, mut is_in_locals) = (0, false);
+    for line in text.trim_start_matches('\u{feff}').lines() {
+        let first_word = line.trim_start().split([' ', '\t', '"', '{']).next();
+        if line.starts_with(|it: char| it.is_alphabetic() || it == '}') {
+            is_in_locals = first_word == Some("locals");
+        }
+        if line.contains("\"dependency\"")
+            || !is_in_locals && line.contains("read_terragrunt_config")
+        {
+            return None;
+        }
+        count += usize::from(first_word == Some("dependency"));
+    }
+    Some(count)
+}
+
+/// The sets of units that dependencies connect, except those in which some dependencies are unknown.
+fn groups(dependencies: &[Option<Vec<usize>>]) -> Vec<BTreeSet<usize>> {
+    let mut groups = Vec::<BTreeSet<usize>>::new();
+    for (unit, own) in dependencies.iter().enumerate() {
+        let own = BTreeSet::from_iter(own.iter().flatten().copied().chain([unit]));
+        let joined = groups.extract_if(.., |group| !group.is_disjoint(&own));
+        let joined = joined.flatten().chain(own.iter().copied()).collect();
+        groups.push(joined);
+    }
+    groups.retain(|group| group.iter().all(|&it| dependencies[it].is_some()));
+    groups
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn units_with_a_common_dependency_are_in_one_group() {
+        let on = |units: &[usize]| Some(units.to_vec());
+        let units = [
+            on(&[4]),
+            on(&[]),
+            on(&[3]),
+            on(&[4]),
+            on(&[]),
+            on(&[6]),
+            None,
+        ];
+        assert_eq!(groups(&units), [[1].into(), [0, 2, 3, 4].into()]);
+    }
+
+    #[test]
+    fn dependencies_are_counted_unless_some_may_be_hidden() {
+        for (text, expected) in [
+            (
+                "\u{feff}dependency \"a\" {\r\n}\r\n  dependency b {}",
+                Some(2),
+            ),
+            (
+                "dependencies {}\ninputs = {\n  a = dependency.a.outputs\n}",
+                Some(0),
+            ),
+            (
+                "locals {\n\n# c\n  a = read_terragrunt_config(\"a\")\n}",
+                Some(0),
+            ),
+            (
+                "locals {\n}\n  inputs = read_terragrunt_config(\"a\")",
+                None,
+            ),
+            (r#"{"dependency": {}}"#, None),
+        ] {
+            assert_eq!(dependency_blocks(text), expected, "{text}");
+        }
+    }
+}
