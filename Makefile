@@ -10,7 +10,7 @@
 # make sequences      check 200 generated repositories and command sequences against a model
 # make mutants        measure the compliance suite with mutants of the Rust guests and templates
 # make endurance      run the tests that take hours
-# make bench          measure the programs of `make dist` and write docs/benchmarks.md; see also bench-smoke
+# make bench          measure the programs and the build, and write docs/benchmarks.md; see also bench-smoke
 # make install        install into PREFIX (/usr/local) under DESTDIR; see also uninstall
 # make dist           write the static archive, Debian package and wheel to target/release-files
 # make deb            write a Debian package for this system's C library; see also archive, sbom
@@ -52,7 +52,7 @@ OFFICIAL = $(patsubst %/Cargo.toml,%.wasm,$(filter-out sdk/% faulty/%,$(subst gu
 
 include host/packaging/rules.mk
 
-.PHONY: demo endurance sequences fuzz mutants test test-quick transcripts guests components bindings secrecy bench bench-smoke bench-peers setup tools keyhost clean
+.PHONY: demo endurance sequences fuzz mutants test test-quick transcripts guests components bindings secrecy bench bench-install bench-programs bench-smoke bench-peers setup tools keyhost clean
 .PHONY: test-all basic-tools rust-guests rebuilt-components test-install
 .PHONY: without-compiler check check-rust check-scripts check-dependencies check-components check-benches compat
 
@@ -190,7 +190,12 @@ compat: setup
 BENCH = "$(TOOLS)/bin/python3" -B host/cli/benches/suite/main.py
 PEERS = target/bench-peers
 
-bench: bench-peers dist
+bench: bench-programs bench-install
+
+bench-install: setup
+	python3 -B host/cli/benches/suite/install.py
+
+bench-programs: bench-peers dist
 	$(BENCH) target/archive/$(ARCHIVE)/bin $(GUESTS) $(PEERS)
 
 bench-smoke: bench-peers

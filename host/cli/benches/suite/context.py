@@ -4,7 +4,7 @@ import os
 import tempfile
 from pathlib import Path
 
-from measure import Command, Results, interleave
+from measure import HEADLINE_ROUNDS, MINIMUM_ROUNDS, Command, Results, interleave
 from report import Report
 
 REPOSITORY = Path(__file__).resolve().parents[4]
@@ -72,5 +72,8 @@ class Context:
             f"-kdfopt salt:{'s' * 32} -kdfopt iter:{self.iterations} PBKDF2"
         ).split()
 
-    def measure(self, commands: dict[str, Command], seconds: float) -> Results:
-        return interleave(commands, 0 if self.smoke else seconds)
+    def measure(
+        self, commands: dict[str, Command], seconds: float, is_headline: bool = False
+    ) -> Results:
+        minimum = HEADLINE_ROUNDS if is_headline else MINIMUM_ROUNDS
+        return interleave(commands, 0 if self.smoke else seconds, minimum)

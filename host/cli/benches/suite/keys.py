@@ -42,7 +42,7 @@ def pbkdf2(context: Context, peers: Path) -> None:
             "`openssl kdf`": Command(context.home, context.openssl(function)),
             PROVIDE: provide(context, "pbkdf2", context.pbkdf2(function)),
         }
-        results = context.measure(commands, seconds)
+        results = context.measure(commands, seconds, is_headline=True)
         key = hashlib.pbkdf2_hmac(function, PASSPHRASE.encode(), b"s" * 32, context.iterations, 32)
         for name in same_key:
             if key.hex() not in results[name][0].output:

@@ -34,8 +34,8 @@ def first_start(context: Context, language: str, cold: Command) -> list[str]:
     script = Path(__file__).with_name("peer_compile.py")
     peer = Command(context.home, [sys.executable, script, cold.words[-1]])
     # Single compilations vary by a third, so the ratio needs many rounds.
-    seconds = {"JavaScript": 150, "Go": 25}.get(language, 5)
-    results = context.measure({"own": cold, "peer": peer}, seconds)
+    seconds = {"JavaScript": 45, "Go": 25}.get(language, 5)
+    results = context.measure({"own": cold, "peer": peer}, seconds, is_headline=True)
     compiled = [replace(sample, ms=float(sample.output)) for sample in results["peer"]]
     return [
         language,

@@ -18,8 +18,8 @@ import setups
 import states
 from context import MB, REPOSITORY, Context
 from measure import Command
+from report import processor, with_section
 
-START, END = "<!-- figures -->\n", "<!-- end of figures -->\n"
 PROGRAMS = ["keyhost", "terraform-provider-keyhost"]
 TOOLS = ["age", "age-keygen", "argon2", "openssl", "ssh-keygen", "terragrunt", "tofu"]
 FEATURES = ["avx2", "avx512f", "bmi2", "sha_ni", "sha2", "sha512"]
@@ -36,11 +36,6 @@ def check_inputs(programs: Path, guests: Path, peers: Path) -> None:
     missing += [tool for tool in TOOLS if not shutil.which(tool)]
     if missing:
         raise SystemExit(f"error: missing {', '.join(missing)}\nhelp: run `make bench`")
-
-
-def processor() -> str:
-    model = re.search(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())
-    return f"{model[1] if model else platform.machine()}, {len(os.sched_getaffinity(0))} cores"
 
 
 def describe(context: Context) -> str:
@@ -65,11 +60,8 @@ def run(context: Context, guests: Path, peers: Path) -> tuple[str, str]:
     groups = {"Local state": plans.local(context, ways), "HTTP backend": plans.remote(context, ways)}
     plans.apply(context, ways)
     plans.second_plan(context, ways)
-    plans.process_starts(context, ways)
     plans.many_plans(context, ways)
-    few, many = (2, 3) if context.smoke else (5, 50)
-    plans.terragrunt(context, ways, few, plans.COMPARED)
-    plans.terragrunt(context, ways, many, [it for it in plans.COMPARED if it != setups.OPENTOFU])
+    plans.terragrunt(context, ways)
     modules.compare(context, ways[setups.TEAM_SSH])
     keys.pbkdf2(context, peers)
     keys.argon2id(context)
@@ -109,15 +101,14 @@ def main() -> None:
     programs, guests = arguments.programs.resolve(), arguments.guests.resolve()
     peers = arguments.peers.resolve()
     check_inputs(programs, guests, peers)
-    before, _, rest = (REPOSITORY / "docs/benchmarks.md").read_text().partition(START)
-    _, found, after = rest.partition(END)
-    if not found:
-        raise SystemExit(f"error: docs/benchmarks.md lacks {START.strip()} or {END.strip()}")
+    page = REPOSITORY / "docs/benchmarks.md"
+    # A page without the markers fails now rather than after the run.
+    with_section(page, "figures", "")
     with tempfile.TemporaryDirectory(prefix="keyhost-bench-") as home:
         figures, image = run(Context(Path(home), programs, arguments.smoke), guests, peers)
     output = REPOSITORY / ("target/bench-smoke" if arguments.smoke else "docs")
     output.mkdir(parents=True, exist_ok=True)
-    (output / "benchmarks.md").write_text(f"{before}{START}\n{figures}\n{END}{after}")
+    (output / "benchmarks.md").write_text(with_section(page, "figures", figures))
     (output / "benchmark.svg").write_text(image)
     print(f"wrote benchmarks.md and benchmark.svg in {output}")
 

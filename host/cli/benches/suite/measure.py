@@ -10,6 +10,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 MINIMUM_ROUNDS = 3
+# For the figures that the README repeats.
+HEADLINE_ROUNDS = 5
 MAXIMUM_ROUNDS = 51
 
 
@@ -85,7 +87,7 @@ def watch_peak(pid: int) -> int:
     return peak
 
 
-def interleave(commands: dict[str, Command], seconds: float) -> Results:
+def interleave(commands: dict[str, Command], seconds: float, minimum: int) -> Results:
     """Run every command once per round, for about `seconds`. Zero seconds is a single round."""
     results: Results = {name: [] for name in commands}
     names, start = list(commands), time.monotonic()
@@ -95,7 +97,7 @@ def interleave(commands: dict[str, Command], seconds: float) -> Results:
         # No command always follows the same one.
         names.reverse()
         with_next_round = (time.monotonic() - start) * (rounds + 1) / rounds
-        if seconds == 0 or (rounds >= MINIMUM_ROUNDS and with_next_round > seconds):
+        if seconds == 0 or (rounds >= minimum and with_next_round > seconds):
             break
     return results
 

@@ -1,4 +1,4 @@
-"""`keyhost status` and `keyhost rekey` on many modules with a slow backend."""
+"""`keyhost status` and `keyhost rekey` on many modules and Terragrunt units."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -7,12 +7,13 @@ from statistics import median
 import backend
 from backend import Backend
 from context import MB, Context
-from measure import Command
-from setups import MODULE, Setup, encrypt, plain_state
+from measure import Command, Sample
+from setups import MODULE, Setup, encrypt, plain_state, units
 
 LATENCY_MS = 100
 # keyhost's default for `--jobs`.
 JOBS = 8
+STATUS = "`keyhost status --check`"
 
 
 def repository(context: Context, server: Backend, setup: Setup, count: int) -> Path:
@@ -36,19 +37,28 @@ def in_each_module(root: Path, arguments: str) -> Command:
 def commands(root: Path, setup: Setup) -> dict[str, Command]:
     status = Command(root, ["keyhost", "status", "--check"], setup.environment, watch_memory=True)
     return {
-        "`keyhost status`": status,
+        STATUS: status,
         "`keyhost rekey`": replace(status, words=["keyhost", "rekey"]),
     }
 
 
-def compare(context: Context, setup: Setup) -> None:
+def per_state(name: str, count: int, kind: str, samples: list[Sample]) -> list[str]:
+    return [
+        f"{name}, {count} {kind}",
+        f"{median(sample.ms for sample in samples) / count:.0f}",
+        f"{max(sample.peak_bytes for sample in samples) / MB:.0f}",
+    ]
+
+
+def with_backend(context: Context, setup: Setup) -> list[list[str]]:
+    """Report the comparison with `tofu`, and return the costs per state."""
     few, many = (2, 4) if context.smoke else (50, 500)
     with backend.serve(context, LATENCY_MS) as server:
         plain = repository(context, server, Setup(), few)
         in_each_module(plain, "init").run()
         baseline = {f"`tofu state pull`, {JOBS} at a time": in_each_module(plain, "state pull")}
         small = commands(repository(context, server, setup, few), setup)
-        results = context.measure(baseline | small, seconds=80)
+        results = context.measure(baseline | small, seconds=80, is_headline=True)
         large = commands(repository(context, server, setup, many), setup)
         large_results = {name: [command.run()] for name, command in large.items()}
     caption = (
@@ -57,18 +67,39 @@ def compare(context: Context, setup: Setup) -> None:
         "initialized, and the states are encrypted with a team key that an SSH key unlocks."
     )
     context.report.comparison(f"{few} modules", caption, results)
-    rows = [
-        [
-            f"{name}, {count} modules",
-            f"{median(sample.ms for sample in samples[name]) / count:.0f}",
-            f"{max(sample.peak_bytes for sample in samples[name]) / MB:.0f}",
-        ]
+    return [
+        per_state(name, count, "modules", samples[name])
         for name in small
         for count, samples in [(few, results), (many, large_results)]
     ]
+
+
+def with_terragrunt(context: Context, setup: Setup) -> list[list[str]]:
+    """Report the comparison with Terragrunt, and return the costs per state."""
+    few, many = (3, 4) if context.smoke else (20, 200)
+    line = "terragrunt run --all -- state pull"
+    small = {
+        f"`{line}`": Command(units(context, Setup(), few), line.split()),
+        STATUS: commands(units(context, setup, few), setup)[STATUS],
+    }
+    results = context.measure(small, seconds=60, is_headline=True)
     caption = (
-        f"The setup is the same as above, but the commands on {many} modules run only once. "
-        "The memory column does not include `tofu`."
+        "The units have local states and no dependencies. Terragrunt reads unencrypted states, and "
+        "keyhost has the same team key as above."
     )
-    header = ["", "Time per module (ms)", "Peak memory (MB)"]
-    context.report.section(f"{many} modules", caption, header, rows)
+    context.report.comparison(f"{few} Terragrunt units", caption, results)
+    large = commands(units(context, setup, many), setup)[STATUS].run()
+    for count, sample in [(few, results[STATUS][-1]), (many, large)]:
+        if sample.output.count("encrypted, matches") != count:
+            raise SystemExit(f"error: {STATUS} did not read {count} states")
+    return [per_state(STATUS, few, "units", results[STATUS]), per_state(STATUS, many, "units", [large])]
+
+
+def compare(context: Context, setup: Setup) -> None:
+    rows = with_backend(context, setup) + with_terragrunt(context, setup)
+    caption = (
+        "The setups are those above, but the larger ones run only once. The memory is that of the "
+        "keyhost process alone."
+    )
+    header = ["", "Time per state (ms)", "Peak memory (MB)"]
+    context.report.section("Larger repositories", caption, header, rows)

@@ -21,8 +21,7 @@ from setups import (
     TEAM_PASSPHRASE,
     TEAM_SSH,
     Setup,
-    encrypt,
-    plain_state,
+    units,
 )
 
 Setups = dict[str, Setup]
@@ -53,11 +52,14 @@ def with_empty_cache(context: Context, command: Command) -> Command:
 
 
 def local(context: Context, setups: Setups) -> Results:
-    commands = {name: applied(context, setups[name], PLAN) for name in COMPARED}
-    results = context.measure(commands, seconds=26)
-    caption = "The module has one resource."
+    commands = {name: applied(context, setups[name], PLAN) for name in [*COMPARED, AGE, SHELL]}
+    results = context.measure(commands, seconds=90, is_headline=True)
+    caption = (
+        "The module has one resource. In the last row, OpenTofu's external key provider is a shell "
+        "script that prints a fixed key."
+    )
     context.report.comparison("`tofu plan`, local state", caption, results, OPENTOFU)
-    return results
+    return {name: results[name] for name in COMPARED}
 
 
 def remote(context: Context, setups: Setups) -> Results:
@@ -68,7 +70,7 @@ def remote(context: Context, setups: Setups) -> Results:
         }
         commands = {name: with_empty_cache(context, plan) for name, plan in plans.items()}
         commands[f"{PBKDF2}, state seen before"] = plans[PBKDF2]
-        results = context.measure(commands, seconds=32)
+        results = context.measure(commands, seconds=32, is_headline=True)
     caption = (
         "The server is on loopback. In the last row, keyhost has cached the state's salt from an "
         "earlier run. In the other rows, its cache is empty."
@@ -122,17 +124,6 @@ def second_plan(context: Context, setups: Setups) -> None:
     context.report.comparison("A second `tofu plan` in one `exec`", caption, results, OPENTOFU)
 
 
-def process_starts(context: Context, setups: Setups) -> None:
-    names = [PLAIN, SHELL, AGE, TEAM_SSH]
-    commands = {name: applied(context, setups[name], PLAN) for name in names}
-    caption = (
-        "The state is local. In the keyhost rows, an SSH Ed25519 key unlocks it. In the `sh` row, "
-        "OpenTofu's external key provider is a shell script that prints a fixed key."
-    )
-    results = context.measure(commands, seconds=15)
-    context.report.comparison("`tofu plan` without a passphrase", caption, results)
-
-
 def many_plans(context: Context, setups: Setups) -> None:
     count = 2 if context.smoke else 20
     script = ["sh", "-ec", "; ".join([" ".join(["tofu", *PLAN])] * count)]
@@ -145,21 +136,15 @@ def many_plans(context: Context, setups: Setups) -> None:
     context.report.comparison(f"{count} plans from a script", caption, results)
 
 
-def terragrunt(context: Context, setups: Setups, units: int, names: list[str]) -> None:
-    unit = {"main.tf": MODULE, "terragrunt.hcl": "", "terraform.tfstate": plain_state(context)}
-    commands = {}
-    for name in names:
-        setup = setups[name]
-        in_units = unit | ({} if setup.prefix else setup.files)
-        files = {f"unit{n}/{file}": text for n in range(units) for file, text in in_units.items()}
-        # OpenTofu's provider decrypts what keyhost's `pbkdf2` encrypts.
-        writer = setups[PBKDF2] if name == OPENTOFU else setup
-        root = context.directory(files | writer.files)
-        if name != PLAIN:
-            encrypt(root, writer, list(root.glob("*/terraform.tfstate")))
-        # These modules need no `init`, and Terragrunt would repeat it in every round.
-        words = ["terragrunt", "run", "--all", "--no-auto-init", "--", *PLAN]
-        commands[name] = Command(root, setup.prefix + words, setup.environment)
-    caption = "This times `terragrunt run --all plan`. Each unit has its own local state and salt."
-    results = context.measure(commands, seconds=1.5 * units + 15)
-    context.report.comparison(f"Terragrunt, {units} units", caption, results)
+def terragrunt(context: Context, setups: Setups) -> None:
+    count = 3 if context.smoke else 50
+    # These modules need no `init`, and Terragrunt would repeat it in every round.
+    words = ["terragrunt", "run", "--all", "--no-auto-init", "--", *PLAN]
+    commands = {
+        name: Command(units(context, setup, count), setup.prefix + words, setup.environment)
+        for name, setup in setups.items()
+        if name in (PLAIN, TEAM_SSH, TEAM_PASSPHRASE, PBKDF2)
+    }
+    caption = "Each unit has its own local state and salt."
+    results = context.measure(commands, seconds=90)
+    context.report.comparison(f"`terragrunt run --all plan`, {count} units", caption, results)

@@ -1,8 +1,27 @@
 """Formats results as Markdown."""
 
+import os
+import platform
+import re
+from pathlib import Path
 from statistics import median
 
 from measure import Results, ratios
+
+
+def processor() -> str:
+    model = re.search(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())
+    return f"{model[1] if model else platform.machine()}, {len(os.sched_getaffinity(0))} cores"
+
+
+def with_section(page: Path, name: str, text: str) -> str:
+    """Return the page with `text` between the two comments that have this name."""
+    start, end = f"<!-- {name} -->\n", f"<!-- end of {name} -->\n"
+    before, _, rest = page.read_text().partition(start)
+    _, found, after = rest.partition(end)
+    if not found:
+        raise SystemExit(f"error: {page.name} lacks {start.strip()} or {end.strip()}")
+    return f"{before}{start}\n{text}\n{end}{after}"
 
 
 def spread(values: list[float], digits: int) -> str:

@@ -83,3 +83,13 @@ def encrypt(root: Path, setup: Setup, states: list[Path]) -> None:
     """Give each state its own key, as separate applies would."""
     words: list[str | Path] = ["keyhost", "state", "encrypt", "--in-place", *states]
     Command(root, words, setup.environment).run()
+
+
+def units(context: Context, setup: Setup, count: int) -> Path:
+    """Create independent Terragrunt units with local states."""
+    unit = {"main.tf": MODULE, "terragrunt.hcl": "", "terraform.tfstate": plain_state(context)}
+    files = {f"unit{n}/{file}": text for n in range(count) for file, text in unit.items()}
+    root = context.directory(files | setup.files)
+    if setup.files:
+        encrypt(root, setup, list(root.glob("*/terraform.tfstate")))
+    return root
