@@ -14,6 +14,13 @@ LATENCY_MS = 100
 # keyhost's default for `--jobs`.
 JOBS = 8
 STATUS = "`keyhost status --check`"
+# Without a backend, Terragrunt copies the state into its cache, and keyhost examines both files.
+UNIT = """remote_state {
+  backend  = "local"
+  generate = { path = "backend.tf", if_exists = "overwrite" }
+  config   = { path = "${get_terragrunt_dir()}/terraform.tfstate" }
+}
+"""
 
 
 def repository(context: Context, server: Backend, setup: Setup, count: int) -> Path:
@@ -79,8 +86,8 @@ def with_terragrunt(context: Context, setup: Setup) -> list[list[str]]:
     few, many = (3, 4) if context.smoke else (20, 200)
     line = "terragrunt run --all -- state pull"
     small = {
-        f"`{line}`": Command(units(context, Setup(), few), line.split()),
-        STATUS: commands(units(context, setup, few), setup)[STATUS],
+        f"`{line}`": Command(units(context, Setup(), few, UNIT), line.split()),
+        STATUS: commands(units(context, setup, few, UNIT), setup)[STATUS],
     }
     results = context.measure(small, seconds=60, is_headline=True)
     caption = (
@@ -88,7 +95,7 @@ def with_terragrunt(context: Context, setup: Setup) -> list[list[str]]:
         "keyhost has the same team key as above."
     )
     context.report.comparison(f"{few} Terragrunt units", caption, results)
-    large = commands(units(context, setup, many), setup)[STATUS].run()
+    large = commands(units(context, setup, many, UNIT), setup)[STATUS].run()
     for count, sample in [(few, results[STATUS][-1]), (many, large)]:
         if sample.output.count("encrypted, matches") != count:
             raise SystemExit(f"error: {STATUS} did not read {count} states")

@@ -85,9 +85,9 @@ def encrypt(root: Path, setup: Setup, states: list[Path]) -> None:
     Command(root, words, setup.environment).run()
 
 
-def units(context: Context, setup: Setup, count: int) -> Path:
+def units(context: Context, setup: Setup, count: int, config: str = "") -> Path:
     """Create independent Terragrunt units with local states."""
-    unit = {"main.tf": MODULE, "terragrunt.hcl": "", "terraform.tfstate": plain_state(context)}
+    unit = {"main.tf": MODULE, "terragrunt.hcl": config, "terraform.tfstate": plain_state(context)}
     files = {f"unit{n}/{file}": text for n in range(count) for file, text in unit.items()}
     root = context.directory(files | setup.files)
     if setup.files:

@@ -27,6 +27,8 @@ use crate::error::Result;
 use crate::keys::key_provider::key_version::CurrentVersions;
 use crate::keys::migration::Migration;
 
+const GO_GC: &str = "GOGC";
+
 /// The settings shared by all `tofu` and Terragrunt commands of one operation, such as `rekey`.
 #[derive(Clone)]
 pub(crate) struct Runner<'a> {
@@ -72,6 +74,14 @@ impl Runner<'_> {
         program::chosen(self.program.as_deref(), self.agent().environment())
     }
 
+    /// Has a Go program collect garbage less often, unless the user has a setting. That shortens its
+    /// start, but would multiply the memory for a large state.
+    pub(super) fn start_quickly(&self, command: &mut Command) {
+        if self.agent().environment().get(GO_GC).is_none() {
+            command.env(GO_GC, "400");
+        }
+    }
+
     /// Builds a command to run in `unit`, with a `TF_ENCRYPTION` through which it obtains the
     /// unit's keys. The agent's secrets are removed from the command's environment, unless the
     /// migration uses a method that the module declares, which may need them. `module` is the
@@ -95,6 +105,10 @@ impl Runner<'_> {
             text = agent.environment().inputs().encryption_with(&text)?.into();
         } else {
             agent.remove_secrets(&mut command);
+        }
+        // A unit's environment comes from a Terragrunt that was started quickly.
+        if agent.environment().get(GO_GC).is_none() {
+            command.env_remove(GO_GC);
         }
         // Without a log file, `tofu` logs to standard error, where the log would hide the
         // diagnostics.

@@ -291,12 +291,14 @@ impl<'a> Module<'a> {
 
     /// A command that needs no state.
     fn backend_command(&self, arguments: &[&str]) -> Result<Command> {
-        self.scoped_command(
+        let mut command = self.scoped_command(
             workspace::DEFAULT,
             self.read_only(),
             Scope::Backend,
             arguments,
-        )
+        )?;
+        self.runner.start_quickly(&mut command);
+        Ok(command)
     }
 
     pub(crate) fn command(

@@ -346,6 +346,7 @@ impl<'a> Terragrunt<'a> {
         command
             .current_dir(&self.directory)
             .env("PWD", &self.directory);
+        runner.start_quickly(&mut command);
         command.env("TG_NO_FILTERS_FILE", "true");
         command
             .args(subcommand)
