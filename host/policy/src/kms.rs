@@ -33,7 +33,7 @@ const REQUIRED_IN_GRANTS: [&str; 6] = [
     "symmetric",
 ];
 
-/// Where and how a data key is sent. `docs/kms-components.md` defines the fields.
+/// Where and how a data key is sent. `docs/reference/kms-components.md` defines the fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Service {

@@ -15,7 +15,7 @@ pub mod exports {
             /// sees neither the credentials nor the key, and declares only plain attributes.
             ///
             /// Descriptions are JSON, so that they can grow without a new interface. The host refuses
-            /// a property or value that it does not know. keyhost's `docs/kms-components.md` has the rules.
+            /// a property or value that it does not know. keyhost's `docs/reference/kms-components.md` has the rules.
             #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
             pub mod kms_provider_v2 {
                 use super::super::super::super::_rt;

@@ -1,6 +1,6 @@
 //! The interface for KMS providers, `kms-provider-v2`.
 //!
-//! keyhost's `docs/kms-components.md` lists the verbs, key fields and headers that the host
+//! keyhost's `docs/reference/kms-components.md` lists the verbs, key fields and headers that the host
 //! accepts.
 //!
 //! ```

@@ -184,7 +184,7 @@ class Checkout:
         """Returns the key with which OpenTofu's own provider decrypts `data`, and what tofu then shows."""
         require(b'"encrypted_data"' in data, "a state or plan is not encrypted")
         envelope = json.loads(data)
-        # docs/formats.md: under keyhost, the provider's metadata is nested in that of `external`.
+        # docs/reference/formats.md: under keyhost, the provider's metadata is nested in that of `external`.
         for name, entry in list(envelope["meta"].items()):
             if name.startswith("key_provider.external."):
                 nested = json.loads(base64.b64decode(entry))["external_data"]["metadata"]

@@ -333,7 +333,7 @@ fn the_library_tests_a_component_by_its_path() {
     assert!(report.to_string().contains("upgrade"), "{report}");
 }
 
-/// The example in `docs/compliance.md`.
+/// The example in `docs/reference/compliance.md`.
 #[test]
 #[ignore = "needs guests: `make test`"]
 fn passes_compliance() -> Result<(), keyhost_compliance::HarnessError> {

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# team-support.sh, and helpers for the transcripts about shells and hardware keys in docs/opentofu.md.
+# team-support.sh, and helpers for the transcripts about shells and hardware keys in docs/reference/opentofu.md.
 
 # shellcheck source=/dev/null
 . "$(dirname "${BASH_SOURCE[0]}")/team-support.sh"
@@ -31,7 +31,7 @@ recipe() {
     awk -v heading="## $1" -v wanted="${2:-1}" '
         /^## / { inside = $0 == heading }
         inside && /^```/ { fences++; next }
-        inside && fences == 2 * wanted - 1' "$REPOSITORY/docs/opentofu.md"
+        inside && fences == 2 * wanted - 1' "$REPOSITORY/docs/reference/opentofu.md"
 }
 
 # open_terminal: starts an interactive bash, with job control, on a pseudo-terminal.

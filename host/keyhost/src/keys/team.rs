@@ -1,5 +1,5 @@
 //! The `team` key provider. Each data key is derived from a secret in a committed file, where that
-//! secret is encrypted for each member. `docs/formats.md` specifies the file and the metadata.
+//! secret is encrypted for each member. `docs/reference/formats.md` specifies the file and the metadata.
 
 pub(crate) mod contents;
 pub(crate) mod copies;

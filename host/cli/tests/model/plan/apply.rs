@@ -111,7 +111,7 @@ impl Planner {
 
     fn terragrunt_launch(&mut self, index: usize, apply: &Apply) -> Launch {
         // In a shared download directory, keyhost may be unable to tell which unit a dependency is,
-        // and then does not apply `enforced` to its outputs (see `docs/threat-model.md`). A
+        // and then does not apply `enforced` to its outputs (see `docs/reference/threat-model.md`). A
         // dependency that must be refused therefore uses the default download directory. So does
         // one that is read after a change: an unidentified one needs the starting configuration
         // too, and the model does not know which ones are identified.

@@ -1,5 +1,5 @@
 //! Finds out who can read a state encrypted with a team key. It does not use keyhost, but
-//! implements `docs/formats.md` independently.
+//! implements `docs/reference/formats.md` independently.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! Runs the recipes of `docs/changing-keys.md` as written.
+//! Runs the recipes of `docs/reference/changing-keys.md` as written.
 
 use std::fs;
 use std::path::Path;
@@ -8,7 +8,10 @@ use super::reader::ParsedEnvelope;
 use super::{Fixture, expect_success};
 use crate::support::{self, data};
 
-const DOCUMENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/changing-keys.md");
+const DOCUMENT: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/../../docs/reference/changing-keys.md"
+);
 
 /// Separates the commands' outputs: the script prints it before each command, and no command prints
 /// it.
@@ -27,7 +30,7 @@ struct Step {
     output: Vec<String>,
 }
 
-/// A section of `docs/changing-keys.md`.
+/// A section of `docs/reference/changing-keys.md`.
 struct Recipe {
     config: String,
     steps: Vec<Step>,

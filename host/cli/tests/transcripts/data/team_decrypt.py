@@ -1,4 +1,4 @@
-"""Decrypts a state with a team key, using only the specification in docs/formats.md.
+"""Decrypts a state with a team key, using only the specification in docs/reference/formats.md.
 
 Usage: team_decrypt.py KEY_FILE IDENTITY STATE
 

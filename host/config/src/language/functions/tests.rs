@@ -261,7 +261,7 @@ fn errors_do_not_reveal_values() {
 
 #[test]
 fn the_manual_lists_every_function() {
-    let manual = include_str!("../../../../../docs/configuration.md");
+    let manual = include_str!("../../../../../docs/reference/configuration.md");
     for name in crate::language::functions::names().split(", ") {
         assert!(
             crate::language::functions::is_known(name),

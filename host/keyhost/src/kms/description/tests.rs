@@ -241,7 +241,10 @@ fn the_error_for_a_key_id_check_says_which_part_is_wrong() {
 
 #[test]
 fn the_manuals_example_is_valid() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/kms-components.md");
+    let path = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../../docs/reference/kms-components.md"
+    );
     let page = fs::read_to_string(path).expect(path);
     let example = page.split("```").find_map(|it| it.strip_prefix("json\n"));
     let example = serde_json::from_str(example.expect("example")).expect("JSON");

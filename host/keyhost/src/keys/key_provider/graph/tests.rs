@@ -75,7 +75,7 @@ fn xored(mut steps: Vec<Step>, with: Step) -> Vec<Step> {
     all.steps
 }
 
-/// Tests the PBKDF2 and XOR rules of "Keys that may encrypt" in `docs/threat-model.md`, at each
+/// Tests the PBKDF2 and XOR rules of "Keys that may encrypt" in `docs/reference/threat-model.md`, at each
 /// minimum and just below it.
 #[test]
 fn only_strong_keys_may_encrypt() {

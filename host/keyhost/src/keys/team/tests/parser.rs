@@ -1,4 +1,4 @@
-//! The syntax and limits of the key file, as `docs/formats.md` specifies them.
+//! The syntax and limits of the key file, as `docs/reference/formats.md` specifies them.
 
 use keyhost_secrets::message::Explain;
 
