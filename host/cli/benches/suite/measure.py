@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 MINIMUM_ROUNDS = 3
-# For the figures that the README repeats.
+# For the chart, and the other figures that readers compare first.
 HEADLINE_ROUNDS = 5
 MAXIMUM_ROUNDS = 51
 

@@ -1,4 +1,7 @@
-"""Prints the relative links in Markdown files whose file or heading does not exist."""
+"""Prints the relative links in Markdown files whose file or heading does not exist.
+
+With `--source`, it checks the paths such as docs/PAGE.md#HEADING in any files instead.
+"""
 
 import re
 import sys
@@ -20,12 +23,17 @@ def anchors(page):
         seen[slug] += 1
 
 
-for page in map(Path, sys.argv[1:]):
-    for link in re.findall(r'(?:\]\(|src="|href=")([^\s)"]+)', prose(page)):
+is_source = sys.argv[1] == "--source"
+for page in map(Path, sys.argv[1 + is_source :]):
+    if is_source:
+        base, links = Path(), re.findall(r"(?<![\w/])docs/[a-z/-]+\.md(?:#[\w-]+)?", page.read_text(encoding="utf-8"))
+    else:
+        base, links = page.parent, re.findall(r'(?:\]\(|src="|href=")([^\s)"]+)', prose(page))
+    for link in links:
         url = urlsplit(link)
         if url.scheme:
             continue
-        target = page.parent / unquote(url.path) if url.path else page
+        target = base / unquote(url.path) if url.path else page
         if not target.exists():
             print(f"{page}: no such file: {link}")
         elif url.fragment and url.fragment not in anchors(target):
