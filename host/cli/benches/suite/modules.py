@@ -81,21 +81,27 @@ def with_backend(context: Context, setup: Setup) -> list[list[str]]:
     ]
 
 
+def status_of_units(context: Context, setup: Setup, count: int) -> Command:
+    root = units(context, setup, count, UNIT)
+    clean = Command(root, ["sh", "-c", "rm -rf */.terragrunt-cache"])
+    return replace(commands(root, setup)[STATUS], prepare=clean.run)
+
+
 def with_terragrunt(context: Context, setup: Setup) -> list[list[str]]:
     """Report the comparison with Terragrunt, and return the costs per state."""
     few, many = (3, 4) if context.smoke else (20, 200)
     line = "terragrunt run --all -- state pull"
     small = {
         f"`{line}`": Command(units(context, Setup(), few, UNIT), line.split()),
-        STATUS: commands(units(context, setup, few, UNIT), setup)[STATUS],
+        STATUS: status_of_units(context, setup, few),
     }
     results = context.measure(small, seconds=60, is_headline=True)
     caption = (
-        "The units have local states and no dependencies. Terragrunt reads unencrypted states, and "
-        "keyhost has the same team key as above."
+        "The units have local states and no dependencies. Terragrunt reads unencrypted states. "
+        "keyhost has the same team key as above, and starts without download directories."
     )
     context.report.comparison(f"{few} Terragrunt units", caption, results)
-    large = commands(units(context, setup, many, UNIT), setup)[STATUS].run()
+    large = status_of_units(context, setup, many).run()
     for count, sample in [(few, results[STATUS][-1]), (many, large)]:
         if sample.output.count("encrypted, matches") != count:
             raise SystemExit(f"error: {STATUS} did not read {count} states")

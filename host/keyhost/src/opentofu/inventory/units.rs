@@ -60,17 +60,23 @@ pub(super) fn evaluate(
 ) -> Vec<Result<Evaluated>> {
     let results = Vec::from_iter(units.iter().map(|_| OnceLock::new()));
     let run = |index: usize| {
-        results[index].get_or_init(|| units[index].evaluate(outputs));
+        let result = results[index].get_or_init(|| units[index].evaluate(outputs));
+        matches!(result, Ok(Evaluated::Rendered { located, .. }) if located.is_ok())
     };
-    if jobs.get() > 1 && units.len() > 2 {
-        // The first unit runs alone, so that a login or a version manager's download happens once.
-        run(0);
+    // Units take turns until one has succeeded, so that a login or a version manager's download
+    // happens once.
+    let mut remaining = 0..units.len();
+    if remaining.any(run) && remaining.len().min(jobs.get()) > 1 {
         let groups = groups(&dependencies(top, units));
         threads::map(&groups, jobs.get(), |group| {
-            group.iter().copied().for_each(run)
+            for &index in group {
+                run(index);
+            }
         });
     }
-    (0..units.len()).for_each(run);
+    for index in remaining {
+        run(index);
+    }
     results
         .into_iter()
         .filter_map(OnceLock::into_inner)
@@ -117,8 +123,9 @@ fn is_complete(top: &Path, unit: &Listed) -> bool {
         && (unit.reading.iter()).all(|it| own.contains(it) || blocks(it) == Some(0))
 }
 
-/// Counts a file's `dependency` blocks. Returns `None` if they are in JSON, or if the file reads a
-/// configuration outside `locals`, where `terragrunt find` does not look.
+/// Counts a file's `dependency` blocks. Returns `None` if they are in JSON, if a path may come from
+/// the environment, which a wrapper can set for each unit, or if the file reads a configuration
+/// outside `locals`, where `terragrunt find` does not look.
 fn dependency_blocks(text: &str) -> Option<usize> {
     let (mut count, mut is_in_locals) = (0, false);
     for line in text.trim_start_matches('\u{feff}').lines() {
@@ -126,7 +133,11 @@ fn dependency_blocks(text: &str) -> Option<usize> {
         if line.starts_with(|it: char| it.is_alphabetic() || it == '}') {
             is_in_locals = first_word == Some("locals");
         }
+        let is_variable = ["get_env", "run_cmd", "local.", "locals.", "feature."]
+            .iter()
+            .any(|it| line.contains(it));
         if line.contains("\"dependency\"")
+            || line.contains("config_path") && is_variable
             || !is_in_locals && line.contains("read_terragrunt_config")
         {
             return None;
@@ -188,6 +199,7 @@ mod tests {
                 None,
             ),
             (r#"{"dependency": {}}"#, None),
+            (r#"dependency "a" { config_path = get_env("A") }"#, None),
         ] {
             assert_eq!(dependency_blocks(text), expected, "{text}");
         }

@@ -56,6 +56,9 @@ pub(super) const NO_OUTPUTS: &str = "but detected no outputs";
 /// Terragrunt: the unit or stack is only a template, which needs `values` from another stack.
 pub(super) const NO_VALUES: &str = "There is no variable named \"values\"";
 
+/// The start of that error, which the file's path follows.
+pub(super) const UNKNOWN_VARIABLE: &str = "Unknown variable on";
+
 /// Errors about missing providers. `tofu` reports them only after it has configured the backend, so
 /// they show that the backend is valid.
 pub(super) const NO_PROVIDERS: [&str; 2] = [

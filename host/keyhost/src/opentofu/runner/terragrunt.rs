@@ -21,7 +21,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::error::TofuError;
-use super::messages::{self, NO_OUTPUTS, NO_VALUES, NOT_INITIALIZED};
+use super::messages::{self, NO_OUTPUTS, NO_VALUES, NOT_INITIALIZED, UNKNOWN_VARIABLE};
 use super::module::Module;
 use super::process::{self, Finished};
 use super::relay::{Call, FINAL_CALL, PROGRAM, Relay};
@@ -139,7 +139,8 @@ impl<'a> Terragrunt<'a> {
     }
 
     /// Lists these units below `top` with their dependencies, but omits any whose path could be
-    /// taken for a filter expression. Excluded units are not evaluated, because they may run commands.
+    /// taken for a filter expression. Other units may run commands, so they are evaluated only if
+    /// one of these depends on them.
     pub(crate) fn list<'p>(
         &self,
         top: &Path,
@@ -180,6 +181,14 @@ impl<'a> Terragrunt<'a> {
             finished, cause, ..
         } = self.relayed(RelayMode::Render, &program, outputs)?;
         if !finished.succeeded && self.lacks_values(&UNIT_FILES) {
+            // The error must be about this unit, and not about one of its dependencies.
+            let own = format!(
+                "{UNKNOWN_VARIABLE} {}/terragrunt.hcl",
+                self.directory.display()
+            );
+            if finished.failed_with(&own) && finished.failed_with(NO_VALUES) {
+                return Ok(None);
+            }
             // Ask `hcl validate` whether the unit is a template. Unlike `render`, it skips
             // dependencies, which can crash Terragrunt in a template.
             let report = process::run(&mut self.command(&["hcl", "validate"])?, Stdio::piped())?;
