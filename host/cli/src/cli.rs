@@ -302,7 +302,7 @@ pub(crate) struct Exec {
     /// Also read states that use METHOD, and re-encrypt them on the next write: unencrypted, a
     /// method of the module (method.TYPE.NAME), opentofu (OpenTofu's own key provider with the
     /// configured settings, which gives tofu the passphrase), or parent (the key of a parent
-    /// configuration, for an enforced state)
+    /// configuration, for an enforced state or one with a team key)
     #[arg(long, value_name = "METHOD", value_parser = parse_old_method, conflicts_with = "migrate_to")]
     pub(crate) migrate_from: Option<OtherMethod>,
     /// Write states with METHOD instead, to stop using keyhost; takes the same values as

@@ -21,7 +21,7 @@ pub(super) fn check_final_slash(
     }
     let message = message!(
         "`wrap_url` ends in a slash, which may come from an empty variable",
-        help = "set the variable; if the service needs the slash, write the URL as a literal string in the file, and select the server with `endpoint_override`"
+        help = "set the variable; if the service needs the slash, write the URL as a literal string in the file"
     );
     Err(Error::Configuration(message.to_string()))
 }
