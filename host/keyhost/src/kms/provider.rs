@@ -167,7 +167,7 @@ impl KmsProvider {
         let help = match error {
             Error::Configuration(message) => return ProviderError::Configuration(message),
             Error::Metadata(text) => {
-                return ProviderError::Metadata(Message::parse(&text).or_help(own).to_string());
+                return ProviderError::Metadata(Message::new(text).or_help(own).to_string());
             }
             Error::Status(300..=399, _) => {
                 "keyhost does not follow redirects; configure the final address"
