@@ -361,7 +361,7 @@ pub(crate) struct Modules {
     /// How long to wait for each state's lock, such as 30s, 5m or 1h
     #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = parse_duration)]
     pub(crate) lock_timeout: Duration,
-    /// Number of states to process in parallel
+    /// Number of states or Terragrunt units to process in parallel
     #[arg(long, value_name = "N", default_value = "8")]
     pub(crate) jobs: NonZeroUsize,
     /// The OpenTofu program to run, such as tofu1.11.5 [default: tofu] [env: KEYHOST_TOFU]

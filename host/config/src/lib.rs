@@ -5,6 +5,8 @@
 //! test a component, and `keyhost-guest` to write one. Items that were released keep working.
 
 pub mod source;
+#[doc(hidden)]
+pub mod terragrunt;
 
 mod blocks;
 mod config;

@@ -19,7 +19,7 @@ const REPEATED_KEY: &str = "redefined object key";
 /// How often one attribute may be parsed again because of a repeated key.
 const MAXIMUM_REPEATS: usize = 64;
 
-pub(super) fn parse(source: &Source, layout: &Layout) -> Result<Body, ConfigError> {
+pub(crate) fn parse(source: &Source, layout: &Layout) -> Result<Body, ConfigError> {
     let scanned = scanner::scan(source.text().as_bytes());
     match scanned.as_ref().map(|it| (str::from_utf8(&it.plain), it)) {
         Some((Ok(plain), scanned)) => File {

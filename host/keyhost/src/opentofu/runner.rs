@@ -29,6 +29,9 @@ use crate::keys::migration::Migration;
 
 const GO_GC: &str = "GOGC";
 
+/// The leading zero distinguishes keyhost's setting from a user's when Terragrunt passes it on.
+const RARE_GO_GC: &str = "0400";
+
 /// The settings shared by all `tofu` and Terragrunt commands of one operation, such as `rekey`.
 #[derive(Clone)]
 pub(crate) struct Runner<'a> {
@@ -74,14 +77,6 @@ impl Runner<'_> {
         program::chosen(self.program.as_deref(), self.agent().environment())
     }
 
-    /// Has a Go program collect garbage less often, unless the user has a setting. That shortens its
-    /// start, but would multiply the memory for a large state.
-    pub(super) fn start_quickly(&self, command: &mut Command) {
-        if self.agent().environment().get(GO_GC).is_none() {
-            command.env(GO_GC, "400");
-        }
-    }
-
     /// Builds a command to run in `unit`, with a `TF_ENCRYPTION` through which it obtains the
     /// unit's keys. The agent's secrets are removed from the command's environment, unless the
     /// migration uses a method that the module declares, which may need them. `module` is the
@@ -100,15 +95,11 @@ impl Runner<'_> {
         command
             .current_dir(&unit.site.working)
             .env_clear()
-            .envs(environment);
+            .envs(environment.filter(|(name, value)| name != GO_GC || value != RARE_GO_GC));
         if self.migration.uses_module_method() {
             text = agent.environment().inputs().encryption_with(&text)?.into();
         } else {
             agent.remove_secrets(&mut command);
-        }
-        // A unit's environment comes from a Terragrunt that was started quickly.
-        if agent.environment().get(GO_GC).is_none() {
-            command.env_remove(GO_GC);
         }
         // Without a log file, `tofu` logs to standard error, where the log would hide the
         // diagnostics.
@@ -118,5 +109,13 @@ impl Runner<'_> {
         command.env(TF_ENCRYPTION, &*text).env("TF_INPUT", "0");
         agent.configure(&mut command);
         Ok(command)
+    }
+}
+
+/// Has a Go program collect garbage less often, unless its environment has a setting. That shortens
+/// its start, but would multiply the memory for a large state.
+fn start_quickly(command: &mut Command) {
+    if command.get_envs().all(|(name, _)| name != GO_GC) {
+        command.env(GO_GC, RARE_GO_GC);
     }
 }

@@ -9,7 +9,8 @@ use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
-use keyhost_secrets::{file, threads};
+use keyhost_config::terragrunt::dependency_blocks;
+use keyhost_secrets::threads;
 
 use super::Skipped;
 use super::discovery::Candidate;
@@ -17,7 +18,7 @@ use super::locate::{self, Located};
 use crate::error::Result;
 use crate::opentofu::paths::canonical;
 use crate::opentofu::runner::Runner;
-use crate::opentofu::runner::terragrunt::{Listed, MAXIMUM_FILE, Outputs};
+use crate::opentofu::runner::terragrunt::{Listed, Outputs};
 
 pub(super) struct Unit<'a> {
     pub(super) runner: Runner<'a>,
@@ -112,39 +113,12 @@ fn dependencies(top: &Path, units: &[Unit<'_>]) -> Vec<Option<Vec<usize>>> {
 /// Whether `terragrunt find` has listed every dependency. It silently omits those that it cannot
 /// evaluate, and those that come through `read_terragrunt_config`.
 fn is_complete(top: &Path, unit: &Listed) -> bool {
-    let blocks = |path: &PathBuf| {
-        let text = file::read(&top.join(path), MAXIMUM_FILE).ok()?;
-        dependency_blocks(&String::from_utf8_lossy(&text))
-    };
+    let blocks = |path: &PathBuf| dependency_blocks(&top.join(path));
     let config = unit.path.join("terragrunt.hcl");
     let own = BTreeSet::from_iter(unit.include.values().chain([&config]));
     let declared: Option<usize> = own.iter().copied().map(blocks).sum();
     declared.is_some_and(|it| it <= unit.dependencies.len())
         && (unit.reading.iter()).all(|it| own.contains(it) || blocks(it) == Some(0))
-}
-
-/// Counts a file's `dependency` blocks. Returns `None` if they are in JSON, if a path may come from
-/// the environment, which a wrapper can set for each unit, or if the file reads a configuration
-/// outside `locals`, where `terragrunt find` does not look.
-fn dependency_blocks(text: &str) -> Option<usize> {
-    let (mut count, mut is_in_locals) = (0, false);
-    for line in text.trim_start_matches('\u{feff}').lines() {
-        let first_word = line.trim_start().split([' ', '\t', '"', '{']).next();
-        if line.starts_with(|it: char| it.is_alphabetic() || it == '}') {
-            is_in_locals = first_word == Some("locals");
-        }
-        let is_variable = ["get_env", "run_cmd", "local.", "locals.", "feature."]
-            .iter()
-            .any(|it| line.contains(it));
-        if line.contains("\"dependency\"")
-            || line.contains("config_path") && is_variable
-            || !is_in_locals && line.contains("read_terragrunt_config")
-        {
-            return None;
-        }
-        count += usize::from(first_word == Some("dependency"));
-    }
-    Some(count)
 }
 
 /// The sets of units that dependencies connect, except those in which some dependencies are unknown.
@@ -177,31 +151,5 @@ mod tests {
             None,
         ];
         assert_eq!(groups(&units), [[1].into(), [0, 2, 3, 4].into()]);
-    }
-
-    #[test]
-    fn dependencies_are_counted_unless_some_may_be_hidden() {
-        for (text, expected) in [
-            (
-                "\u{feff}dependency \"a\" {\r\n}\r\n  dependency b {}",
-                Some(2),
-            ),
-            (
-                "dependencies {}\ninputs = {\n  a = dependency.a.outputs\n}",
-                Some(0),
-            ),
-            (
-                "locals {\n\n# c\n  a = read_terragrunt_config(\"a\")\n}",
-                Some(0),
-            ),
-            (
-                "locals {\n}\n  inputs = read_terragrunt_config(\"a\")",
-                None,
-            ),
-            (r#"{"dependency": {}}"#, None),
-            (r#"dependency "a" { config_path = get_env("A") }"#, None),
-        ] {
-            assert_eq!(dependency_blocks(text), expected, "{text}");
-        }
     }
 }

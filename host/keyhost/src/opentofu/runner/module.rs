@@ -22,7 +22,7 @@ use super::messages::{self, LISTING_DENIED, NO_PROVIDERS, NO_WORKSPACES, NOT_INI
 use super::process::{self, Finished, Observed};
 use super::scratch::{OVERRIDE_FILE, Scratch, make_absolute};
 use super::variables::variables_file;
-use super::{Launch, Runner};
+use super::{Launch, Runner, start_quickly};
 use crate::error::{Error, Result};
 use crate::keys::cache::lock;
 use crate::keys::key_provider::metadata::StoredMetadata;
@@ -297,7 +297,7 @@ impl<'a> Module<'a> {
             Scope::Backend,
             arguments,
         )?;
-        self.runner.start_quickly(&mut command);
+        start_quickly(&mut command);
         Ok(command)
     }
 

@@ -25,7 +25,7 @@ use super::messages::{self, NO_OUTPUTS, NO_VALUES, NOT_INITIALIZED, UNKNOWN_VARI
 use super::module::Module;
 use super::process::{self, Finished};
 use super::relay::{Call, FINAL_CALL, PROGRAM, Relay};
-use super::{Launch, Runner};
+use super::{Launch, Runner, start_quickly};
 use crate::error::{Error, Result, failure};
 use crate::keys::cache::lock;
 use crate::opentofu::agent::protocol::Payload;
@@ -58,7 +58,7 @@ const FIND: [&str; 4] = ["find", "--json", "--include", "--no-filters-file"];
 const MAXIMUM_LINES: usize = 4;
 
 /// The size limit for the Terragrunt files that keyhost reads.
-pub(crate) const MAXIMUM_FILE: usize = 16 << 20;
+const MAXIMUM_FILE: usize = 16 << 20;
 
 /// Runs Terragrunt commands in one directory.
 pub(crate) struct Terragrunt<'a> {
@@ -180,21 +180,8 @@ impl<'a> Terragrunt<'a> {
         let Relayed {
             finished, cause, ..
         } = self.relayed(RelayMode::Render, &program, outputs)?;
-        if !finished.succeeded && self.lacks_values(&UNIT_FILES) {
-            // The error must be about this unit, and not about one of its dependencies.
-            let own = format!(
-                "{UNKNOWN_VARIABLE} {}/terragrunt.hcl",
-                self.directory.display()
-            );
-            if finished.failed_with(&own) && finished.failed_with(NO_VALUES) {
-                return Ok(None);
-            }
-            // Ask `hcl validate` whether the unit is a template. Unlike `render`, it skips
-            // dependencies, which can crash Terragrunt in a template.
-            let report = process::run(&mut self.command(&["hcl", "validate"])?, Stdio::piped())?;
-            if String::from_utf8_lossy(&report.stdout).contains(NO_VALUES) {
-                return Ok(None);
-            }
+        if self.is_template(&finished)? {
+            return Ok(None);
         }
         let failed = || {
             cause.unwrap_or_else(|| self.error(&finished, "Terragrunt failed to evaluate the unit"))
@@ -218,6 +205,21 @@ impl<'a> Terragrunt<'a> {
             program,
             bucket,
         }))
+    }
+
+    /// Whether `render` failed because this unit, and not one of its dependencies, needs `values`.
+    fn is_template(&self, render: &Finished) -> Result<bool> {
+        if render.succeeded || !self.lacks_values(&UNIT_FILES) {
+            return Ok(false);
+        }
+        let directory = self.directory.display();
+        let own = format!("{UNKNOWN_VARIABLE} {directory}/terragrunt.hcl");
+        if render.failed_with(&own) && render.failed_with(NO_VALUES) {
+            return Ok(true);
+        }
+        // A template's dependencies can crash `render`. `hcl validate` skips them.
+        let report = process::run(&mut self.command(&["hcl", "validate"])?, Stdio::piped())?;
+        Ok(String::from_utf8_lossy(&report.stdout).contains(NO_VALUES))
     }
 
     /// Whether one of these files refers to `values`, and no stack has supplied them.
@@ -355,7 +357,7 @@ impl<'a> Terragrunt<'a> {
         command
             .current_dir(&self.directory)
             .env("PWD", &self.directory);
-        runner.start_quickly(&mut command);
+        start_quickly(&mut command);
         command.env("TG_NO_FILTERS_FILE", "true");
         command
             .args(subcommand)
