@@ -44,6 +44,9 @@ pub(crate) fn compare_samples(
     old: &Context<'_>,
     new: &Context<'_>,
 ) -> Result<(Vec<Finding>, usize), String> {
+    if old.cases().is_err() && new.cases().is_err() {
+        return Err("neither release has a case file".to_owned());
+    }
     let samples = samples(old).map_err(|reason| format!("for the old release, {reason}"))?;
     let results = new
         .until_timeout(&samples)

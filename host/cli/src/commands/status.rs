@@ -154,6 +154,8 @@ struct Findings {
     bypassed: BTreeSet<String>,
     /// The number of states that need a `rekey`, including the retired ones.
     outdated: usize,
+    /// How many of those have no other problem than that this user cannot decrypt them.
+    undecryptable: usize,
     /// The advice for each retired state.
     retired: Vec<String>,
     has_unencrypted: bool,
@@ -173,6 +175,8 @@ impl Findings {
             .extend((status.fallback_problems > 0).then_some(retire));
         if status.needs_rekey() {
             self.outdated += 1;
+            self.undecryptable +=
+                usize::from(status.is_only_undecryptable() && !status.is_retired());
             self.has_unencrypted |= !status.encrypted;
             (self.retired).extend(
                 status
@@ -222,12 +226,19 @@ impl Findings {
         if !command.check {
             return None;
         }
-        if self.outdated > 0 {
+        if self.outdated > self.undecryptable {
+            let states = modules::count(self.outdated - self.undecryptable);
             let mut message = message!("the configuration differs from {states}");
             if self.outdated > self.retired.len() {
                 message = message.help(self.rekey_advice());
             }
             return Some(self.retired.iter().fold(message, Message::help));
+        }
+        if self.undecryptable > 0 {
+            return Some(message!(
+                "cannot decrypt {states}",
+                help = "check your key, or name only the directories whose states you can read"
+            ));
         }
         let advice = self.bypassed.iter().map(|retire| {
             format!("if the fallback is in keyhost's configuration, run `{retire} --remove-fallbacks`; delete or regenerate any `encryption` block that is named above")
