@@ -47,6 +47,7 @@ fn each_module_of_the_config_crate_uses_only_those_before_it() {
         "language",
         "blocks",
         "tofu_module",
+        "terragrunt",
         "edit",
         "config",
     ];
