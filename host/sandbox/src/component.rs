@@ -83,7 +83,7 @@ impl Explain for Refused {
             } => message!(
                 "the component {} does not match its pinned digest\n  expected {expected}\n  found    {actual}",
                 shown_text::path(path),
-                help = "review the new file, then run `keyhost pin`"
+                help = "restore the pinned file, or review the new one and run `keyhost pin`"
             ),
             Self::Interface(path, error) => message!("{} ", shown_text::path(path), then = error),
             Self::Cache(reason) => Message::parse(reason),

@@ -237,7 +237,7 @@ impl Findings {
         if self.undecryptable > 0 {
             return Some(message!(
                 "cannot decrypt {states}",
-                help = "check your key, or name only the directories whose states you can read"
+                help = "fix the problems above, or name only the directories whose keys you have"
             ));
         }
         let advice = self.bypassed.iter().map(|retire| {

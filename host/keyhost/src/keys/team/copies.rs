@@ -109,7 +109,7 @@ pub(super) fn restore_advice(team: &Team, generation: &GenerationRef) -> Option<
         let name = shown_text::path(&original);
         match directory_for(&copy.original) == directory_for(&team.block.path) {
             true => format!(
-                "an earlier {name} had that generation; to use it in place of this key file, run `{}`",
+                "an earlier {name} had that generation; if you replaced it on purpose, rekey with --recovery-identity; to go back to it, run `{}`",
                 copy.restore_command(&team.block.path)
             ),
             // Other states may need this key file, so it must not be replaced.

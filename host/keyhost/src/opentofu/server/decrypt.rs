@@ -134,7 +134,7 @@ pub(super) fn decrypt(
             agent.warn_once(
                 &message!(
                     "{subject} was encrypted with the key of {owner}",
-                    help = "an apply re-encrypts it with its own key from {config}"
+                    help = "the next write re-encrypts it with its own key from {config}"
                 )
                 .to_string(),
             );
