@@ -226,19 +226,15 @@ impl Findings {
         if !command.check {
             return None;
         }
-        if self.outdated > self.undecryptable {
-            let states = modules::count(self.outdated - self.undecryptable);
-            let mut message = message!("the configuration differs from {states}");
+        if self.outdated > 0 {
+            let mut message = match self.outdated - self.undecryptable {
+                0 => message!("cannot decrypt {states}"),
+                count => message!("the configuration differs from {}", modules::count(count)),
+            };
             if self.outdated > self.retired.len() {
                 message = message.help(self.rekey_advice());
             }
             return Some(self.retired.iter().fold(message, Message::help));
-        }
-        if self.undecryptable > 0 {
-            return Some(message!(
-                "cannot decrypt {states}",
-                help = "fix the problems above, or name only the directories whose keys you have"
-            ));
         }
         let advice = self.bypassed.iter().map(|retire| {
             format!("if the fallback is in keyhost's configuration, run `{retire} --remove-fallbacks`; delete or regenerate any `encryption` block that is named above")
