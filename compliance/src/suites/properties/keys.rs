@@ -78,6 +78,9 @@ fn note_weak_choice(
         let (value, recipe) = (trial.block.value(attribute), recipe(response)?);
         let is_choice =
             attribute.kind != AttributeType::Number || value == attribute.default.as_ref();
+        if !is_choice || recipe.outline().meets_minimums || strong.contains(&value) {
+            return None;
+        }
         let main = generated
             .blocks
             .bases()
@@ -87,9 +90,7 @@ fn note_weak_choice(
             .block
             .differences(&main.block, &generated.probe.attributes)
             == [attribute];
-        let is_weak = !recipe.outline().meets_minimums && !strong.contains(&value);
-        Some((trial.block.assignment(attribute), recipe.weakness()?))
-            .filter(|_| is_choice && is_cause && is_weak)
+        Some((trial.block.assignment(attribute), recipe.weakness()?)).filter(|_| is_cause)
     });
     if let Some((assignment, weakness)) = weak {
         generated.context.note(&format!(
