@@ -124,6 +124,8 @@ impl Journal {
 pub(crate) struct Activity {
     /// The stored metadata that `tofu` sent, newest first.
     pub(crate) stored: Vec<(TargetName, StoredMetadata)>,
+    /// The size of the state when the agent last decrypted it.
+    pub(crate) state_size: Option<u64>,
     /// Why decryption last failed.
     pub(crate) failure: Option<Message>,
     /// Whether the agent refused `tofu` a key, with an error that says how to fix the problem.

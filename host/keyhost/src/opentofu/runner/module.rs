@@ -41,6 +41,9 @@ const LIST_WORKSPACES: [&str; 3] = ["workspace", "list", "-no-color"];
 
 const LOCK_RETRY_DELAY: Duration = Duration::from_secs(1);
 
+/// Up to this size in bytes, a state adds little to the memory that `tofu` needs to start.
+const SMALL_STATE: u64 = 1 << 20;
+
 /// The states of a root module or Terragrunt unit in one backend location.
 ///
 /// It consumes the [events](crate::agent::Agent::take_events) of the `tofu` commands that it runs.
@@ -388,28 +391,17 @@ impl<'a> Module<'a> {
 
     /// Like [`Module::workspaces`], but returns the gap of an incomplete list or an absent state.
     pub(crate) fn list_workspaces(&self) -> Result<(Vec<String>, Option<Gap>)> {
-        let (known, backend_type) = (&self.runner.agent().without_workspaces, self.backend_type());
-        if lock(known).contains(&backend_type) {
-            return Ok((vec![workspace::DEFAULT.to_owned()], None));
-        }
-        let mut command = self.backend_command(&LIST_WORKSPACES)?;
-        let log = self.scratch.as_ref().map(Scratch::log);
-        let log = log.filter(|_| self.location.site.backend.kind == "s3");
-        if let Some(path) = &log {
-            command.env("TF_LOG", "debug").env("TF_LOG_PATH", path);
-        }
-        let list = self.run_for_backend(&mut command, Stdio::piped())?;
-        if list.failed_with(NO_WORKSPACES) {
-            lock(known).insert(backend_type);
-            return Ok((vec![workspace::DEFAULT.to_owned()], None));
-        }
-        let mut names = messages::workspaces(&String::from_utf8_lossy(&list.stdout));
-        if !list.succeeded || names.is_empty() {
-            return Err(list.error("tofu failed to list the workspaces").into());
-        }
-        let log = log.and_then(|path| fs::read(path).ok()).unwrap_or_default();
-        let is_incomplete = memmem::find(&log, LISTING_DENIED.as_bytes()).is_some()
-            && self.location.workspaces.is_empty();
+        let default = vec![workspace::DEFAULT.to_owned()];
+        let directory = self.location.site.backend.workspace_directory();
+        let listing = match directory.map(Path::try_exists) {
+            // The local backend's other workspaces are entries of that directory.
+            Some(Ok(false)) => Some((default.clone(), false)),
+            _ => self.ask_for_workspaces()?,
+        };
+        let Some((mut names, is_denied)) = listing else {
+            return Ok((default, None));
+        };
+        let is_incomplete = is_denied && self.location.workspaces.is_empty();
         let gap = || Gap::new(self.location.site.source(), Sign::UnlistedWorkspaces);
         for name in self.unlisted_workspaces() {
             if !names.contains(&name) {
@@ -420,6 +412,33 @@ impl<'a> Module<'a> {
             names,
             is_incomplete.then(gap).or(self.location.absence.clone()),
         ))
+    }
+
+    /// The workspaces that `tofu` lists, and whether the bucket refused to list any others. Returns
+    /// `None` if the backend does not support workspaces.
+    fn ask_for_workspaces(&self) -> Result<Option<(Vec<String>, bool)>> {
+        let (known, backend_type) = (&self.runner.agent().without_workspaces, self.backend_type());
+        if lock(known).contains(&backend_type) {
+            return Ok(None);
+        }
+        let mut command = self.backend_command(&LIST_WORKSPACES)?;
+        let log = self.scratch.as_ref().map(Scratch::log);
+        let log = log.filter(|_| self.location.site.backend.kind == "s3");
+        if let Some(path) = &log {
+            command.env("TF_LOG", "debug").env("TF_LOG_PATH", path);
+        }
+        let list = self.run_for_backend(&mut command, Stdio::piped())?;
+        if list.failed_with(NO_WORKSPACES) {
+            lock(known).insert(backend_type);
+            return Ok(None);
+        }
+        let names = messages::workspaces(&String::from_utf8_lossy(&list.stdout));
+        if !list.succeeded || names.is_empty() {
+            return Err(list.error("tofu failed to list the workspaces").into());
+        }
+        let log = log.and_then(|path| fs::read(path).ok()).unwrap_or_default();
+        let is_denied = memmem::find(&log, LISTING_DENIED.as_bytes()).is_some();
+        Ok(Some((names, is_denied)))
     }
 
     fn backend_type(&self) -> BackendType {
@@ -481,6 +500,9 @@ impl<'a> Module<'a> {
     ) -> Result<Observed> {
         let (agent, start) = (self.runner.agent(), Instant::now());
         let mut command = self.command(workspace, encryption, arguments)?;
+        if (self.state_size(workspace)).is_some_and(|size| size <= SMALL_STATE) {
+            start_quickly(&mut command);
+        }
         let take_events = || agent.journal.take_events_of(&self.directory(), workspace);
         let take_refusals = || self.take_refusals(&self.directory(), workspace);
         let mut is_repeated = false;
@@ -526,6 +548,15 @@ impl<'a> Module<'a> {
             }
         }
         Ok(observed)
+    }
+
+    /// The size of a state, if it is a local file or the agent has already decrypted it.
+    fn state_size(&self, workspace: &str) -> Option<u64> {
+        if let Some(path) = self.location.site.backend.state_path(workspace) {
+            return Some(fs::metadata(path).ok()?.len());
+        }
+        let activity = lock(&self.runner.agent().journal.activity);
+        (activity.get(&(self.directory(), workspace.to_owned())))?.state_size
     }
 
     /// Fails if the program has run in a workspace without calling the agent.

@@ -381,6 +381,10 @@ fn respond_to_tofu(
             let plaintext = decrypt(agent, resolved, payload)?;
             agent.journal.apply_watch(resolved.caller, &plaintext)?;
             *payload = plaintext.into_bytes();
+            if call.target == TargetName::State {
+                let size = Some(payload.len() as u64);
+                (agent.journal).record(resolved.caller, |activity| activity.state_size = size);
+            }
             Ok(Response::Plaintext)
         }
         _ => provide(agent, resolved, stored),
