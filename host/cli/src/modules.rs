@@ -147,8 +147,8 @@ pub(crate) fn visit<T: Send>(
     if let (Some(path), None) = (&arguments.key_file, previous) {
         let file = files::shown(path);
         bail!(message!(
-            "no module is configured for {file}",
-            help = "check the path, and the options that select the key file"
+            "found no state that is configured for {file}",
+            help = "check the path, the options that select the key file, and any warning above"
         ));
     }
     Ok(gaps)

@@ -203,7 +203,7 @@ fn write_report(command: &Compliance, results: &[Report]) -> anyhow::Result<()> 
 fn failure(verdict: &Verdict, strict: bool) -> String {
     let checks = verdict.failed_checks(strict);
     let reason = match checks.is_empty() {
-        true => "could not be tested".to_owned(),
+        true => "could not be tested; the report says why".to_owned(),
         false => checks.join(", "),
     };
     format!("failed: {}: {reason}", verdict.component)

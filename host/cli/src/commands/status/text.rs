@@ -17,9 +17,10 @@ use crate::{advice, files};
 const NAMED_STATES: usize = 3;
 
 /// What no search of a checkout can show.
-const ACCESS_LIMITS: [&str; 2] = [
+const ACCESS_LIMITS: [&str; 3] = [
     "backups, bucket versions, saved plans and copies that were made earlier",
     "directories that were skipped or not searched, and commits that this clone lacks",
+    "states and key files that exist only on other branches, or that an outdated branch writes",
 ];
 
 /// The keys of the states that were described without them: each key's rows, and its states.

@@ -338,7 +338,9 @@ impl Undecryptable<'_> {
             true => "run once with `--migrate-from opentofu` if OpenTofu encrypted it with the same settings, or with `--migrate-from method.TYPE.NAME` for a method of the module",
             false => "check the passphrase or key; if it was changed, add the old method as a fallback, or run `keyhost rekey --migrate-from method.TYPE.NAME` for a method of the module",
         }));
-        if !self.excludes_parent || self.resolved.call.keys != Keys::Usual {
+        let lacks_own_key = (self.causes.iter())
+            .any(|(_, error)| matches!(error, Error::Team(TeamError::Locked { .. })));
+        if !self.excludes_parent || lacks_own_key || self.resolved.call.keys != Keys::Usual {
             return message;
         }
         let reason = match self.session.has_team() {

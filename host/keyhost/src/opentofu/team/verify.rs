@@ -6,9 +6,9 @@ use keyhost_secrets::message::message;
 
 use super::merge::plan::Plan;
 use super::{TeamKey, changes, history};
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::keys::team::contents::Contents;
-use crate::keys::team::error::refused;
+use crate::keys::team::error::{TeamError, refused};
 use crate::keys::team::file::KeyFile;
 use crate::keys::team::member::Holder;
 
@@ -26,16 +26,20 @@ impl TeamKey<'_> {
     pub fn verify(&self, base: Option<(&[u8], &str)>) -> Result<Vec<String>> {
         let base = base.map(|(bytes, name)| KeyFile::parse(bytes, name));
         let (base, file) = (base.transpose()?, KeyFile::read(self.path())?);
-        // An unrelated file fails below. Trying to unlock it would only hide that cause.
-        let is_unrelated = (base.iter()).any(|base| !file.contents.is_related_to(&base.contents));
-        if !is_unrelated {
-            // Unlocking also proves that the file has the secret of each generation that it lists.
-            self.draft(&file)?;
-        }
+        // Unlocking also proves that the file has the secret of each generation that it lists.
+        let unlock = || self.draft(&file).map(drop);
         let Some(base) = base else {
-            return Ok(Vec::new());
+            return unlock().map(|()| Vec::new());
         };
         let mut causes = violations(&base.contents, &file.contents);
+        let is_unrelated = !file.contents.is_related_to(&base.contents);
+        // An invalid update may have dropped this user's key. That must not hide the cause.
+        if !is_unrelated {
+            match unlock() {
+                Err(Error::Team(TeamError::Locked { .. })) if !causes.is_empty() => {}
+                result => result?,
+            }
+        }
         let mut help = "merge the base branch, and resolve a conflict with `keyhost team merge`; if it is merged already, pass the base to `keyhost team merge FILE`";
         if is_unrelated {
             help = "the two files have no generation in common and cannot be merged; restore the key file from the base branch, or review its members if you recreated the file on purpose";
