@@ -4,8 +4,8 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use super::Fixture;
 use super::reader::ParsedEnvelope;
-use super::{Fixture, expect_success};
 use crate::support::{self, data};
 
 const DOCUMENT: &str = concat!(
@@ -19,7 +19,6 @@ const MARK: char = '\u{1e}';
 
 const PASSPHRASE: &str = "correct horse battery staple";
 const NEW_PASSPHRASE: &str = "a passphrase from 2031";
-const KEY: &str = "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f";
 
 /// The number of states to rotate. The recipe uses 100, which would only make the test slower.
 const STATES: usize = 5;
@@ -194,23 +193,4 @@ fn the_rotation_recipe_re_encrypts_every_state_with_the_new_passphrase() {
             Some(plaintext.clone().into_bytes())
         );
     }
-}
-
-#[test]
-fn the_migration_recipe_moves_a_state_from_pbkdf2_to_another_provider() {
-    let (fixture, plaintext) = fixture();
-    let input = format!("{PASSPHRASE}\n{KEY}\n");
-    Recipe::of("Migrate from `pbkdf2` to another provider").run(&fixture, &input);
-    let parsed = ParsedEnvelope::parse(&fixture.read("terraform.tfstate"));
-    assert_eq!(parsed.metadata_keys(), ["key_provider.static.store"]);
-    let key: Vec<u8> = (0..32).collect();
-    assert_eq!(parsed.decrypt(&key, b""), Some(plaintext.into_bytes()));
-}
-
-#[test]
-fn the_decryption_recipe_leaves_a_plaintext_state() {
-    let (fixture, plaintext) = fixture();
-    Recipe::of("Go back to plain").run(&fixture, &format!("{PASSPHRASE}\n"));
-    assert_eq!(fixture.text("terraform.tfstate"), plaintext);
-    expect_success(fixture.run(&["inspect", "terraform.tfstate"]));
 }

@@ -29,6 +29,49 @@ fn a_rotated_state_decrypts_only_with_the_new_passphrase() {
     );
 }
 
+/// Rotates OpenTofu's state to the method that `blocks` declare. Also returns its plaintext.
+fn rotated_to(method: &str, blocks: &str) -> (Fixture, String) {
+    let fixture = Fixture::new(&(ROTATION.replace("method.aes_gcm.new", method) + blocks));
+    let (envelope, plaintext) = opentofu_state();
+    fixture.write("terraform.tfstate", envelope);
+    let run = fixture.run(&["rotate", "terraform.tfstate"]);
+    assert!(
+        run.stderr
+            .contains("1 of 1 files rotated, 1 decrypted by a fallback")
+    );
+    expect_success(run);
+    (fixture, plaintext)
+}
+
+#[test]
+fn a_state_can_be_rotated_to_another_type_of_provider() {
+    let blocks = r#"
+      key_provider "static" "store" {
+        key = "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f"
+      }
+      method "aes_gcm" "store" { keys = key_provider.static.store }
+    "#;
+    let (fixture, plaintext) = rotated_to("method.aes_gcm.store", blocks);
+    let parsed = ParsedEnvelope::parse(&fixture.read("terraform.tfstate"));
+    assert_eq!(parsed.metadata_keys(), ["key_provider.static.store"]);
+    let key: Vec<u8> = (0..32).collect();
+    assert_eq!(parsed.decrypt(&key, b""), Some(plaintext.into_bytes()));
+    assert_eq!(
+        expect_success(fixture.run(&["verify", "terraform.tfstate"])),
+        "terraform.tfstate: state, opened by method.aes_gcm.store\n"
+    );
+}
+
+#[test]
+fn a_state_can_be_rotated_to_plaintext() {
+    let blocks = r#"method "unencrypted" "none" {}"#;
+    let (fixture, plaintext) = rotated_to("method.unencrypted.none", blocks);
+    assert_eq!(fixture.text("terraform.tfstate"), plaintext);
+    expect_success(fixture.run(&["inspect", "terraform.tfstate"]));
+    let check = fixture.run(&["encrypt", "--check", "terraform.tfstate"]);
+    assert!(check.stderr.contains("1 of 1 files is not encrypted"));
+}
+
 #[test]
 fn a_chained_key_stores_the_metadata_of_every_provider_and_round_trips() {
     let fixture = Fixture::new(
