@@ -28,18 +28,19 @@ const FIXED_FUNCTIONS: [&str; 11] = [
     "path_relative_to_include",
 ];
 
-/// Counts the `dependency` blocks in a file of any format that a unit reads.
+/// Counts the `dependency` blocks and the paths of `dependencies` blocks, in a file of any format
+/// that a unit reads.
 ///
 /// Returns `None` if `terragrunt find` may not see what a run of the unit depends on. It does not
 /// look at files that are read outside `locals`, and it lacks the environment that a wrapper sets
 /// for each unit.
-pub fn dependency_blocks(path: &Path) -> Option<usize> {
-    blocks_in(&read(path).ok()?)
+pub fn count_dependencies(path: &Path) -> Option<usize> {
+    count_in(&read(path).ok()?)
 }
 
-fn blocks_in(source: &Source) -> Option<usize> {
+fn count_in(source: &Source) -> Option<usize> {
     let Ok(body) = native::parse(source, Layout::unknown()) else {
-        let words = ["dependency", READ_CONFIG];
+        let words = ["dependency", "dependencies", READ_CONFIG];
         return (!words.iter().any(|it| source.text().contains(it))).then_some(0);
     };
     let mut search = Search::default();
@@ -59,7 +60,10 @@ fn blocks_in(source: &Source) -> Option<usize> {
             }
         }
     }
-    (!search.is_hidden).then(|| body.blocks("dependency").count())
+    let paths = (body.blocks("dependencies")).filter_map(|it| it.body.attribute("paths"));
+    let paths = paths.map(|it| Some(it.value.expression.as_array()?.len()));
+    let count = paths.sum::<Option<usize>>()? + body.blocks("dependency").count();
+    (!search.is_hidden).then_some(count)
 }
 
 /// Looks for a configuration that is read unnoticed.
@@ -105,8 +109,8 @@ impl Visit for Varies {
 mod tests {
     use super::*;
 
-    fn blocks(text: &str) -> Option<usize> {
-        blocks_in(&Source::new("test".to_owned(), text.to_owned()))
+    fn count(text: &str) -> Option<usize> {
+        count_in(&Source::new("test".to_owned(), text.to_owned()))
     }
 
     #[test]
@@ -116,11 +120,12 @@ mod tests {
             ("dependency a { config_path = values.a }", 1),
             ("dependency a { config_path = \"${get_repo_root()}\" }", 1),
             ("dependencies {}\ninputs = { a = dependency.a.outputs }", 0),
+            ("dependencies { paths = [a, b] }\ndependency c {}", 3),
             ("/*\ndependency a {}\n*/", 0),
             ("locals {\na = read_terragrunt_config(\"a\")\n}", 0),
             ("region: eu-west-1", 0),
         ] {
-            assert_eq!(blocks(text), Some(expected), "{text}");
+            assert_eq!(count(text), Some(expected), "{text}");
         }
     }
 
@@ -133,9 +138,10 @@ mod tests {
             "dependency a { config_path = get_env(\"A\") }",
             "dependency a {\nconfig_path = format(\n\"../%s\",\nlocal.a\n)\n}",
             "dependency a { enabled = feature.a.value }",
+            "dependencies { paths = local.paths }",
             r#"{"dependency": {}}"#,
         ] {
-            assert_eq!(blocks(text), None, "{text}");
+            assert_eq!(count(text), None, "{text}");
         }
     }
 }

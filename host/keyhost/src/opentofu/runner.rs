@@ -95,7 +95,7 @@ impl Runner<'_> {
         command
             .current_dir(&unit.site.working)
             .env_clear()
-            .envs(environment.filter(|(name, value)| name != GO_GC || value != RARE_GO_GC));
+            .envs(environment);
         if self.migration.uses_module_method() {
             text = agent.environment().inputs().encryption_with(&text)?.into();
         } else {

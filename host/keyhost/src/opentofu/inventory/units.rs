@@ -9,7 +9,7 @@ use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
-use keyhost_config::terragrunt::dependency_blocks;
+use keyhost_config::terragrunt::count_dependencies;
 use keyhost_secrets::threads;
 
 use super::Skipped;
@@ -67,8 +67,10 @@ pub(super) fn evaluate(
     // Units take turns until one has succeeded, so that a login or a version manager's download
     // happens once.
     let mut remaining = 0..units.len();
-    if remaining.any(run) && remaining.len().min(jobs.get()) > 1 {
-        let groups = groups(&dependencies(top, units));
+    if let Some(first) = remaining.find(|&index| run(index))
+        && remaining.len().min(jobs.get()) > 1
+    {
+        let groups = groups(&dependencies(top, units, &units[first]));
         threads::map(&groups, jobs.get(), |group| {
             for &index in group {
                 run(index);
@@ -84,13 +86,14 @@ pub(super) fn evaluate(
         .collect()
 }
 
-/// For each unit, the indices of its dependencies, or `None` if it may have others.
-fn dependencies(top: &Path, units: &[Unit<'_>]) -> Vec<Option<Vec<usize>>> {
+/// For each unit, the indices of its dependencies, or `None` if it may have others. Terragrunt is
+/// started in the `working` unit, where it is known to run.
+fn dependencies(top: &Path, units: &[Unit<'_>], working: &Unit<'_>) -> Vec<Option<Vec<usize>>> {
     let paths = units
         .iter()
         .map(|it| it.candidate.listing.path.strip_prefix(top).ok());
     let (top, paths) = (canonical(top), Vec::from_iter(paths));
-    let terragrunt = units[0].candidate.terragrunt(&units[0].runner);
+    let terragrunt = working.candidate.terragrunt(&working.runner);
     // After a failure, the units take turns, and each reports its own error.
     let listed = terragrunt
         .list(&top, paths.iter().flatten().copied())
@@ -111,14 +114,14 @@ fn dependencies(top: &Path, units: &[Unit<'_>]) -> Vec<Option<Vec<usize>>> {
 }
 
 /// Whether `terragrunt find` has listed every dependency. It silently omits those that it cannot
-/// evaluate, and those that come through `read_terragrunt_config`.
+/// evaluate, and those that come through `read_terragrunt_config` or an include that is not merged.
 fn is_complete(top: &Path, unit: &Listed) -> bool {
-    let blocks = |path: &PathBuf| dependency_blocks(&top.join(path));
+    let count = |path: &PathBuf| count_dependencies(&top.join(path));
     let config = unit.path.join("terragrunt.hcl");
     let own = BTreeSet::from_iter(unit.include.values().chain([&config]));
-    let declared: Option<usize> = own.iter().copied().map(blocks).sum();
+    let declared: Option<usize> = own.iter().copied().map(count).sum();
     declared.is_some_and(|it| it <= unit.dependencies.len())
-        && (unit.reading.iter()).all(|it| own.contains(it) || blocks(it) == Some(0))
+        && (unit.reading.iter()).all(|it| own.contains(it) || count(it) == Some(0))
 }
 
 /// The sets of units that dependencies connect, except those in which some dependencies are unknown.

@@ -20,6 +20,7 @@ use tempfile::TempDir;
 
 use super::error::TofuError;
 use super::process::{self, Finished};
+use super::{GO_GC, RARE_GO_GC};
 use crate::error::{Result, failure};
 use crate::opentofu::agent::protocol::{self, Callback, Payload, Response, SOCKET_NAME, listen};
 use crate::opentofu::encryption::Encryption;
@@ -78,6 +79,7 @@ case $1 in
     [ -n "${PROGRAM}" ] || exec echo OpenTofu v1.10.0
     exec "${PROGRAM}" "$@" ;;
 esac
+[ "${GO_GC}" != {RARE_GO_GC} ] || unset {GO_GC}
 case " $* " in
 *" {FINAL_CALL} "*) is_final=true ;;
 *) is_final=false; ! {only_final} || exec "${PROGRAM}" "$@" ;;
