@@ -3,7 +3,8 @@
 # their file names are foreign text: nothing of them is evaluated, neither by the shell nor,
 # as a command in the log, by GitHub.
 set -euo pipefail
-shopt -s nullglob
+# shellcheck source=compliance/components.sh
+. "$(dirname "$0")/components.sh"
 
 arguments=(--format markdown)
 [ "${STRICT:-true}" = true ] && arguments+=(--strict)
@@ -11,16 +12,10 @@ arguments=(--format markdown)
 [ -n "${AGAINST:-}" ] && arguments+=("--against=$AGAINST")
 [ -n "${CACHE:-}" ] && arguments+=(--cache-dir "$CACHE")
 [ -n "${MOCK:-}" ] && arguments+=(--mock "$MOCK")
-# A pattern's matches are not split again.
-# shellcheck disable=SC2206
-components=($COMPONENTS) grants=(${GRANTS:-})
+IFS=$', \t\n' read -rd '' -a grants <<<"${GRANTS:-}" || true
 for grant in ${grants[@]+"${grants[@]}"}; do
     arguments+=(--grant "$grant")
 done
-if [ ${#components[@]} = 0 ]; then
-    echo "error: no file matches the input components" >&2
-    exit 1
-fi
 
 token=$(od -An -N16 -tx1 /dev/urandom | tr -d ' \n')
 echo "::stop-commands::$token"

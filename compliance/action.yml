@@ -2,14 +2,16 @@ name: keyhost compliance
 description: Checks key providers and other components with keyhost's compliance suite
 inputs:
   components:
-    description: The components, as paths or patterns, separated by spaces or lines. If empty, the action only installs keyhost
+    description: >-
+      The components, as paths or Bash patterns, separated by spaces or lines. Each must match a file.
+      `**/` matches directories at any depth, except hidden ones. If empty, the action only installs keyhost
     default: "*.wasm"
   cases:
     description: The case file, where it is not NAME.compliance.toml beside NAME.wasm
   against:
     description: An earlier release of the one component, whose data it must still decrypt
   grants:
-    description: "What an operator grants them: secrets, choose_keys, network"
+    description: Any of the grants secrets, choose_keys and network, separated by commas, spaces or lines
   mock:
     description: The URL of a loopback server for components that make HTTP requests
   strict:
