@@ -168,7 +168,7 @@ impl Symbols {
                 ),
                 Some(_) => message!(
                     "the variable {name} has no value",
-                    help = "set KEYHOST_VAR_{name} or TF_VAR_{name}, pass -var or -var-file, or add a default"
+                    help = "set KEYHOST_VAR_{name} or TF_VAR_{name}, or give keyhost its own --var or --var-file; it does not use tofu's options"
                 ),
                 None => {
                     message!(
