@@ -175,7 +175,10 @@ fn report_remaining_access(
     }
     let check = advice::current().command(&check);
     files::print(format!(
-        "Finally, check that no access is left:\n  {check}\n"
+        "Also replace each remaining key that they could have copied, such as a CI job's or the recovery key.
+Finally, check that no access is left:
+  {check}
+"
     ))?;
     (key.removed_but_listed_elsewhere().iter()).for_each(stderr::warning);
     Ok(())
