@@ -446,13 +446,7 @@ impl Advice {
             "exec" => {
                 before.extend(self.leases.clone().filter(|_| opens_leases));
                 before.extend(migration.into_iter().chain(self.exec_options.clone()));
-                let mut tofu = format!("-- {} ", self.tofu_word().as_deref().unwrap_or("tofu"));
-                if let (Some(path), None, false) =
-                    (&self.chdir, &self.entered, rest.contains("-chdir="))
-                {
-                    tofu += &format!("-chdir={} ", in_shell(path));
-                }
-                rest = rest.replacen("-- tofu ", &tofu, 1);
+                rest = rest.replacen("-- tofu ", &format!("-- {} ", self.runner(&rest)), 1);
             }
             _ if searches => {
                 before.extend(option(
@@ -485,6 +479,20 @@ impl Advice {
                 .filter(|it| !it.is_empty()),
         );
         words
+    }
+
+    /// The words that replace `tofu` in these arguments of `exec`.
+    fn runner(&self, arguments: &str) -> String {
+        let is_placed = self.entered.is_some() || arguments.contains("-chdir=");
+        let module = self.chdir.as_deref().filter(|_| !is_placed);
+        let option = |name| module.map_or_else(String::new, |path| format!(" {name}={}", in_shell(path)));
+        // In a unit, plain `tofu` may find the state but not the source, and destroy everything. An
+        // unsaved state is the exception: it is pushed from where `tofu` itself ran.
+        let directory = self.here().join(module.unwrap_or(Path::new("")));
+        if unit::is_terragrunt_unit(&directory) && !arguments.ends_with("state push -") {
+            return format!("terragrunt run{} --", option("--working-dir"));
+        }
+        self.tofu_word().unwrap_or_else(|| "tofu".into()) + &option("-chdir")
     }
 
     /// `keyhost` and its global options.
@@ -599,7 +607,7 @@ fn locate(path: &Path) -> PathBuf {
 fn takes_options(arguments: &str) -> bool {
     match split(arguments) {
         _ if arguments.contains(" -- keyhost ") => false,
-        ("exec", rest) => rest.contains("-- tofu "),
+        ("exec", rest) => rest.contains("-- tofu ") || rest == "-- COMMAND",
         ("external" | "", _) => false,
         (group @ ("credentials" | "state" | "team"), rest) => {
             affects("config", &format!("{group} {}", split(rest).0))

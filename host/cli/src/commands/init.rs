@@ -158,25 +158,25 @@ pub(super) fn next_steps(config: &Path) -> String {
         Some(method) => format!(
             "
 This module has its own `encryption` block. To move its state to keyhost, run once:
-  keyhost exec --migrate-from {method} -- tofu apply
+  keyhost rekey --migrate-from {method}
 Then delete that block, and make tofu fail without `keyhost exec`:
   keyhost init
 "
         ),
         None if !is_module(Path::new(".")) && !is_module(files::parent(config)) => String::from(
             "
-To encrypt the state and plans of the module in DIRECTORY:
-  keyhost exec -- tofu -chdir=DIRECTORY apply
-If it already has an unencrypted state, run this once instead:
-  keyhost exec --migrate-from unencrypted -- tofu -chdir=DIRECTORY apply
+If states already exist and are unencrypted, run this once:
+  keyhost rekey --migrate-from unencrypted
+From now on, run each of your tofu or Terragrunt commands as:
+  keyhost exec -- COMMAND
 ",
         ),
         None => String::from(
             "
-To encrypt this module's state and plans:
+If this module already has an unencrypted state, run this once:
+  keyhost rekey --migrate-from unencrypted
+From now on, run each command through keyhost, as in:
   keyhost exec -- tofu apply
-If it already has an unencrypted state, run this once instead:
-  keyhost exec --migrate-from unencrypted -- tofu apply
 ",
         ),
     }

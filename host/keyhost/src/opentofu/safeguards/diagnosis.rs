@@ -111,10 +111,9 @@ impl Finding {
                     help = "encrypt it with `{keyhost} rekey --migrate-from unencrypted`"
                 )
             }
-            Self::PossiblyUnencryptedBackend(directory) => message!(
+            Self::PossiblyUnencryptedBackend(_) => message!(
                 "the state in the backend is not encrypted",
-                help = "if it has never been encrypted, run `{keyhost} exec --migrate-from unencrypted -- {} init`, then the same with `apply`",
-                tofu(directory)
+                help = "if it has never been encrypted, run `{keyhost} rekey --migrate-from unencrypted`"
             ),
             Self::UnencryptedBackup(path) => message!(
                 "{} is still unencrypted",

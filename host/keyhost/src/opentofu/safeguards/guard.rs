@@ -26,7 +26,7 @@ pub const CONTENTS: &str = "\
 terraform {
   encryption {
     state {
-      method = method.aes_gcm.run_with_keyhost_exec # Run: keyhost exec -- tofu ...
+      method = method.aes_gcm.run_with_keyhost_exec # Run: keyhost exec -- COMMAND
     }
   }
 }

@@ -18,7 +18,7 @@ use super::loader::{Loader, prepare};
 use super::lookup::{Lookup, Origin, refuse_copy};
 use super::resolver::Resolver;
 use super::site::Site;
-use super::tree::Tree;
+use super::tree::{Listing, Tree};
 use crate::error::Result;
 use crate::opentofu::paths::{canonical, directory_of, identity, repository};
 
@@ -85,6 +85,11 @@ pub fn refuse_unsearched_config(directory: &Path) -> Result<()> {
 pub fn has_nested_config(directory: &Path) -> bool {
     let own = directory.join(lookup::FILE_NAME);
     Tree::read(directory).configs.iter().any(|it| *it != own)
+}
+
+/// Whether `directory` is a Terragrunt unit, or Terragrunt's copy of one.
+pub fn is_terragrunt_unit(directory: &Path) -> bool {
+    Listing::read(directory).is_ok_and(|listing| listing.is_unit())
 }
 
 /// Finds the configuration whose provider at `address` has the key for the `tofu` that started this
