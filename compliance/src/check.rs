@@ -1,10 +1,10 @@
 //! Checks and their results.
 
-use keyhost_secrets::message::Message;
 use serde::Serialize;
 
 use crate::context::Context;
 use crate::subject::{Failure, FailureKind, Kind};
+use crate::untrusted::{MAXIMUM_TEXT_LENGTH, shown, truncate};
 
 /// One check. Its identifier is stable.
 #[derive(Clone, Copy, Debug)]
@@ -25,9 +25,6 @@ pub(crate) type CheckResult = Result<(Vec<Finding>, String), String>;
 
 /// How many findings of a check are reported, so that a report stays small enough to read.
 pub(crate) const MAXIMUM_FINDINGS: usize = 10;
-
-/// The maximum length of each string in a finding, in characters.
-const MAXIMUM_TEXT_LENGTH: usize = 1_000;
 
 /// The prefix of a skip reason that marks a check as having nothing to test, as opposed to being
 /// unable to run.
@@ -147,18 +144,6 @@ impl Finding {
             ..Self::new("", expected, actual)
         }
     }
-}
-
-pub(crate) fn truncate(text: &str, length: usize) -> String {
-    match text.char_indices().nth(length) {
-        Some((end, _)) => format!("{}…", &text[..end]),
-        None => text.to_owned(),
-    }
-}
-
-/// Untrusted text as one line that cannot control a terminal or corrupt a report.
-pub(crate) fn shown(text: &str) -> String {
-    Message::parse(&truncate(text, MAXIMUM_TEXT_LENGTH)).sanitized_line()
 }
 
 /// Something that a check observed or did not cover. A note never fails a component.

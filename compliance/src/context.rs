@@ -1,21 +1,19 @@
 //! The state that all checks of a component share. If a check's prerequisite is missing, a method
 //! returns a `String` error, which becomes the reason for skipping the check.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::any::Any;
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
 use crate::case::{CaseFile, Cases, Declaration, Declared, EphemeralCase, HelperCase, ProvideCase};
-use crate::check::shown;
-use crate::generator::{Block, Exploration, Probe};
+use crate::generator::{Block, Probe};
 use crate::hosted::HostedComponent;
 use crate::service::Service;
 use crate::subject::{Descriptor, Failure, FailureKind, Kind, Provided, Settings, Subject, Syntax};
-use crate::suites::ephemeral::Leases;
-use crate::suites::properties::{Changes, Generated};
-use crate::suites::upgrade::Previous;
+use crate::untrusted::shown;
 
 /// The maximum size of a block in a case file, in bytes. Case files are untrusted, and decoding can
 /// take quadratic time.
@@ -31,10 +29,6 @@ pub(crate) struct Context<'a> {
     pub(crate) subject: &'a dyn Subject,
     pub(crate) descriptor: Result<Descriptor, Failure>,
     pub(crate) options: Options,
-    /// The results for hostile metadata, computed once and shared by several checks.
-    pub(crate) hostile: OnceLock<Result<Vec<HostileResult>, String>>,
-    /// What happens to data when attributes change, shared by several checks.
-    pub(crate) changes: OnceLock<Changes>,
     /// The release that the component is compared with.
     pub(crate) previous: Option<&'a Previous<'a>>,
     /// `None` if the component has no case file.
@@ -45,18 +39,33 @@ pub(crate) struct Context<'a> {
     pub(crate) hosted: Option<&'a HostedComponent>,
     /// It sees no request unless the component is hosted.
     pub(crate) service: Arc<Service>,
-    /// The life cycles of leases, shared by several checks.
-    pub(crate) leases: OnceLock<Result<Vec<Leases>, String>>,
     /// `None` if the component is not hosted, or has no valid descriptor.
     probe: Option<Probe<'a>>,
-    exploration: OnceLock<Exploration>,
+    shared: Shared,
     /// The notes of the running check.
     notes: Mutex<Vec<String>>,
     started: Instant,
 }
 
-/// The first characters of a hostile input, escaped for display, and the result of the call.
-pub(crate) type HostileResult = (String, Result<(), Failure>);
+/// The release to compare with.
+pub(crate) struct Previous<'a> {
+    pub(crate) context: Context<'a>,
+    /// The operator's blocks by address, or why one cannot be evaluated.
+    pub(crate) blocks: Vec<(String, Result<Block, String>)>,
+}
+
+/// A list with one cell for each type.
+#[derive(Default)]
+struct Shared(OnceLock<(Box<dyn Any + Send + Sync>, Box<Shared>)>);
+
+impl Shared {
+    fn cell<T: Any + Send + Sync>(&self) -> &OnceLock<T> {
+        let (first, rest) = self
+            .0
+            .get_or_init(|| (Box::new(OnceLock::<T>::new()), Box::default()));
+        first.downcast_ref().unwrap_or_else(|| rest.cell())
+    }
+}
 
 /// The options of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,16 +104,13 @@ impl<'a> Context<'a> {
             subject,
             descriptor: subject.describe(),
             options,
-            hostile: OnceLock::new(),
-            changes: OnceLock::new(),
             previous: None,
             cases,
             declared: None,
             hosted: None,
             service: Arc::default(),
-            leases: OnceLock::new(),
             probe: None,
-            exploration: OnceLock::new(),
+            shared: Shared::default(),
             notes: Mutex::default(),
             started: Instant::now(),
         }
@@ -122,9 +128,14 @@ impl<'a> Context<'a> {
                 .map(|file| &file.declared),
             hosted: Some(component),
             service: Arc::clone(&component.service),
-            probe: Probe::new(component, cases, options),
+            probe: Probe::new(component, cases, options.seed, options.time),
             ..Self::new(component, cases, options)
         }
+    }
+
+    /// Where a suite keeps results that several checks need. Their type identifies them.
+    pub(crate) fn shared<T: Any + Send + Sync>(&self) -> &OnceLock<T> {
+        self.shared.cell()
     }
 
     /// Adds a note to the running check.
@@ -321,21 +332,8 @@ impl<'a> Context<'a> {
         self.probe.as_ref()
     }
 
-    /// Generates blocks on the first call. Returns `None` if no block of the case file works.
-    pub(crate) fn generated(&self) -> Option<Generated<'_>> {
-        let probe = self.probe()?;
-        let explore = || Exploration::new(probe, self.valid_blocks(), &self.text());
-        let blocks = self.exploration.get_or_init(explore);
-        blocks.bases().next()?;
-        Some(Generated {
-            context: self,
-            probe,
-            blocks,
-        })
-    }
-
     /// The parts of the case file that may hold a value which no valid block has.
-    fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         let mut text = String::new();
         for cases in self.cases.iter() {
             let stored = cases
@@ -361,25 +359,6 @@ impl<'a> Context<'a> {
         }
         text.truncate(text.floor_char_boundary(MAXIMUM_TEXT));
         text
-    }
-
-    /// The attributes that the checks saw select the key, and those that the case file declares.
-    pub(crate) fn attributes_that_select_the_key(&self) -> Vec<String> {
-        let seen = self
-            .changes
-            .get()
-            .into_iter()
-            .flat_map(|changes| changes.unreadable_after());
-        let declared = self
-            .declared
-            .into_iter()
-            .flat_map(|it| it.list(Declaration::SelectsKey));
-        let names: BTreeSet<_> = seen.chain(declared).collect();
-        let attributes = self.probe().into_iter().flat_map(|probe| &probe.attributes);
-        attributes
-            .map(|it| it.name.clone())
-            .filter(|name| names.contains(name))
-            .collect()
     }
 }
 

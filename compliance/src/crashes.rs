@@ -4,8 +4,6 @@ use std::sync::{Mutex, PoisonError};
 
 use keyhost_policy::log::Crash;
 
-use crate::check::{Judgement, Outcome};
-
 /// The maximum number of different traps that are kept.
 const MAXIMUM_CRASHES: usize = 64;
 
@@ -23,28 +21,11 @@ impl Crashes {
         }
     }
 
-    /// Describes the crash of the first check that a crash kept from passing.
-    pub(crate) fn describe_first(
-        &self,
-        component: &str,
-        judgements: &[Judgement],
-    ) -> Option<String> {
+    /// Describes the crash that a check's `result` names, if any.
+    pub(crate) fn describe(&self, component: &str, check: &str, result: &str) -> Option<String> {
         let crashes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let named_in = |text: &str| {
-            crashes
-                .iter()
-                .find(|it| identity(it).all(|part| text.contains(part)))
-        };
-        judgements.iter().find_map(|judgement| {
-            let crash = match &judgement.outcome {
-                Outcome::Failed(findings) | Outcome::Warned(findings) => findings
-                    .iter()
-                    .find_map(|finding| named_in(&finding.actual)),
-                Outcome::Skipped(reason) => named_in(reason),
-                Outcome::Passed(_) => None,
-            };
-            Some(describe(component, judgement.check.id, crash?))
-        })
+        let is_named = |crash: &&Crash| identity(crash).all(|part| result.contains(part));
+        Some(describe(component, check, crashes.iter().find(is_named)?))
     }
 }
 

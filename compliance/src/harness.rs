@@ -1,7 +1,6 @@
 //! Loads a `.wasm` file into keyhost's sandbox, and runs the suite on it.
 
 use std::collections::{BTreeMap, HashSet};
-use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -23,15 +22,16 @@ use keyhost_secrets::{file, shown_text};
 use serde_json::Value;
 
 use crate::case::CaseFile;
-use crate::check::{Check, Note, Outcome};
-use crate::context::{Context, Options};
+use crate::check::{Check, Judgement, Note, Outcome};
+use crate::context::{Context, Options, Previous};
 use crate::generator::{Block, Probe, made_up_secret};
 use crate::hosted::HostedComponent;
 use crate::mock::{self, Mock};
-use crate::report::{Details, Verdict, text};
+use crate::report::{Report, Verdict};
 use crate::runner;
 use crate::subject::Settings;
-use crate::suites::upgrade::{CHECKS, Previous};
+use crate::suites::properties::attributes_that_select_the_key;
+use crate::suites::upgrade::CHECKS;
 
 /// The maximum size of a case file, in bytes.
 const MAXIMUM_CASES_SIZE: usize = 1 << 20;
@@ -197,10 +197,21 @@ impl Harness {
         context.previous = previous.as_ref();
         let (judgements, notes) = runner::run_in(&context, &self.checks);
         let name = &report.verdict.component;
-        report.crash = component.crashes.describe_first(name, &judgements);
+        report.crash = judgements
+            .iter()
+            .find_map(|Judgement { check, outcome, .. }| {
+                let describe = |result| component.crashes.describe(name, check.id, result);
+                match outcome {
+                    Outcome::Failed(findings) | Outcome::Warned(findings) => findings
+                        .iter()
+                        .find_map(|finding| describe(&finding.actual)),
+                    Outcome::Skipped(reason) => describe(reason),
+                    Outcome::Passed(_) => None,
+                }
+            });
         report.verdict.result = Ok(judgements);
         report.notes = [notes, report.verdict.unexplained_skips()].concat();
-        report.selects_key = context.attributes_that_select_the_key();
+        report.selects_key = attributes_that_select_the_key(&context);
         Ok(())
     }
 
@@ -443,63 +454,5 @@ impl LoadedCases {
     fn parse(&self, mock: Option<&Mock>) -> Result<CaseFile, HarnessError> {
         CaseFile::parse(&self.name, &mock::expand(&self.text, mock))
             .map_err(|error| HarnessError::Cases(shown_text::sanitize(&error.to_string())))
-    }
-}
-
-/// The result of [`Harness::test`]. It displays as the text report.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-#[must_use = "call `assert_passed`, or read the verdict"]
-pub struct Report {
-    /// The outcome of each check.
-    pub verdict: Verdict,
-    /// What the checks observed or left out. Notes never fail a component.
-    pub notes: Vec<Note>,
-    /// The attributes of a key provider whose change makes existing data unreadable.
-    pub selects_key: Vec<String>,
-    /// The hexadecimal SHA-256 digest of the component, if it loaded.
-    pub sha256: Option<String>,
-    /// The hexadecimal SHA-256 digest of the case file, if there is one.
-    pub cases_sha256: Option<String>,
-    /// Whether the component makes HTTP requests, and had no mock to answer them.
-    pub needs_mock: bool,
-    /// The backtrace and log of the first trap that kept a check from passing, as lines of text.
-    pub crash: Option<String>,
-}
-
-impl Report {
-    fn new(verdict: Verdict) -> Self {
-        Self {
-            verdict,
-            notes: Vec::new(),
-            selects_key: Vec::new(),
-            sha256: None,
-            cases_sha256: None,
-            needs_mock: false,
-            crash: None,
-        }
-    }
-
-    /// Requires what `keyhost compliance --strict` requires.
-    ///
-    /// # Panics
-    /// With the text report, if the component did not pass.
-    #[track_caller]
-    pub fn assert_passed(&self) {
-        assert!(
-            self.verdict.passed(true),
-            "the component did not pass the compliance suite\n\n{self}"
-        );
-    }
-}
-
-impl fmt::Display for Report {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let details = Details::of(std::slice::from_ref(self));
-        let verdicts = std::slice::from_ref(&self.verdict);
-        formatter.write_str(&text::render_with(verdicts, true, false, &details))?;
-        self.crash
-            .iter()
-            .try_for_each(|crash| writeln!(formatter, "\n{crash}"))
     }
 }

@@ -30,18 +30,17 @@ use keyhost_secrets::secret::{KeyPair, Secret};
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::shown_text;
 
-use crate::Subject;
 use crate::crashes::Crashes;
 use crate::kms::Exchange;
-use crate::service::Service;
+use crate::service::{Service, take_visible_secrets};
 use crate::subject::{
     Change, Decision, Descriptor, Ephemeral, Failure, FailureKind, Keys, Kind, Kms, KmsFailure,
-    Provided, Settings, Syntax,
+    Provided, Settings, Subject, Syntax,
 };
 use calls::{ThreadLog, call, failed};
 use ephemeral::HostedEphemeral;
 
-pub(crate) use calls::{record_secret, take_log};
+pub(crate) use calls::take_log;
 pub(crate) use ephemeral::{START, records, temporary_bucket};
 pub(crate) use kms::HostedKms;
 
@@ -164,7 +163,7 @@ impl Subject for HostedComponent {
     }
 
     fn visible_secrets(&self) -> Vec<Vec<u8>> {
-        calls::take_visible_secrets()
+        take_visible_secrets()
     }
 
     fn successful_requests(&self) -> u64 {

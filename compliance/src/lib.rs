@@ -28,6 +28,8 @@ mod hosted;
 mod mutate;
 mod service;
 mod suites;
+mod untrusted;
 
-pub use harness::{Grant, Harness, HarnessError, Report};
+pub use harness::{Grant, Harness, HarnessError};
+pub use report::Report;
 pub use subject::Subject;

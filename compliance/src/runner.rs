@@ -5,10 +5,11 @@ use std::time::Instant;
 use keyhost_secrets::message::{Explain, Message, message};
 
 use crate::case::Cases;
-use crate::check::{Check, Finding, Judgement, MAXIMUM_FINDINGS, Note, Outcome, shown};
+use crate::check::{Check, Finding, Judgement, MAXIMUM_FINDINGS, Note, Outcome};
 use crate::context::Context;
 use crate::subject::Subject;
 use crate::suites;
+use crate::untrusted::shown;
 
 pub use crate::context::Options;
 pub use crate::suites::checks;

@@ -1,11 +1,19 @@
 //! Stands between a component and the mock, to record the requests and vary the responses.
 
+use std::cell::RefCell;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use keyhost_sandbox::observer::{Observer, Outage};
 use serde_json::Value;
 
-use crate::hosted::record_secret;
+thread_local! {
+    /// The secrets that the component saw in this thread's last call.
+    static SECRETS: RefCell<Vec<Vec<u8>>> = const { RefCell::new(Vec::new()) };
+}
+
+pub(crate) fn take_visible_secrets() -> Vec<Vec<u8>> {
+    SECRETS.take()
+}
 
 /// Failures that say nothing about a token or lease. A service may use the other statuses below 500
 /// for one that does not exist.
@@ -108,7 +116,7 @@ impl Service {
 
 impl Observer for Service {
     fn secret(&self, secret: &[u8]) {
-        record_secret(secret);
+        SECRETS.with_borrow_mut(|secrets| secrets.push(secret.to_vec()));
     }
 
     fn outage(&self) -> Option<Outage> {

@@ -1,6 +1,5 @@
 //! The checks, one file for each suite.
 
-pub(crate) mod ephemeral;
 pub(crate) mod properties;
 pub(crate) mod upgrade;
 
@@ -8,6 +7,7 @@ mod build;
 mod completeness;
 mod credentials;
 mod descriptor;
+mod ephemeral;
 mod hostile_metadata;
 mod kms;
 mod limits;

@@ -8,7 +8,7 @@ mod recorder;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use keyhost::lone_component::{LoneComponent, Settings as HostSettings};
 use keyhost_policy::descriptor::{Attribute, Descriptor};
@@ -25,9 +25,8 @@ use super::block::Block;
 use super::request::Request;
 use super::unquoted;
 use crate::case::Cases;
-use crate::check::truncate;
-use crate::context::Options;
 use crate::hosted::{self, HostedComponent, START};
+use crate::untrusted::truncate;
 use kms::KmsProbe;
 use recorder::Recorder;
 
@@ -115,7 +114,8 @@ impl<'a> Probe<'a> {
     pub(crate) fn new(
         hosted: &'a HostedComponent,
         cases: Option<&Cases>,
-        options: Options,
+        seed: u64,
+        timeout: Duration,
     ) -> Option<Self> {
         let descriptor = hosted.descriptor().ok()?;
         let kms = match hosted.hosted_kms() {
@@ -130,9 +130,9 @@ impl<'a> Probe<'a> {
             attributes,
             kms,
             hosts: hosts(cases),
-            seed: options.seed,
+            seed,
             spent: AtomicU64::new(0),
-            deadline: Instant::now().checked_add(options.time / 2),
+            deadline: Instant::now().checked_add(timeout / 2),
         })
     }
 

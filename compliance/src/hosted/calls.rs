@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::sync::Arc;
 
 use crate::crashes::Crashes;
+use crate::service::take_visible_secrets;
 use crate::subject::{Failure, FailureKind};
 use keyhost_policy::log::{Crash, Level, LogSink};
 use keyhost_sandbox::fault::Fault;
@@ -13,16 +14,6 @@ use keyhost_secrets::shown_text;
 thread_local! {
     /// The messages that the component logged during this thread's last call.
     static LOG: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
-    /// The secrets that the component saw in this thread's last call.
-    static SECRETS: RefCell<Vec<Vec<u8>>> = const { RefCell::new(Vec::new()) };
-}
-
-pub(crate) fn record_secret(secret: &[u8]) {
-    SECRETS.with_borrow_mut(|secrets| secrets.push(secret.to_vec()));
-}
-
-pub(super) fn take_visible_secrets() -> Vec<Vec<u8>> {
-    SECRETS.take()
 }
 
 /// Records messages for the checks, and passes them on if `copy` is set.
@@ -56,7 +47,7 @@ pub(crate) fn take_log() -> Vec<String> {
 /// Calls a component, after clearing the records of this thread's last call.
 pub(super) fn call<T>(call: impl FnOnce() -> Result<T, CallError>) -> Result<T, Failure> {
     LOG.take();
-    SECRETS.take();
+    take_visible_secrets();
     call().map_err(failure)
 }
 

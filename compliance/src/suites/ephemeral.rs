@@ -13,9 +13,7 @@ use crate::check::{Check, CheckResult, Finding, completed, is_refusal, not_appli
 use crate::context::{Context, describe_result};
 use crate::service::{MAXIMUM_CUTS, OUTAGES, Variation};
 use crate::subject::{Ephemeral, Failure, FailureKind, Opened, Settings};
-use cycle::{Cycle, Sequence};
-
-pub(crate) use cycle::Leases;
+use cycle::{Cycle, Leases, Sequence};
 
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
@@ -437,7 +435,7 @@ fn works(context: &Context<'_>) -> Result<bool, String> {
 
 /// The first block is the main one.
 fn leases<'a>(context: &'a Context<'_>) -> Result<&'a [Leases], String> {
-    let all = context.leases.get_or_init(|| cycle::run_all(context));
+    let all = context.shared().get_or_init(|| cycle::run_all(context));
     Ok(all.as_ref()?)
 }
 

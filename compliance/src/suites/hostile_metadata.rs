@@ -7,7 +7,7 @@ use rayon::prelude::*;
 
 use super::properties::Generated;
 use crate::check::{Check, CheckResult, Finding, completed, not_applicable};
-use crate::context::{Context, HostileResult, with_decryption};
+use crate::context::{Context, with_decryption};
 use crate::mutate::{Mutator, inner_variants, shape};
 use crate::subject::{Failure, FailureKind, Settings};
 
@@ -44,13 +44,16 @@ pub(super) const CHECKS: &[Check] = &[
     ),
 ];
 
+/// The first characters of a hostile input, escaped for display, and the result of the call.
+type HostileResult = (String, Result<(), Failure>);
+
 /// Checks every failure. `violation` returns the actual result if a failure is unacceptable.
 fn check(
     context: &Context<'_>,
     expected: &str,
     violation: impl Fn(&Failure) -> Option<String>,
 ) -> CheckResult {
-    let results = context.hostile.get_or_init(|| run_inputs(context));
+    let results = context.shared().get_or_init(|| run_inputs(context));
     let results = results.as_ref().map_err(Clone::clone)?;
     if results.is_empty() {
         return not_applicable("the provider stores no metadata");
@@ -137,7 +140,7 @@ fn feed(
 fn sources(context: &Context<'_>) -> Vec<(Settings, String)> {
     let mut sources = context.stored_metadata();
     let mut seen: BTreeSet<_> = sources.iter().map(|(_, text)| shape(text, false)).collect();
-    if let Some(Generated { probe, blocks, .. }) = context.generated() {
+    if let Some(Generated { probe, blocks, .. }) = Generated::of(context) {
         sources.extend(blocks.trials().iter().filter_map(|trial| {
             let metadata = trial.written()?.metadata.clone()?;
             let is_new = seen.insert(shape(&metadata, false));

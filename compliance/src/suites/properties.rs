@@ -17,7 +17,7 @@ use crate::context::Context;
 use crate::generator::{Block, Budget, Exploration, Probe};
 use crate::subject::Kind;
 
-pub(crate) use changed_block::Changes;
+pub(crate) use changed_block::attributes_that_select_the_key;
 pub(crate) use ciphertext::example_exchange;
 pub(crate) use keys::blocks_for_salts;
 
@@ -94,7 +94,7 @@ fn with_blocks(context: &Context<'_>, check: fn(&Generated<'_>) -> CheckResult) 
     if !context.is_hosted() {
         return not_applicable("only `Harness` generates blocks");
     }
-    match context.generated() {
+    match Generated::of(context) {
         Some(generated) => check(&generated),
         None if context.uses_network() => {
             context.note("no block was generated, because none works without a server");
@@ -118,7 +118,20 @@ fn listed(names: &BTreeSet<String>) -> String {
     Vec::from_iter(shown).join(", ") + &more.unwrap_or_default()
 }
 
-impl Generated<'_> {
+impl<'a> Generated<'a> {
+    /// Generates blocks on the first call. Returns `None` if no block of the case file works.
+    pub(crate) fn of(context: &'a Context<'a>) -> Option<Self> {
+        let probe = context.probe()?;
+        let explore = || Exploration::new(probe, context.valid_blocks(), &context.text());
+        let blocks = context.shared().get_or_init(explore);
+        blocks.bases().next()?;
+        Some(Self {
+            context,
+            probe,
+            blocks,
+        })
+    }
+
     /// Fails if another check has to report why no block can encrypt.
     fn require_key(&self) -> Result<(), String> {
         let has_key = self

@@ -2,6 +2,7 @@
 
 mod outputs;
 mod requests;
+mod samples;
 
 use std::collections::BTreeSet;
 
@@ -9,7 +10,7 @@ use keyhost_policy::descriptor::Descriptor;
 
 use super::properties::{Generated, blocks_for_salts, example_exchange};
 use crate::check::{Check, CheckResult, Finding, completed, not_applicable};
-use crate::context::Context;
+use crate::context::{Context, Previous};
 use crate::generator::{Block, Budget, KeySource, Probe, Salt, Written};
 use crate::subject::Kind;
 use requests::Tolerance;
@@ -22,14 +23,9 @@ pub(crate) const CHECKS: &[Check] = &[Check::new(
 
 const EXPECTED: &str = "the key of the old release";
 
-const BUDGET: u64 = 4_500;
+const NO_CASE: &str = "no case works with both releases";
 
-/// The release to compare with.
-pub(crate) struct Previous<'a> {
-    pub(crate) context: Context<'a>,
-    /// The operator's blocks by address, or why one cannot be evaluated.
-    pub(crate) blocks: Vec<(String, Result<Block, String>)>,
-}
+const BUDGET: u64 = 4_500;
 
 fn check(context: &Context<'_>) -> CheckResult {
     let previous = context
@@ -52,12 +48,18 @@ fn check(context: &Context<'_>) -> CheckResult {
     if context.subject.kind() != Kind::KeyProvider {
         return not_applicable("only key providers have stored data");
     }
+    let samples = samples::compare_samples(old, context);
+    if !context.is_hosted() {
+        return match samples? {
+            (_, 0) => Err(NO_CASE.to_owned()),
+            (findings, count) => completed(findings, format!("{count} samples")),
+        };
+    }
     let (Some(old_probe), Some(new_probe)) = (old.probe(), context.probe()) else {
         return Err("a release has no valid descriptor".to_owned());
     };
-    let samples = crate::upgrade::compare_samples(old, context);
     let (mut findings, sample_count) = samples.clone().unwrap_or_default();
-    let generated = old.generated();
+    let generated = Generated::of(old);
     let is_confirmed = sample_count > 0 && findings.is_empty();
     let releases = Releases::new((old, old_probe), new_probe, is_confirmed);
 
@@ -98,9 +100,7 @@ fn check(context: &Context<'_>) -> CheckResult {
             return Err(reason);
         }
         if sample_count + count + own_count == 0 || old_probe.uses_network() && sample_count == 0 {
-            return Err(samples
-                .err()
-                .unwrap_or("no case works with both releases".to_owned()));
+            return Err(samples.err().unwrap_or(NO_CASE.to_owned()));
         }
     }
     let own = match own_count {
@@ -139,7 +139,7 @@ impl<'a> Releases<'a> {
         new: &'a Probe<'a>,
         is_confirmed: bool,
     ) -> Self {
-        let generated = context.generated();
+        let generated = Generated::of(context);
         let sample = old
             .uses_network()
             .then(|| context.first_response().ok()?.1.decision.metadata);
@@ -345,7 +345,7 @@ impl<'a> Releases<'a> {
         else {
             return None;
         };
-        let (new, metadata) = (context.generated()?, metadata.as_deref());
+        let (new, metadata) = (Generated::of(context)?, metadata.as_deref());
         let attributes = self.new.attributes.iter().filter(|it| !it.kind.is_hidden());
         let edited = attributes.flat_map(|attribute| {
             let values = new.blocks.values(attribute).into_iter().take(4);

@@ -56,6 +56,35 @@ fn each_module_of_the_config_crate_uses_only_those_before_it() {
 }
 
 #[test]
+fn each_module_of_the_compliance_crate_uses_only_those_before_it() {
+    let layers = [
+        "untrusted",
+        "mutate",
+        "mock",
+        "kms",
+        "subject",
+        "case",
+        "crashes",
+        "service",
+        "hosted",
+        "generator",
+        "context",
+        "check",
+        "suites",
+        "runner",
+        "report",
+        "harness",
+        "upgrade",
+        "fuzzing",
+    ];
+    assert_eq!(
+        children(&root("../compliance")),
+        layers.map(String::from).into()
+    );
+    check_layers("../compliance", "", &layers, &[]);
+}
+
+#[test]
 fn relative_and_grouped_paths_are_resolved() {
     let text = "use super::{a, b::{C, D},\n e};\n// crate::comment\npub(crate) fn f() { crate::g::h(super::super::I) }";
     let found = paths(text, Path::new("x/y"));

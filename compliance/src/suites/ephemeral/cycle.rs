@@ -21,7 +21,7 @@ pub(super) enum Sequence {
 }
 
 /// The leases of one block.
-pub(crate) struct Leases {
+pub(super) struct Leases {
     /// Tells the block from the main one in findings, and is empty for that one.
     pub(super) suffix: String,
     pub(super) settings: Settings,

@@ -7,6 +7,7 @@ use keyhost_policy::descriptor::Attribute;
 use super::{Generated, Observation, listed};
 use crate::case::Declaration;
 use crate::check::{CheckResult, Finding, completed, not_applicable};
+use crate::context::Context;
 use crate::generator::{Block, Budget, KeySource, Refusal, Trial};
 use crate::mutate::shape;
 use crate::subject::Kind;
@@ -23,7 +24,7 @@ const EXPECTED: &str = "the key that encrypted the data";
 
 /// What happens to existing data when attributes change.
 #[derive(Default)]
-pub(crate) struct Changes {
+pub(super) struct Changes {
     /// The attributes whose cost, hash or length is not taken from the metadata, with an example.
     lost: BTreeMap<String, Finding>,
     /// The other attributes that make data unreadable, with an example.
@@ -41,7 +42,7 @@ impl Changes {
     }
 
     /// The attributes whose change was seen to make existing data unreadable.
-    pub(crate) fn unreadable_after(&self) -> impl Iterator<Item = &String> {
+    fn unreadable_after(&self) -> impl Iterator<Item = &String> {
         self.selecting.keys().chain(self.lost.keys())
     }
 }
@@ -123,11 +124,33 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
 pub(super) fn changes_of_blocks<'a>(generated: &'a Generated<'_>) -> &'a Changes {
     generated
         .context
-        .changes
+        .shared()
         .get_or_init(|| match generated.context.subject.kind() {
             Kind::KeyProvider => run(generated),
             _ => Changes::default(),
         })
+}
+
+/// The attributes that the checks saw select the key, and those that the case file declares.
+pub(crate) fn attributes_that_select_the_key(context: &Context<'_>) -> Vec<String> {
+    let seen = context
+        .shared::<Changes>()
+        .get()
+        .into_iter()
+        .flat_map(|changes| changes.unreadable_after());
+    let declared = context
+        .declared()
+        .into_iter()
+        .flat_map(|it| it.list(Declaration::SelectsKey));
+    let names: BTreeSet<_> = seen.chain(declared).collect();
+    let attributes = context
+        .probe()
+        .into_iter()
+        .flat_map(|probe| &probe.attributes);
+    attributes
+        .map(|it| it.name.clone())
+        .filter(|name| names.contains(name))
+        .collect()
 }
 
 fn run(generated: &Generated<'_>) -> Changes {

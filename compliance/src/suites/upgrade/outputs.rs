@@ -1,10 +1,11 @@
 //! Checks that a new release of an ephemeral resource keeps its deterministic outputs, such as a
 //! subkey with which a user has encrypted data.
 
-use super::{BUDGET, Previous};
+use super::BUDGET;
 use crate::check::{CheckResult, Finding, completed, not_applicable};
-use crate::context::Context;
+use crate::context::{Context, Previous};
 use crate::generator::{Block, Budget, Probe, Refusal};
+use crate::suites::properties::Generated;
 
 const EXPECTED: &str = "the outputs of the old release";
 
@@ -25,7 +26,7 @@ pub(super) fn check(previous: &Previous<'_>, context: &Context<'_>) -> CheckResu
             Err(reason) => context.note(&format!("{address} was not compared: {reason}")),
         }
     }
-    match previous.context.generated() {
+    match Generated::of(&previous.context) {
         Some(it) => blocks.extend(it.blocks.working().map(|(trial, _)| (None, &trial.block))),
         None => context
             .note("not covered: generated blocks, because no case works with the old release"),
