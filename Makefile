@@ -1,6 +1,7 @@
 # make demo           build keyhost, then test, pin and use a component
 # make test           test the program, the sandbox and the bundled components with real tofu; needs no root
 # make test-all       add the tests with servers, other guest languages and models
+# make test-tofu      test with the OpenTofu release at the path TOFU, whatever its version
 # make test-quick     run the unit tests
 # make check          check formatting, lints, documentation and dependencies
 # make compat         check the public Rust API against the last release
@@ -37,7 +38,7 @@ export GOPROXY = off
 BUILD_DIR = $(shell $(CARGO) metadata --no-deps --format-version 1 | sed 's/.*"build_directory":"\([^"]*\)".*/\1/')
 # Lets a command with its own target directory reuse the compiled dependencies.
 SHARE_BUILD_DIR = CARGO_BUILD_BUILD_DIR="$(BUILD_DIR)"
-# The tests' compile cache. Compiling a Python component takes a minute.
+# The tests' compile cache.
 CACHE = $(BUILD_DIR)/tmp/cache
 INSTALL_TOOLS = python3 host/test-support/install_tools.py "$(TOOLS)"
 PRYSK = sh host/test-support/prysk.sh
@@ -53,7 +54,7 @@ OFFICIAL = $(patsubst %/Cargo.toml,%.wasm,$(filter-out sdk/% faulty/%,$(subst gu
 include host/packaging/rules.mk
 
 .PHONY: demo endurance sequences fuzz mutants test test-quick transcripts guests components bindings secrecy bench bench-install bench-programs bench-smoke bench-peers setup tools keyhost clean
-.PHONY: test-all basic-tools rust-guests rebuilt-components test-install
+.PHONY: test-all test-tofu basic-tools rust-guests rebuilt-components test-install
 .PHONY: without-compiler check check-rust check-scripts check-dependencies check-components check-benches compat
 
 secrecy: rust-guests
@@ -96,8 +97,10 @@ export RUST_TEST_THREADS ?= 4
 
 # SKIPS=deny makes a skipped test a failure.
 SKIPS = allow
+# More options of run_tests.py, such as --record.
+RUN_OPTIONS =
 RUN_TESTS = CARGO="$(CARGO)" python3 host/test-support/run_tests.py $(addprefix --tier ,$(1)) --skips $(SKIPS) --cache "$(CACHE)" \
-	-- $(WITH_TEST_BUILD) $(PRYSK)
+	$(RUN_OPTIONS) -- $(WITH_TEST_BUILD) $(PRYSK)
 
 test: basic-tools rust-guests test-install
 	@$(call RUN_TESTS,test)
@@ -106,6 +109,12 @@ test: basic-tools rust-guests test-install
 TIERS = test test-all
 test-all: guests without-compiler test-install
 	@$(call RUN_TESTS,$(TIERS))
+
+test-tofu: RUN_OPTIONS = --only host/test-support/any-tofu.txt
+test-tofu: tools rust-guests test-install
+	@[ -f "$(TOFU)" ] || { echo "error: set TOFU to the path of a tofu program" >&2; exit 1; }
+	@trap '$(INSTALL_TOOLS) tofu' EXIT; ln -sf "$$(realpath "$(TOFU)")" "$(TOOLS)/bin/tofu" && \
+		CHECKPOINT_DISABLE=1 tofu version && $(call RUN_TESTS,test test-all)
 
 # The unit tests, and the integration tests that need no guest, server or other program.
 QUICK_TESTS = callbacks component_editing distribution http_client layout messages refusals
@@ -164,8 +173,8 @@ check-rust: setup
 	cd guest-providers && $(CARGO) clippy --locked --workspace --all-targets -- -D warnings
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --locked --workspace --no-deps
 
-check-scripts: tools
-	"$(TOOLS)/bin/pip" install --quiet --disable-pip-version-check --requirement .ci/requirements.txt
+check-scripts:
+	sh host/test-support/setup.sh "$(TOOLS)" --linters
 	bash .ci/lint.sh
 
 # DENY=advisories needs the internet.

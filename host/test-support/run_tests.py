@@ -3,11 +3,14 @@
 The tier `test` has the Rust tests that are not ignored, and the transcripts in `make-test.txt`.
 The tier `test-all` has the other transcripts. An ignored Rust test belongs to the `make` target
 that its reason names, as in #[ignore = "needs Redis: `make test-all`"].
+
+The slowest jobs in `durations.json` start first, so that no core is idle at the end.
 """
 
 from __future__ import annotations
 
 import argparse
+import json
 import os
 import re
 import shlex
@@ -18,13 +21,18 @@ import tempfile
 import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor, as_completed
+from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import NamedTuple
 
 TIERS = ("test", "test-all", "endurance")
 TRANSCRIPTS = Path("host/cli/tests/transcripts")
+DURATIONS = Path(__file__).with_name("durations.json")
+# The order of quicker jobs hardly matters.
+SLOW_SECONDS = 30
 CARGO_TEST = [*shlex.split(os.environ.get("CARGO", "cargo")), "test", "--locked", "--workspace", "--no-fail-fast"]
-# These need a server, so transcripts run their compliance checks.
+LISTED_TEST = r"^(\S+): test$"
+# Transcripts run the compliance checks of these, with their grants.
 NETWORK_COMPONENTS = ("openbao-kv", "openbao-lease")
 LANGUAGES = ("python", "go", "javascript", "c")
 
@@ -32,6 +40,7 @@ LANGUAGES = ("python", "go", "javascript", "c")
 class Job(NamedTuple):
     name: str
     command: list[str]
+    directory: Path = Path()
 
 
 class Result(NamedTuple):
@@ -67,7 +76,7 @@ def ignored_tests() -> dict[str, str]:
         command = [*CARGO_TEST, "--quiet", "--tests", "--", "--format=pretty", *arguments]
         return re.findall(pattern, subprocess.check_output(command, text=True), re.MULTILINE)
 
-    names = find(r"^(\S+): test$", "--list", "--ignored")
+    names = find(LISTED_TEST, "--list", "--ignored")
     if not names:
         sys.exit("error: Cargo listed no tests")
     targets: dict[str, str] = {}
@@ -84,11 +93,26 @@ def ignored_tests() -> dict[str, str]:
     return targets
 
 
+def single_rust_jobs(names: set[str]) -> list[Job]:
+    """A job for each of these ignored tests, so that each is timed and can be selected."""
+    jobs = []
+    command = [*CARGO_TEST, "--quiet", "--tests", "--no-run", "--message-format=json"]
+    for artifact in map(json.loads, subprocess.check_output(command).splitlines()):
+        if (program := artifact.get("executable")) and artifact["profile"]["test"]:
+            target, package = artifact["target"]["name"], Path(artifact["manifest_path"]).parent
+            listed = subprocess.check_output([program, "--list", "--ignored"], text=True)
+            for name in sorted(names.intersection(re.findall(LISTED_TEST, listed, re.MULTILINE))):
+                jobs.append(Job(f"{target}::{name}", [program, "--ignored", "--exact", name], package))
+    return jobs
+
+
 def rust_jobs(tiers: list[str]) -> list[Job]:
-    others = [f"--skip={name}" for name, target in ignored_tests().items() if target not in tiers]
-    selection = ["--include-ignored" if "test" in tiers else "--ignored", "--exact", *others]
-    jobs = [Job("Rust tests", [*CARGO_TEST, "--quiet", "--tests", "--", *selection])]
+    long_tests = {name: target for name, target in ignored_tests().items() if target != "test"}
+    selected = {name for name, target in long_tests.items() if target in tiers}
+    jobs = single_rust_jobs(selected) if selected else []
     if "test" in tiers:
+        selection = ["--include-ignored", "--exact", *(f"--skip={name}" for name in long_tests)]
+        jobs.append(Job("Rust tests", [*CARGO_TEST, "--quiet", "--tests", "--", *selection]))
         jobs.append(Job("Rust documentation tests", [*CARGO_TEST, "--quiet", "--doc"]))
     if "test-all" in tiers:
         terraform = ["env", "KEYHOST_TEST_CLIENT=terraform", *CARGO_TEST, "--quiet", "--test=terraform"]
@@ -116,7 +140,7 @@ def transcript_jobs(tiers: list[str], prysk: list[str]) -> list[Job]:
     lines = (TRANSCRIPTS / "make-test.txt").read_text().splitlines()
     listed = {TRANSCRIPTS / line for line in lines if line and not line.startswith("#")}
     by_tier = {"test": listed, "test-all": set(TRANSCRIPTS.glob("*.md")) - listed}
-    # The longest start first, so that no core is idle at the end.
+    # Without a recorded duration, the size is the best guess.
     paths = sorted((path for tier in tiers for path in by_tier.get(tier, ())), key=lambda path: -path.stat().st_size)
     return [Job(path.name, [*prysk, str(path)]) for path in paths]
 
@@ -131,11 +155,23 @@ def differential_jobs(tiers: list[str], cache: str) -> list[Job]:
     return [by_tier[tier] for tier in tiers if tier in by_tier]
 
 
+def named_in(path: Path, jobs: list[Job]) -> set[str]:
+    """The names of the jobs that match a line of the file, in which `*` stands for any text."""
+    names: set[str] = set()
+    for pattern in path.read_text().splitlines():
+        if pattern and not pattern.startswith("#"):
+            matches = [job.name for job in jobs if fnmatchcase(job.name, pattern)]
+            names.update(matches or sys.exit(f"error: no job matches `{pattern}` in {path}"))
+    return names
+
+
 def run(job: Job) -> Result:
     start = time.monotonic()
     # Not a pipe, which a leftover server would keep open.
     with tempfile.TemporaryFile("w+", errors="replace") as output:
-        process = subprocess.Popen(job.command, stdin=subprocess.DEVNULL, stdout=output, stderr=output)
+        process = subprocess.Popen(
+            job.command, cwd=job.directory, stdin=subprocess.DEVNULL, stdout=output, stderr=output
+        )
         _, status, usage = os.wait4(process.pid, 0)
         output.seek(0)
         return Result(status, output.read(), time.monotonic() - start, usage.ru_utime + usage.ru_stime)
@@ -152,12 +188,20 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--tier", action="append", choices=TIERS, required=True)
     parser.add_argument("--skips", choices=("allow", "deny"), default="allow")
+    parser.add_argument("--only", type=Path, help="run only the jobs that this file lists")
+    parser.add_argument("--without", type=Path, help="leave out the jobs that this file lists")
+    parser.add_argument("--record", action="store_true", help=f"update {DURATIONS.name}")
     parser.add_argument("--cache", required=True, help="keyhost's compile cache")
     parser.add_argument("prysk", nargs="+", help="the command that runs a transcript")
     arguments = parser.parse_args()
     tiers = arguments.tier
     jobs = rust_jobs(tiers) + differential_jobs(tiers, arguments.cache)
     jobs += component_jobs(tiers, arguments.cache) + transcript_jobs(tiers, arguments.prysk)
+    names = named_in(arguments.only, jobs) if arguments.only else {job.name for job in jobs}
+    if arguments.without:
+        names -= named_in(arguments.without, jobs)
+    recorded = json.loads(DURATIONS.read_text())
+    jobs = sorted((job for job in jobs if job.name in names), key=lambda job: -recorded.get(job.name, 0))
 
     # The tests send these signals, which `nohup` and `&` make every descendant ignore. A handler is
     # not inherited.
@@ -166,6 +210,7 @@ def main() -> int:
             signal.signal(number, lambda *_: None)
 
     totals: Counter[str] = Counter()
+    durations: Counter[str] = Counter()
     errors = []
     # Many tests wait for I/O, so run more of them than there are cores.
     pool = ThreadPoolExecutor(min((os.cpu_count() or 1) + 2, 12))
@@ -175,6 +220,7 @@ def main() -> int:
             job, result = running[finished], finished.result()
             report(job, result)
             totals += result.totals()
+            durations[job.name] = round(result.seconds)
             if result.status:
                 errors.append(f"error: {job.name} failed")
             elif result.skips() and arguments.skips == "deny":
@@ -184,6 +230,10 @@ def main() -> int:
     finally:
         pool.shutdown(cancel_futures=True)
 
+    if arguments.record:
+        slow = {name: seconds for name, seconds in {**recorded, **durations}.items() if seconds >= SLOW_SECONDS}
+        DURATIONS.write_text(json.dumps(slow, indent=2, sort_keys=True) + "\n")
+    print("\nSlowest:", *(f"{seconds:5} s  {name}" for name, seconds in durations.most_common(10)), sep="\n")
     print("", *errors, sep="\n")
     if tiers == ["test"]:
         print("`make test-all` adds real servers, Terragrunt and Terraform, guests in other languages, and the models.")

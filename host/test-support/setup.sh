@@ -1,9 +1,9 @@
 #!/bin/sh
 # Installs the programs that the tests work with. `--basic` installs only what `make test` needs:
 # tofu and the tool that runs transcripts. The other clients and servers include system packages;
-# without root, the script says which are missing.
+# without root, the script says which are missing. `--linters` installs what `.ci/lint.sh` needs.
 #
-# Usage: setup.sh DIRECTORY [--basic] | --system-packages
+# Usage: setup.sh DIRECTORY [--basic | --linters] | --system-packages
 set -eu
 
 tools=$1
@@ -35,6 +35,33 @@ fi
 
 packages=
 need() { command -v "$1" >/dev/null || packages="$packages $2"; }
+install_packages() {
+    [ -n "$packages" ] || return 0
+    if [ "$(id -u)" != 0 ] || ! command -v apt-get >/dev/null; then
+        echo "error: the tests need more programs; on Debian: sudo apt-get install$packages" >&2
+        exit 1
+    fi
+    apt-get update -qq
+    if echo "$packages" | grep -qw postgresql; then
+        # Stops the package from creating and starting a system-wide cluster.
+        no_cluster=/etc/postgresql-common/createcluster.d/keyhost-tests.conf
+        mkdir -p "${no_cluster%/*}"
+        trap 'rm -f "$no_cluster"' EXIT
+        echo 'create_main_cluster = false' >"$no_cluster"
+    fi
+    # shellcheck disable=SC2086
+    DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $packages >/dev/null
+}
+
+if [ "${2:-}" = --linters ]; then
+    need shellcheck shellcheck
+    has_python || packages="$packages python3-venv"
+    install_packages
+    [ -x "$tools/bin/pip" ] || python3 -m venv "$tools"
+    exec "$tools/bin/pip" install --quiet --disable-pip-version-check \
+        --requirement "$here/../../.ci/requirements.txt" --constraint "$here/requirements.txt"
+fi
+
 # Debian keeps PostgreSQL's server programs off PATH.
 has_postgres() { command -v initdb >/dev/null || ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1; }
 need age age
@@ -45,7 +72,6 @@ need npm "nodejs npm"
 need openssl openssl
 need pass pass
 need redis-server redis-server
-need shellcheck shellcheck
 need ssh-keygen openssh-client
 if [ "$(uname)" = Linux ]; then
     need dbus-run-session dbus-daemon
@@ -60,22 +86,7 @@ elif ! has_postgres; then
     echo "warning: the transcripts that use PostgreSQL will fail until initdb is on PATH" >&2
 fi
 has_python || packages="$packages python3-venv"
-if [ -n "$packages" ]; then
-    if [ "$(id -u)" != 0 ] || ! command -v apt-get >/dev/null; then
-        echo "error: the tests need more programs; on Debian: sudo apt-get install$packages" >&2
-        exit 1
-    fi
-    apt-get update -qq
-    if ! has_postgres; then
-        # Stops the package from creating and starting a system-wide cluster.
-        no_cluster=/etc/postgresql-common/createcluster.d/keyhost-tests.conf
-        mkdir -p "${no_cluster%/*}"
-        trap 'rm -f "$no_cluster"' EXIT
-        echo 'create_main_cluster = false' >"$no_cluster"
-    fi
-    # shellcheck disable=SC2086
-    DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $packages >/dev/null
-fi
+install_packages
 [ "$tools" != --system-packages ] || exit 0
 install_basic
 if ! "$tools/bin/python3" -c 'import sys; sys.exit(sys.version_info < (3, 11))'; then
