@@ -1,7 +1,7 @@
 """Measures the compliance suite with mutants of the Rust guests and templates.
 
 Run it with `make mutants`. cargo-mutants only lists the mutants. Each is built as a component in a
-copy of the sources, and tested with the guest's own case file and with its main block alone.
+copy of the sources, and tested with the guest's own case file and no server, as `keyhost add` does.
 """
 
 import argparse
@@ -9,14 +9,10 @@ import json
 import os
 import re
 import shutil
-import socket
 import subprocess
 import sys
-import time
 import tomllib
-from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -28,12 +24,6 @@ TEMPLATES = ["key-provider", "kms-v2", "credentials-helper", "ephemeral-resource
 # Only the bundled azure_vault and gcp_kms may use their clouds' credentials.
 # The behaviour of http_kms is in its blocks, which the examples of key services test.
 EXCLUDED = {"sdk", "faulty", "azure_vault", "gcp_kms", "http_kms"}
-# The case files of the OpenBao guests expect this token and entry.
-ROOT_TOKEN = "root-token-for-tests"
-ENTRY = ["-mount=secret", "terraform/registry.example.com", "token=example-token"]
-MAIN_TABLES = {"declared", "keys", "provide", "helper", "ephemeral"}
-# From the main block alone, the suite finds no second value for these, and asks for a declaration.
-SINGLE_VALUES = {"oci_kms": ["encryption_algorithm", "key_version_id"]}
 TIMEOUT_SECONDS = 120
 BUILD_ENVIRONMENT = {
     "CARGO_TARGET_DIR": str(WORK / "build"),
@@ -46,11 +36,10 @@ BUILD_ENVIRONMENT = {
 
 
 class Result(NamedTuple):
-    """A mutant, and the checks that it fails with each case file."""
+    """A mutant, and the checks that it fails."""
 
     name: str
-    own: list[str]
-    one_block: list[str]
+    failed: list[str]
 
 
 class Measurement(NamedTuple):
@@ -79,20 +68,6 @@ def copy_sources(keyhost: Path) -> dict[str, Path]:
     return {name: directory for name, directory in guests.items() if name not in EXCLUDED}
 
 
-def one_block(guest: str, cases: str) -> str:
-    """Reduces a case file to its main case. The first two exchanges must be that block's."""
-    kept, exchanges = [], 0
-    for table in re.split(r"^(?=\[)", cases, flags=re.MULTILINE):
-        header = re.match(r"\[+(\w+)", table)
-        name = header[1] if header else None
-        exchanges += name == "exchange"
-        if name is None or name in MAIN_TABLES or (name == "exchange" and exchanges <= 2):
-            kept.append(table)
-        if name == "declared" and guest in SINGLE_VALUES:
-            kept.append(f"single_value = {json.dumps(SINGLE_VALUES[guest])}\n\n")
-    return "".join(kept)
-
-
 def mutate(source: str, mutant: dict[str, Any]) -> str:
     lines = source.splitlines(keepends=True)
     start, end = (
@@ -119,49 +94,23 @@ def build(keyhost: Path, directory: Path, component: Path) -> str | None:
     return None
 
 
-@contextmanager
-def service(guest: str) -> Iterator[list[str]]:
-    """Runs the server that a guest needs, if any. Yields the options that connect the suite to it."""
-    if not guest.startswith("openbao-"):
-        yield []
-        return
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        address = f"127.0.0.1:{free.getsockname()[1]}"
-    environment = {"PATH": os.environ["PATH"], "BAO_ADDR": f"http://{address}", "BAO_TOKEN": ROOT_TOKEN}
-    options = ["-dev", "-dev-no-store-token", f"-dev-root-token-id={ROOT_TOKEN}", f"-dev-listen-address={address}"]
-    put, deadline = ["bao", "kv", "put", *ENTRY], time.monotonic() + TIMEOUT_SECONDS
-    with (
-        (WORK / "openbao.log").open("w") as log,
-        subprocess.Popen(["bao", "server", *options], env=environment, stdout=log, stderr=log) as server,
-    ):
-        try:
-            while subprocess.run(put, env=environment, capture_output=True, check=False).returncode != 0:
-                if server.poll() is not None or time.monotonic() > deadline:
-                    sys.exit(f"error: OpenBao did not start\nhelp: see {log.name}")
-                time.sleep(0.2)
-            yield ["--grant=secrets", f"--mock={address}"]
-        finally:
-            server.terminate()
-
-
-def test(keyhost: Path, component: Path, cases: str, options: list[str]) -> tuple[list[str], list[str]]:
-    """Returns the checks that failed and the suites that ran."""
+def test(keyhost: Path, component: Path, cases: Path, options: list[str]) -> list[str]:
+    """Returns the checks that failed."""
     command = [str(keyhost), "compliance", str(component), "--strict", "--format", "json"]
-    command += ["--cases", str(component.with_name(f"{cases}.toml")), "--cache-dir", str(WORK / "cache")]
+    command += ["--cases", str(cases), "--cache-dir", str(WORK / "cache")]
     command += options
     try:
         process = subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_SECONDS, check=False)
     except subprocess.TimeoutExpired:
-        return ["timeout"], []
+        return ["timeout"]
     if not process.stdout:
         sys.exit(f"error: failed to test {component}\n{process.stderr}")
-    component.with_suffix(f".{cases}.json").write_text(process.stdout)
+    component.with_suffix(".json").write_text(process.stdout)
     report = json.loads(process.stdout)["components"][0]
     checks = report.get("checks", [])
     failed = [check["id"] for check in checks if check["outcome"] in ("failed", "warning")]
     # A component also fails if the host does not load it, or if a whole suite has to be skipped.
-    failed = [] if report["passed"] else failed or ["not tested"]
-    return failed, sorted({check["suite"] for check in checks})
+    return [] if report["passed"] else failed or ["not tested"]
 
 
 def measure(keyhost: Path, directory: Path, jobs: int, options: list[str]) -> Measurement:
@@ -169,23 +118,18 @@ def measure(keyhost: Path, directory: Path, jobs: int, options: list[str]) -> Me
     output = WORK / "components" / guest
     shutil.rmtree(output, ignore_errors=True)
     output.mkdir(parents=True)
-    cases = (directory / f"{guest}.compliance.toml").read_text()
-    (output / "own.toml").write_text(cases)
-    (output / "one-block.toml").write_text(one_block(guest, cases))
+    cases = directory / f"{guest}.compliance.toml"
 
     # Cargo would otherwise reuse the last mutant of an earlier run, because the copy is older.
     (directory / "src/lib.rs").touch()
     original = output / "original.wasm"
     if errors := build(keyhost, directory, original):
         sys.exit(f"error: failed to build {guest}\n{errors}")
-    failed, suites = test(keyhost, original, "own", options)
-    fewer = options + [f"--suite={suite}" for suite in suites if suite != "completeness"]
-    if failed := failed or test(keyhost, original, "one-block", fewer)[0]:
+    if failed := test(keyhost, original, cases, options):
         sys.exit(f"error: {guest} fails {', '.join(failed)} without a mutation\nhelp: see the reports in {output}")
 
     def result(name: str, component: Path) -> Result:
-        own = test(keyhost, component, "own", options)[0]
-        return Result(name, own, test(keyhost, component, "one-block", fewer)[0])
+        return Result(name, test(keyhost, component, cases, options))
 
     mutants = json.loads(run("cargo", "mutants", "--list", "--json", "--no-shuffle", directory=directory))
     print(f"{guest}: {len(mutants)} mutants", file=sys.stderr)
@@ -208,23 +152,21 @@ def measure(keyhost: Path, directory: Path, jobs: int, options: list[str]) -> Me
 
 def row(title: str, measurements: list[Measurement]) -> str:
     results = [result for measurement in measurements for result in measurement.results]
-    caught = [sum(bool(result.own) for result in results), sum(bool(result.one_block) for result in results)]
-    shares = " | ".join(f"{count} ({count / max(len(results), 1):.0%})" for count in caught)
+    caught = sum(bool(result.failed) for result in results)
     not_compiling = sum(measurement.not_compiling for measurement in measurements)
-    return f"| {title} | {len(results)} | {shares} | {not_compiling} |"
+    return f"| {title} | {len(results)} | {caught} ({caught / max(len(results), 1):.0%}) | {not_compiling} |"
 
 
 def print_report(measurements: dict[str, Measurement]) -> None:
-    print("| Guest | Mutants built | Caught with own cases | Caught with one block | Did not compile |")
-    print("|---|--:|--:|--:|--:|")
+    print("| Guest | Mutants built | Caught | Did not compile |")
+    print("|---|--:|--:|--:|")
     for guest, measurement in measurements.items():
         print(row(f"`{guest}`", [measurement]))
     print(row("Total", list(measurements.values())))
     results = [(guest, result) for guest, measurement in measurements.items() for result in measurement.results]
     for title, selected in {
-        "Survivors with own cases": [not result.own for _, result in results],
-        "Other survivors with one block": [bool(result.own) and not result.one_block for _, result in results],
-        "Counted as caught after a timeout": ["timeout" in result.own + result.one_block for _, result in results],
+        "Survivors": [not result.failed for _, result in results],
+        "Counted as caught after a timeout": ["timeout" in result.failed for _, result in results],
     }.items():
         if any(selected):
             print(f"\n{title}:\n")
@@ -240,7 +182,7 @@ def compare_explanations(measurements: dict[str, Measurement], guests: list[str]
         if guest not in guests:
             problems.append(f"{guest}: no such guest")
         elif guest in measurements:
-            survivors = {result.name for result in measurements[guest].results if not result.own}
+            survivors = {result.name for result in measurements[guest].results if not result.failed}
             problems += [f"{guest}: unexplained survivor: {name}" for name in sorted(survivors - explained.keys())]
             problems += [f"{guest}: stale explanation: {name}" for name in sorted(explained.keys() - survivors)]
     return problems
@@ -258,12 +200,11 @@ def main() -> None:
     guests = copy_sources(keyhost)
     if unknown := [name for name in arguments.guests if name not in guests]:
         sys.exit(f"error: unknown guest {', '.join(unknown)}\nhelp: choose from {', '.join(guests)}")
-    # The cache only saves compiling each mutant twice.
     shutil.rmtree(WORK / "cache", ignore_errors=True)
     measurements = {}
     for name in arguments.guests or guests:
-        with service(name) as options:
-            measurements[name] = measure(keyhost, guests[name], arguments.jobs, options)
+        options = ["--grant=secrets", "--grant=network"] if name.startswith("openbao-") else []
+        measurements[name] = measure(keyhost, guests[name], arguments.jobs, options)
     print_report(measurements)
     if problems := compare_explanations(measurements, list(guests)):
         causes = "".join(f"  {problem}\n" for problem in problems)

@@ -1,15 +1,22 @@
 //! A component's case file: the behavior that its author expects, as data. It mirrors the
 //! `TestConfiguration` of OpenTofu's compliance suite.
 
+pub(crate) mod example;
+pub(crate) mod http;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::Value;
+use toml::Spanned;
 use toml::de::{DeTable, Deserializer, ValueDeserializer};
 
 use crate::kms::Exchange;
 use crate::subject::{Keys, hexadecimal};
+use example::Example;
+
+const MAXIMUM_EXAMPLES: usize = 256;
 
 /// A case file: `NAME.compliance.toml` beside `NAME.wasm`.
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
@@ -179,6 +186,9 @@ pub struct CaseFile {
     pub exchanges: Vec<Exchange>,
     #[schemars(default)]
     pub(crate) declared: Declared,
+    /// Worked examples.
+    #[schemars(default, rename = "example")]
+    pub(crate) examples: Vec<Example>,
 }
 
 impl CaseFile {
@@ -187,33 +197,48 @@ impl CaseFile {
     /// # Errors
     /// [`CaseError`] with line and column.
     pub fn parse(file: &str, text: &str) -> Result<Self, CaseError> {
+        let line = |offset: usize| text.get(..offset).unwrap_or(text).matches('\n').count() + 1;
         let at = |offset: usize, message: &str| {
             let before = text.get(..offset).unwrap_or(text);
             let start = before.rfind('\n').map_or(0, |position| position + 1);
-            let line = before.matches('\n').count() + 1;
             let column = before[start..].chars().count() + 1;
-            CaseError(format!("{file}:{line}:{column}: {message}"))
+            CaseError(format!("{file}:{}:{column}: {message}", line(offset)))
         };
         let located = |error: toml::de::Error| {
             let start = error.span().map_or(0, |span| span.start);
             at(start, &error.message().replace('\n', "; "))
         };
         let mut table = DeTable::parse(text).map_err(located)?;
-        let exchanges = match table.get_mut().remove("exchange") {
-            Some(value) => Vec::deserialize(ValueDeserializer::from(value)).map_err(located)?,
-            None => Vec::new(),
-        };
-        let declared = table.get_mut().remove("declared");
-        let declared_at = declared.as_ref().map(|value| value.span().start);
-        let declared = declared.map(|value| Declared::deserialize(ValueDeserializer::from(value)));
-        let declared = declared.transpose().map_err(located)?.unwrap_or_default();
+        let exchanges = take(table.get_mut(), "exchange").map_err(located)?;
+        let written: Vec<Spanned<Example>> = take(table.get_mut(), "example").map_err(located)?;
+        let declared_at = table
+            .get_ref()
+            .get("declared")
+            .map(|value| value.span().start);
+        let declared = take(table.get_mut(), "declared").map_err(located)?;
         let cases = Cases::deserialize(Deserializer::from(table)).map_err(located)?;
+        let mut examples = Vec::new();
+        for example in written {
+            let (start, mut example) = (example.span().start, example.into_inner());
+            if examples.len() == MAXIMUM_EXAMPLES {
+                return Err(at(
+                    start,
+                    &format!("a case file can have at most {MAXIMUM_EXAMPLES} examples"),
+                ));
+            }
+            example
+                .validate(&cases)
+                .map_err(|problem| at(start, problem))?;
+            example.line = line(start);
+            examples.push(example);
+        }
         match (cases.version, declared_at) {
             (1, Some(offset)) => Err(at(offset, "[declared] needs version = 2")),
             (1 | 2, _) => Ok(Self {
                 cases,
                 exchanges,
                 declared,
+                examples,
             }),
             (other, _) => Err(at(
                 0,
@@ -223,8 +248,17 @@ impl CaseFile {
     }
 }
 
+/// Removes and decodes a section that [`Cases`] does not have.
+fn take<'a, T: Deserialize<'a> + Default>(
+    table: &mut DeTable<'a>,
+    name: &str,
+) -> Result<T, toml::de::Error> {
+    let section = table.remove(name).map(ValueDeserializer::from);
+    section.map_or_else(|| Ok(T::default()), T::deserialize)
+}
+
 impl Cases {
-    /// Like [`CaseFile::parse`], but discards the example KMS exchanges and the declarations.
+    /// Like [`CaseFile::parse`], but discards the examples, the KMS exchanges and the declarations.
     pub fn parse(file: &str, text: &str) -> Result<Self, CaseError> {
         Ok(CaseFile::parse(file, text)?.cases)
     }
@@ -346,11 +380,39 @@ mod tests {
     }
 
     #[test]
+    fn a_mistake_in_an_example_has_its_line() {
+        for (text, error) in [
+            ("", "f:3:1: an example needs exactly one of"),
+            ("token = 'a'", "f:3:1: a helper's example needs `host`"),
+            ("host = 'https://a'\nfails = true", "f:3:1: `host` must be"),
+            ("derives = []", "f:3:1: `derives` and `exchange` need"),
+            ("tokn = 'a'", "f:4:1: unknown field"),
+            ("fails = false", "f:4:9: expected true"),
+            ("open.ends_in = '1h'", "f:4:16: expected a number"),
+            (
+                "[[example.http]]\nrequest = '/a'",
+                "f:5:11: expected a method",
+            ),
+            ("[[example.http]]\nstatus = 20", "f:5:10: invalid status"),
+        ] {
+            let text = format!("version = 2\n[helper]\n[[example]]\n{text}");
+            let actual = Cases::parse("f", &text).expect_err(&text).to_string();
+            assert!(actual.starts_with(error), "{actual}");
+        }
+        let many = "[[example]]\nfails = true\n".repeat(257);
+        let error =
+            Cases::parse("f", &format!("version = 1\n[ephemeral]\n{many}")).expect_err("too many");
+        assert!(error.to_string().starts_with("f:515:1: a case file can"));
+    }
+
+    #[test]
     fn the_schema_includes_every_table_of_a_case_file() {
         let schema = Cases::schema().to_string();
         for name in [
             "keys",
             "exchange",
+            "example",
+            "response_headers",
             "selects_key",
             "hcl",
             "json",

@@ -2,12 +2,13 @@
 //! returns a `String` error, which becomes the reason for skipping the check.
 
 use std::any::Any;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
+use crate::case::example::Example;
 use crate::case::{CaseFile, Cases, Declaration, Declared, EphemeralCase, HelperCase, ProvideCase};
 use crate::generator::{Block, Probe};
 use crate::hosted::HostedComponent;
@@ -35,6 +36,7 @@ pub(crate) struct Context<'a> {
     cases: Option<&'a Cases>,
     /// `None` unless the case file has version 2.
     declared: Option<&'a Declared>,
+    pub(crate) examples: &'a [Example],
     /// `None` unless the component runs in keyhost's sandbox, which generated blocks need.
     pub(crate) hosted: Option<&'a HostedComponent>,
     /// It sees no request unless the component is hosted.
@@ -107,6 +109,7 @@ impl<'a> Context<'a> {
             previous: None,
             cases,
             declared: None,
+            examples: &[],
             hosted: None,
             service: Arc::default(),
             probe: None,
@@ -126,6 +129,7 @@ impl<'a> Context<'a> {
             declared: file
                 .filter(|file| file.cases.version >= 2)
                 .map(|file| &file.declared),
+            examples: file.map_or(&[], |file| &file.examples),
             hosted: Some(component),
             service: Arc::clone(&component.service),
             probe: Probe::new(component, cases, options.seed, options.time),
@@ -140,10 +144,13 @@ impl<'a> Context<'a> {
 
     /// Adds a note to the running check.
     pub(crate) fn note(&self, text: &str) {
-        self.notes
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .push(shown(text));
+        let (mut notes, text) = (
+            self.notes.lock().unwrap_or_else(PoisonError::into_inner),
+            shown(text),
+        );
+        if notes.last() != Some(&text) {
+            notes.push(text);
+        }
     }
 
     pub(crate) fn take_notes(&self) -> Vec<String> {
@@ -311,14 +318,48 @@ impl<'a> Context<'a> {
         })
     }
 
-    /// The blocks of the valid cases, starting with the main block.
+    /// The main block, with the attributes of an example.
+    pub(crate) fn example_block(&self, example: &Example) -> Result<Settings, Failure> {
+        let main = self.cases.and_then(|cases| match self.subject.kind() {
+            Kind::KeyProvider => Some(&cases.provide.as_ref()?.attributes),
+            Kind::CredentialsHelper => Some(&cases.helper.as_ref()?.attributes),
+            Kind::EphemeralResource => Some(&cases.ephemeral.as_ref()?.attributes),
+        });
+        let mut attributes = main.cloned().unwrap_or_default();
+        attributes.extend(example.attributes.clone());
+        // TOML has no null.
+        attributes.retain(|_, value| value != "${null}");
+        self.settings(&attributes)
+    }
+
+    /// The blocks of the examples that do not fail at once.
+    fn example_blocks(&self) -> impl Iterator<Item = Settings> {
+        let examples = self
+            .until_timeout(self.examples)
+            .filter(|example| example.fails.is_none());
+        examples.filter_map(|example| self.example_block(example).ok())
+    }
+
+    /// The attributes in which one of those blocks differs from the main block.
+    pub(crate) fn varied_attributes(&self) -> BTreeSet<&str> {
+        let (Some(probe), Ok(main)) = (self.probe(), self.main_block()) else {
+            return BTreeSet::new();
+        };
+        let main = Block::of(&main, probe.descriptor);
+        let varied = self.example_blocks().flat_map(|settings| {
+            Block::of(&settings, probe.descriptor).differences(&main, &probe.attributes)
+        });
+        varied.map(|attribute| attribute.name.as_str()).collect()
+    }
+
+    /// The blocks of the valid cases and examples, starting with the main block.
     pub(crate) fn valid_blocks(&self) -> Vec<Block> {
         let main = self.main_block();
         let others = self
             .valid_cases()
             .take(MAXIMUM_CASES)
             .map(|(settings, _)| settings);
-        let blocks = main.into_iter().chain(others);
+        let blocks = main.into_iter().chain(others).chain(self.example_blocks());
         blocks
             .filter_map(|settings| Some(Block::of(&settings, self.probe()?.descriptor)))
             .collect()

@@ -4,14 +4,16 @@ use keyhost_policy::descriptor::{Attribute, AttributeType};
 use serde_json::Value;
 
 use crate::case::CaseFile;
+use crate::case::http::Sent;
 use crate::generator::wrap_responses::{returned, variants};
 use crate::generator::{unquoted, values};
 use crate::mutate::{inner_variants, leaves, shape};
+use crate::simulation::{Script, closest};
 
 /// How many cases of each list are used, so that one input stays quick.
 const CASES: usize = 4;
 
-/// Parses a case file, and generates values, metadata and KMS responses from it.
+/// Parses a case file, and generates values, metadata, requests and KMS responses from it.
 pub fn case_file(text: &str) {
     let Ok(file) = CaseFile::parse("fuzz.toml", text) else {
         return;
@@ -29,6 +31,18 @@ pub fn case_file(text: &str) {
                 let attribute = Attribute::optional("a", kind, &case.name);
                 values::first(&attribute, Some(value), &[]);
                 values::more(&attribute, Some(value), (metadata, ""), false);
+            }
+        }
+    }
+    for example in file.examples.iter().take(CASES) {
+        let mut script = Script::new(example, 0);
+        for entry in example.http.iter().take(CASES) {
+            let (method, url) = entry.request.text.split_once(' ').unwrap_or_default();
+            let request = http::Request::builder().method(method).uri(url);
+            if let Ok(request) = request.body(entry.response.clone().into_bytes()) {
+                let sent = Sent::new(&request, "https://mock.invalid");
+                script.respond(&sent);
+                closest(&file.examples, &sent);
             }
         }
     }

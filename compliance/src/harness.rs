@@ -10,6 +10,7 @@ use keyhost_config::components::ComponentConfig;
 use keyhost_config::lookup::relative;
 use keyhost_config::reference::Address;
 use keyhost_policy::grants::Grants;
+use keyhost_policy::kind::PluginKind;
 use keyhost_policy::limits::{Limit, Limits};
 use keyhost_policy::log::LogSink;
 use keyhost_sandbox::component::cache::Cache;
@@ -27,7 +28,7 @@ use crate::context::{Context, Options, Previous};
 use crate::generator::{Block, Probe, made_up_secret};
 use crate::hosted::HostedComponent;
 use crate::mock::{self, Mock};
-use crate::report::{Report, Verdict};
+use crate::report::{Report, Responses, Verdict};
 use crate::runner;
 use crate::subject::Settings;
 use crate::suites::properties::attributes_that_select_the_key;
@@ -67,7 +68,8 @@ pub enum Grant {
     Secrets,
     /// The component may supply its own keys.
     ChooseKeys,
-    /// The component may import HTTP. It reaches no server but a [`Mock`].
+    /// The component may import HTTP. It reaches no server but a [`Mock`]. Without one, a helper or
+    /// lease gets the responses of its examples.
     Network,
 }
 
@@ -179,7 +181,12 @@ impl Harness {
         let cases = cases.map_err(Message::new)?;
         let component = self.load(path, cases.as_ref(), self.grants(&self.grants), &limits)?;
         report.sha256 = Some(component.digest().to_string());
-        report.needs_mock = component.uses_network() && mock.is_none();
+        if component.service.is_simulated() || component.hosted_kms().is_some() {
+            report.responses = Some(Responses::Examples);
+        } else if component.uses_network() {
+            report.responses = mock.map(|_| Responses::Mock);
+            report.needs_mock = mock.is_none();
+        }
 
         let previous = self.previous.as_deref().map(|path| {
             let own = LoadedCases::beside(path, mock)?
@@ -240,8 +247,10 @@ impl Harness {
             grants,
             ..Request::new(path, None, limits)
         };
+        let examples = cases.map_or(&[][..], |cases| &cases.examples);
+        let (log, mock) = (self.log.clone(), self.mock.as_ref());
         let component =
-            HostedComponent::load(&self.engine, &self.cache, &request, self.log.clone());
+            HostedComponent::load(&self.engine, &self.cache, &request, log, mock, examples);
         let component = component.map_err(|refused| explain(&refused, limits))?;
         Ok(component.with_exchanges(cases.map_or(&[], |cases| &cases.exchanges)))
     }
@@ -315,7 +324,10 @@ fn required_flags(path: &Path, limits: &Limits) -> Option<String> {
     let kind = interface.kind(None).ok()?;
     interface.check_imports(&Grants::to_look_at(), kind).ok()?;
     let secrets = interface.imports_secrets().then_some("--grant secrets");
-    let network = "--grant network --mock http://127.0.0.1:PORT";
+    let network = match kind {
+        PluginKind::KeyProvider => "--grant network --mock http://127.0.0.1:PORT",
+        _ => "--grant network",
+    };
     let network = interface.imports_network().then_some(network);
     let flags = Vec::from_iter(secrets.into_iter().chain(network)).join(" ");
     Some(match interface.may_choose_keys(kind) {

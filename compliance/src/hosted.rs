@@ -25,13 +25,16 @@ use keyhost_sandbox::component::{Refused, Request};
 use keyhost_sandbox::engine::Engine;
 use keyhost_sandbox::plugins::component::Component;
 use keyhost_sandbox::plugins::credentials_helper::{Answer, Change as HostChange};
+use keyhost_secrets::crypto::kdf::Kdf;
 use keyhost_secrets::crypto::random;
 use keyhost_secrets::secret::{KeyPair, Secret};
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::shown_text;
 
+use crate::case::example::Example;
 use crate::crashes::Crashes;
 use crate::kms::Exchange;
+use crate::mock::Mock;
 use crate::service::{Service, take_visible_secrets};
 use crate::subject::{
     Change, Decision, Descriptor, Ephemeral, Failure, FailureKind, Keys, Kind, Kms, KmsFailure,
@@ -41,7 +44,7 @@ use calls::{ThreadLog, call, failed};
 use ephemeral::HostedEphemeral;
 
 pub(crate) use calls::take_log;
-pub(crate) use ephemeral::{START, records, temporary_bucket};
+pub(crate) use ephemeral::{records, temporary_bucket};
 pub(crate) use kms::HostedKms;
 
 /// A component under test.
@@ -73,6 +76,8 @@ impl HostedComponent {
         cache: &Cache,
         request: &Request<'_>,
         log: Option<Arc<dyn LogSink>>,
+        mock: Option<&Mock>,
+        examples: &[Example],
     ) -> Result<Self, Refused> {
         let (name, crashes) = (shown_text::path(request.path), Arc::default());
         let log = Arc::new(ThreadLog {
@@ -80,7 +85,11 @@ impl HostedComponent {
             crashes: Arc::clone(&crashes),
         });
         let component = Component::load(engine, cache, &name, request, log)?.without_redaction();
-        let service = Arc::new(Service::default());
+        // Examples never stand in for a key provider's service: they would return the right key even
+        // for a corrupted ciphertext.
+        let is_client = component.kind() != PluginKind::KeyProvider
+            && component.contents().interface.imports_network();
+        let service = Arc::new(Service::new(mock, if is_client { examples } else { &[] }));
         let component = component.with_observer(service.clone());
         Ok(Self {
             descriptor: call(|| component.describe_unchecked()),
@@ -134,6 +143,13 @@ impl HostedComponent {
         let (standalone, host) = (self.standalone()?, host_name(host)?);
         let (answer, token) = call(|| standalone.token(&host_settings(settings), &host))?;
         Ok((source_name(answer), token.map(|it| it.expose().to_vec())))
+    }
+
+    /// The derivations of a new key, each after that of its input.
+    pub(crate) fn derivations(&self, settings: &Settings) -> Result<Vec<Kdf>, Failure> {
+        let standalone = self.standalone()?;
+        let provided = call(|| standalone.provide(&host_settings(settings), None))?;
+        Ok(provided.outline().derivations.into_iter().rev().collect())
     }
 
     fn standalone(&self) -> Result<LoneComponent<'_>, Failure> {

@@ -1,10 +1,14 @@
 //! Tests a KMS component without its service, by replaying example exchanges.
 
+use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, de};
 use serde_json::{Map, Value};
+
+use crate::compare::{self, Difference};
+use crate::mutate::leaves;
 
 /// The placeholder for the encoded data key in an exchange.
 const KEY: &str = "$KEY";
@@ -69,6 +73,44 @@ fn json_object<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Map<String,
 impl Exchange {
     pub(crate) fn matches(&self, url: &str, request: &Map<String, Value>) -> bool {
         self.url == url && is_match(&self.request, request)
+    }
+
+    pub(crate) fn compare(
+        &self,
+        url: &str,
+        request: &Map<String, Value>,
+        encoding: &Value,
+    ) -> Result<(), Difference> {
+        if self.url != url {
+            return Err(Difference::new(format!("the URL {}", self.url), url));
+        }
+        if let Some(stated) = self.encoding.filter(|stated| encoding != stated.name()) {
+            return Err(Difference::new(
+                format!("the encoding {}", stated.name()),
+                encoding,
+            ));
+        }
+        let expected = Value::from(self.request.clone())
+            .to_string()
+            .replace(KEY, "*");
+        compare::exactly(
+            "field",
+            &serde_json::from_str(&expected).unwrap_or_default(),
+            request,
+        )
+    }
+
+    /// Whether this request sends a string that only the response to `wrap` can have supplied.
+    pub(crate) fn continues(&self, wrap: &Self) -> bool {
+        let [sent, received, known] = [&self.request, &wrap.response, &wrap.request].map(|body| {
+            let body = Value::from(body.clone());
+            BTreeSet::from_iter(
+                leaves(&body)
+                    .iter()
+                    .filter_map(|(_, value)| value.as_str().map(String::from)),
+            )
+        });
+        !(&received - &known).is_disjoint(&sent)
     }
 }
 

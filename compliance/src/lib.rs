@@ -21,12 +21,14 @@ pub mod subject;
 #[doc(hidden)]
 pub mod upgrade;
 
+mod compare;
 mod context;
 mod crashes;
 mod harness;
 mod hosted;
 mod mutate;
 mod service;
+mod simulation;
 mod suites;
 mod untrusted;
 

@@ -67,8 +67,12 @@ impl fmt::Display for Mock {
 
 /// Replaces `{{mock}}` in the text of a case file with the mock's URL.
 pub fn expand(text: &str, mock: Option<&Mock>) -> String {
-    let url = mock.map_or_else(|| UNREACHABLE.to_owned(), Mock::to_string);
-    text.replace(PLACEHOLDER, &url)
+    text.replace(PLACEHOLDER, &url(mock))
+}
+
+/// The URL for which `{{mock}}` stands.
+pub(crate) fn url(mock: Option<&Mock>) -> String {
+    mock.map_or_else(|| UNREACHABLE.to_owned(), Mock::to_string)
 }
 
 #[cfg(test)]

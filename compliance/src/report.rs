@@ -28,8 +28,10 @@ pub struct Report {
     pub sha256: Option<String>,
     /// The hexadecimal SHA-256 digest of the case file, if there is one.
     pub cases_sha256: Option<String>,
-    /// Whether the component makes HTTP requests, and had no mock to answer them.
+    /// Whether the component makes HTTP requests, and had neither a mock nor examples to answer them.
     pub needs_mock: bool,
+    /// What responded in place of the component's service, if it has one.
+    pub responses: Option<Responses>,
     /// The backtrace and log of the first trap that kept a check from passing, as lines of text.
     pub crash: Option<String>,
 }
@@ -43,6 +45,7 @@ impl Report {
             sha256: None,
             cases_sha256: None,
             needs_mock: false,
+            responses: None,
             crash: None,
         }
     }
@@ -68,6 +71,26 @@ impl fmt::Display for Report {
         self.crash
             .iter()
             .try_for_each(|crash| writeln!(formatter, "\n{crash}"))
+    }
+}
+
+/// The source of the responses that a component got.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Responses {
+    /// Only the case file, which the component's author wrote.
+    Examples,
+    /// A server, for every check but `examples/results`.
+    Mock,
+}
+
+impl Responses {
+    /// The name in reports.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Examples => "examples",
+            Self::Mock => "mock",
+        }
     }
 }
 
@@ -198,6 +221,7 @@ pub struct Details {
     pub digests: Vec<Option<String>>,
     /// Each component's notes, in the order of the verdicts.
     pub notes: Vec<Vec<Note>>,
+    responses: Vec<Option<Responses>>,
 }
 
 impl Details {
@@ -207,6 +231,7 @@ impl Details {
             flags: Vec::new(),
             digests: reports.iter().map(|report| report.sha256.clone()).collect(),
             notes: reports.iter().map(|report| report.notes.clone()).collect(),
+            responses: reports.iter().map(|report| report.responses).collect(),
         }
     }
 

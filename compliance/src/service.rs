@@ -1,10 +1,21 @@
-//! Stands between a component and the mock, to record the requests and vary the responses.
+//! Stands between a component and the mock or the examples, to record the requests and vary the
+//! responses.
 
 use std::cell::RefCell;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use keyhost_sandbox::observer::{Observer, Outage};
 use serde_json::Value;
+
+use crate::case::example::Example;
+use crate::case::http::Sent;
+use crate::compare::Difference;
+use crate::mock::{self, Mock};
+use crate::simulation::{self, Script};
+
+/// The initial time of the manual clock, in seconds since the Unix epoch. Published examples depend
+/// on it.
+pub(crate) const START: u64 = 1_800_000_000;
 
 thread_local! {
     /// The secrets that the component saw in this thread's last call.
@@ -29,7 +40,13 @@ pub(crate) const MAXIMUM_CUTS: u64 = 8;
 
 /// The service of one component. Its checks run one at a time, so they can share it.
 #[derive(Default)]
-pub(crate) struct Service(Mutex<State>);
+pub(crate) struct Service {
+    /// The URL for which `{{mock}}` stands.
+    pub(crate) url: String,
+    /// The examples that respond in place of a mock.
+    examples: Vec<Example>,
+    state: Mutex<State>,
+}
 
 #[derive(Default)]
 struct State {
@@ -38,6 +55,9 @@ struct State {
     successes: u64,
     /// `None` outside [`Service::watch`].
     traffic: Option<Traffic>,
+    /// `None` outside [`Service::play`].
+    script: Option<Script>,
+    unanswered: Option<String>,
 }
 
 /// How the responses differ from the mock's.
@@ -86,6 +106,48 @@ pub(crate) struct Traffic {
 }
 
 impl Service {
+    pub(crate) fn new(mock: Option<&Mock>, examples: &[Example]) -> Self {
+        let responding = examples
+            .iter()
+            .filter(|example| mock.is_none() && !example.http.is_empty());
+        Self {
+            url: mock::url(mock),
+            examples: responding.cloned().collect(),
+            state: Mutex::default(),
+        }
+    }
+
+    /// Whether the responses come from examples. Such a service remembers nothing.
+    pub(crate) fn is_simulated(&self) -> bool {
+        self.simulated_time().is_some()
+    }
+
+    /// Makes the calls of an example, which must send exactly its requests.
+    pub(crate) fn play(
+        &self,
+        example: &Example,
+        calls: impl FnOnce() -> Result<(), Difference>,
+    ) -> Result<(), Difference> {
+        self.state().script = Some(Script::new(example, START));
+        let result = calls();
+        match self.state().script.take() {
+            Some(script) => script.finish(result),
+            None => result,
+        }
+    }
+
+    /// Moves the clock of the running example.
+    pub(crate) fn set_now(&self, now: u64) {
+        if let Some(script) = &mut self.state().script {
+            script.now = now;
+        }
+    }
+
+    /// The first request since the last call for which the examples had no response.
+    pub(crate) fn take_unanswered(&self) -> Option<String> {
+        self.state().unanswered.take()
+    }
+
     /// Makes a call with varied responses.
     pub(crate) fn watch<T>(&self, variation: Variation, call: impl FnOnce() -> T) -> (T, Traffic) {
         self.vary(variation);
@@ -110,13 +172,30 @@ impl Service {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Observer for Service {
     fn secret(&self, secret: &[u8]) {
         SECRETS.with_borrow_mut(|secrets| secrets.push(secret.to_vec()));
+    }
+
+    fn simulated_time(&self) -> Option<u64> {
+        let now = self.state().script.as_ref().map(|script| script.now);
+        now.or((!self.examples.is_empty()).then_some(START))
+    }
+
+    fn simulate(&self, request: &http::Request<Vec<u8>>) -> http::Response<Vec<u8>> {
+        let (sent, mut state) = (Sent::new(request, &self.url), self.state());
+        let response = match &mut state.script {
+            Some(script) => script.respond(&sent),
+            None => simulation::closest(&self.examples, &sent),
+        };
+        response.unwrap_or_else(|| {
+            state.unanswered.get_or_insert(sent.target.text);
+            simulation::not_found()
+        })
     }
 
     fn outage(&self) -> Option<Outage> {

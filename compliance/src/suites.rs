@@ -8,6 +8,7 @@ mod completeness;
 mod credentials;
 mod descriptor;
 mod ephemeral;
+mod examples;
 mod hostile_metadata;
 mod kms;
 mod limits;
@@ -35,6 +36,7 @@ pub fn checks() -> Vec<Check> {
         (None, limits::CHECKS),
         (Some(Kind::CredentialsHelper), credentials::CHECKS),
         (Some(Kind::EphemeralResource), ephemeral::CHECKS),
+        (None, examples::CHECKS),
         (None, upgrade::CHECKS),
     ];
     let of_suite = |(kind, checks): (Option<Kind>, &[Check])| {

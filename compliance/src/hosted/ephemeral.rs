@@ -4,7 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::service::{Service, Variation};
+use crate::service::{START, Service, Variation};
 use crate::subject::{Ephemeral, Failure, FailureKind, Lease, Opened};
 use keyhost::clock::WallClock;
 use keyhost::lone_component::{LoneComponent, Settings};
@@ -17,10 +17,6 @@ use keyhost_secrets::secret::Secret;
 use keyhost_storage::{Bucket, KEY_LENGTH, MemoryStorage, SealedStorage};
 
 use super::calls::{call, failed};
-
-/// The initial time of the manual clock, in seconds since the Unix epoch. Any time that is not near
-/// zero will do.
-pub(crate) const START: u64 = 1_800_000_000;
 
 pub(super) struct HostedEphemeral<'a> {
     component: Component,
@@ -45,9 +41,11 @@ impl<'a> HostedEphemeral<'a> {
     ) -> Result<Self, Failure> {
         let bucket = temporary_bucket()?;
         // A service may state its times by its own clock.
-        let start = match component.contents().interface.imports_network() {
-            true => WallClock::system().seconds(),
-            false => START,
+        let is_online = component.contents().interface.imports_network() && !service.is_simulated();
+        let start = if is_online {
+            WallClock::system().seconds()
+        } else {
+            START
         };
         Ok(Self {
             component: component.clone().with_bucket(bucket.clone()),
@@ -76,7 +74,7 @@ impl<'a> HostedEphemeral<'a> {
 impl Drop for HostedEphemeral<'_> {
     fn drop(&mut self) {
         self.set_outage(None);
-        if self.requests() > 0 {
+        if self.requests() > 0 && !self.service.is_simulated() {
             for private in self.open.take() {
                 // `ephemeral/closes` reports a failure.
                 let _ = self.close(&private);
@@ -137,6 +135,7 @@ impl Ephemeral for HostedEphemeral<'_> {
 
     fn set_now(&self, seconds: u64) {
         self.clock.set(seconds);
+        self.service.set_now(seconds);
     }
 
     fn ends_at(&self) -> Option<u64> {

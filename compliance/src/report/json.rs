@@ -18,6 +18,9 @@ pub fn render_with(verdicts: &[Verdict], strict: bool, details: &Details) -> Val
         if let Some(digest) = details.digest(index) {
             component["sha256"] = digest.into();
         }
+        if let Some(Some(responses)) = details.responses.get(index) {
+            component["responses"] = responses.name().into();
+        }
         component
     };
     let components: Vec<_> = verdicts.iter().enumerate().map(component).collect();

@@ -9,7 +9,9 @@ use keyhost_sandbox::observer::Outage;
 use serde_json::Value;
 
 use crate::case::{Answer, HelperCase};
-use crate::check::{Check, CheckResult, Finding, completed, completed_cases, is_refusal};
+use crate::check::{
+    Check, CheckResult, Finding, completed, completed_cases, is_refusal, not_applicable,
+};
 use crate::context::{Context, describe_result};
 use crate::service::{MAXIMUM_CUTS, OUTAGES, Variation};
 use crate::subject::{Change, Failure, Settings};
@@ -57,7 +59,13 @@ fn answers(context: &Context<'_>) -> CheckResult {
         .until_timeout(&case.answers)
         .filter_map(|(host, expected)| {
             let actual = describe(&get(context, &settings, host));
-            (actual != expected.name()).then(|| Finding::new(host, expected.name(), actual))
+            if actual == expected.name() {
+                return None;
+            }
+            if context.service.is_simulated() {
+                context.note(&format!("if the service decides about {host}, add an example for that host with the main block"));
+            }
+            Some(Finding::new(host, expected.name(), actual))
         });
     note_case_sensitive_hosts(context, case, &settings);
     completed_cases(wrong, case.answers.len(), "hosts")
@@ -174,7 +182,9 @@ fn other_hosts(context: &Context<'_>) -> CheckResult {
         for (other, domain) in context.until_timeout(lookalikes(name)) {
             let (other, unrelated) = (other + port, format!("{UNRELATED}.{domain}{port}"));
             if is_shared(&other, &unrelated) {
-                let expected = format!("the same result as for {unrelated}");
+                let expected = format!(
+                    "the same result as for {unrelated}, or this host in `answers` if it should get the token"
+                );
                 findings.push(Finding::new(
                     other,
                     expected,
@@ -206,6 +216,10 @@ fn lookalikes(name: &str) -> Vec<(String, &str)> {
 }
 
 fn whole_token(context: &Context<'_>) -> CheckResult {
+    let mut entries = context.examples.iter().flat_map(|example| &example.http);
+    if entries.any(|entry| entry.response.contains(SEPARATORS)) {
+        return not_applicable("an example states the result for such a token");
+    }
     let (case, settings) = context.helper_case()?;
     let (mut findings, mut count) = (Vec::new(), 0);
     for host in context.until_timeout(served_hosts(case)) {
@@ -253,7 +267,7 @@ fn whole_token(context: &Context<'_>) -> CheckResult {
         };
         findings.push(Finding::new(
             format!("{host}, if its token ends in {SEPARATORS}"),
-            "that token, or a failure",
+            "that token or a failure, or an [[example]] with such a response if the change is intended",
             actual,
         ));
     }
@@ -261,6 +275,10 @@ fn whole_token(context: &Context<'_>) -> CheckResult {
 }
 
 fn service_failure(context: &Context<'_>) -> CheckResult {
+    let fallbacks = Vec::from_iter(context.examples.iter().filter_map(|example| {
+        let is_outage = example.http.last()?.status.is_server_error();
+        example.answer.filter(|_| is_outage).map(Answer::name)
+    }));
     let (case, settings) = context.helper_case()?;
     let (mut findings, mut count) = (Vec::new(), 0);
     for host in context.until_timeout(served_hosts(case)) {
@@ -277,13 +295,16 @@ fn service_failure(context: &Context<'_>) -> CheckResult {
                 count += 1;
                 let (result, _) = get(Variation::cut(sent, outage));
                 // A request such as a logout may be optional, and each login may give a new token.
-                let is_usual = |it: &Token| *it == usual || sent > 0 && it.0 == usual.0;
+                let is_usual = |it: &Token| {
+                    *it == usual || sent > 0 && it.0 == usual.0 || fallbacks.contains(&&*it.0)
+                };
                 if !is_refusal(&result) && !result.as_ref().is_ok_and(is_usual) {
                     let case = format!(
                         "{host}, if the service {description} from request {} on",
                         sent + 1
                     );
-                    findings.push(Finding::new(case, "a failure", describe(&result)));
+                    let expected = "a failure, or an [[example]] with status 503 and this `answer` if it is intended";
+                    findings.push(Finding::new(case, expected, describe(&result)));
                     break 'host;
                 }
             }

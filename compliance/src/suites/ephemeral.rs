@@ -84,6 +84,7 @@ pub(super) const CHECKS: &[Check] = &[
 ];
 
 const LOCAL: &str = "`open` sends no request";
+const NO_MEMORY: &str = "which needs a service with a memory; pass --mock";
 const NEVER_RENEWED: &str = "the lease is never renewed";
 
 /// `ephemeral/opens` and `ephemeral/closes` report these, and the other checks are skipped.
@@ -112,19 +113,6 @@ fn opens(context: &Context<'_>) -> CheckResult {
                 "not covered: another lease{suffix}: {}",
                 failure.message
             )),
-        }
-    }
-    let is_remote = all[0].cycles.iter().any(|it| it.is_remote);
-    let attributes = context.probe().into_iter().flat_map(|it| &it.attributes);
-    for attribute in attributes.filter(|it| is_remote && !it.kind.is_hidden()) {
-        let name = &attribute.name;
-        if !all
-            .iter()
-            .any(|it| it.settings.attributes.contains_key(name))
-        {
-            context.note(&format!(
-                "not covered: a lease with `{name}`; set it in a valid case that has {{{{mock}}}}"
-            ));
         }
     }
     completed(findings, format!("{} blocks", all.len()))
@@ -174,19 +162,31 @@ fn closes_again(context: &Context<'_>) -> CheckResult {
 fn closed_is_closed(context: &Context<'_>) -> CheckResult {
     first_cycle(context)?.closed.clone().or(Err(CLOSE_FAILED))?;
     let is_revoked = !context.declared().is_some_and(|it| it.no_revocation);
-    each_cycle(context, None, |_, cycle| match cycle.records_left {
+    let is_unknown =
+        is_revoked && is_simulated(context)? && first_cycle(context)?.revived.is_some();
+    let (findings, summary) = each_cycle(context, None, |_, cycle| match cycle.records_left {
         // A service may give a renewed lease a new ID, which was lost too.
         _ if cycle.closed.is_err() || cycle.sequence == Sequence::LostRenewal => None,
         0 => {
             let case = format!("renewing after {}", closing(cycle));
-            not_refused(&case, cycle.revived.as_ref().filter(|_| is_revoked)?)
+            not_refused(
+                &case,
+                cycle
+                    .revived
+                    .as_ref()
+                    .filter(|_| is_revoked && !is_unknown)?,
+            )
         }
         left => Some(Finding::new(
             "the store",
             "no records of the lease",
             format!("{left} records"),
         )),
-    })
+    })?;
+    if is_unknown && findings.is_empty() {
+        return Err(format!("renewing a closed lease, {NO_MEMORY}"));
+    }
+    Ok((findings, summary))
 }
 
 fn foreign_private(context: &Context<'_>) -> CheckResult {
@@ -216,6 +216,9 @@ fn foreign_private(context: &Context<'_>) -> CheckResult {
 }
 
 fn fresh(context: &Context<'_>) -> CheckResult {
+    if is_simulated(context)? {
+        return Err(format!("two leases at once, {NO_MEMORY}"));
+    }
     let resource = &*main_resource(context)?;
     let first = opened(resource)?;
     if first.lease.renew_at.is_none() {
@@ -413,6 +416,11 @@ fn each_cycle(
         Some((_, reason)) if count == 0 => not_applicable(reason),
         _ => completed(findings, format!("{count} leases")),
     }
+}
+
+/// Whether the main block's leases come from the responses of examples.
+fn is_simulated(context: &Context<'_>) -> Result<bool, String> {
+    Ok(context.service.is_simulated() && first_cycle(context)?.is_remote)
 }
 
 fn is_renewed(cycle: &Cycle) -> bool {

@@ -2,7 +2,7 @@
 //! service.
 
 use std::cell::RefCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
@@ -313,26 +313,53 @@ fn description(kms: &dyn Kms, settings: &Settings) -> Result<Value, String> {
 fn exchanges(context: &Context<'_>) -> CheckResult {
     let (kms, (_, settings)) = (kms(context)?, context.provide_case()?);
     let replay = kms.replay();
-    let unused = RefCell::new(replay.exchanges.iter().enumerate().collect::<Vec<_>>());
+    let (all, matched) = (&replay.exchanges, RefCell::new(Vec::new()));
     let server: Server<'_> = &|url, body| {
         let request = serde_json::from_slice(body).unwrap_or_default();
-        unused
+        matched
             .borrow_mut()
-            .retain(|(_, exchange)| !exchange.matches(url, &request));
+            .extend((0..all.len()).filter(|index| all[*index].matches(url, &request)));
         replay.respond(url, body)
     };
     round_trip(kms, &settings, server).map_err(|error| incomplete(&error))?;
-    // Other cases may send requests that have no example, so their errors are ignored.
+    let (mut paired, mut used) = (BTreeSet::from_iter(matched.take()), BTreeSet::new());
+    let mut broken = BTreeMap::new();
     for (settings, metadata) in context.until_timeout(valid_cases(context)?) {
-        round_trip(kms, &settings, server).ok();
+        match round_trip(kms, &settings, server) {
+            Ok(()) => paired.extend(matched.borrow().iter()),
+            Err(error) => {
+                broken.extend(matched.borrow().first().map(|wrap| (*wrap, error.failure)))
+            }
+        }
         metadata.map(|metadata| kms.unwrap(&settings, &metadata, server));
+        used.extend(matched.take());
     }
-    let findings = unused.into_inner().into_iter().map(|(index, exchange)| {
-        Finding::new(
-            format!("exchange {}, to {}", index + 1, exchange.url),
-            "a valid case that sends this request",
-            "none",
-        )
+    broken.retain(|wrap, _| !paired.contains(wrap));
+    // A case may send requests that have no example. But if both of its examples exist, the first
+    // must lead to the second: stored metadata that reaches the second proves nothing about new data.
+    let unpaired = context
+        .until_timeout(0..all.len())
+        .filter(|index| !paired.contains(index));
+    let findings = unpaired.filter_map(|index| {
+        let case = format!("exchange {}, to {}", index + 1, all[index].url);
+        match broken
+            .iter()
+            .find(|(wrap, _)| all[index].continues(&all[**wrap]))
+        {
+            Some((wrap, failure)) => {
+                let expected = format!(
+                    "a listed unwrap request after the response of exchange {}",
+                    wrap + 1
+                );
+                Some(Finding::new(case, expected, &failure.message))
+            }
+            None if used.contains(&index) => None,
+            None => Some(Finding::new(
+                case,
+                "a valid case that sends this request",
+                "none",
+            )),
+        }
     });
     completed(findings, format!("{} exchanges", replay.exchanges.len()))
 }

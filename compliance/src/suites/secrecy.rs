@@ -142,17 +142,17 @@ fn find_leak(
 /// component could recognize fixed ones and behave well only under test.
 fn with_random_secrets(run: u8, settings: &Settings) -> Settings {
     let mut generator = Mutator::new(RandomState::new().hash_one(run), "{}");
-    let mut bytes = |length: usize| -> Vec<u8> {
-        let length = length + usize::from(run % 5);
-        (0..length).map(|_| generator.byte()).collect()
-    };
+    let mut bytes = |length: usize| Vec::from_iter((0..length).map(|_| generator.byte()));
+    let extra = usize::from(run % 5);
     let mut settings = settings.clone();
     for (_, secret) in &mut settings.secrets {
-        // Hexadecimal is valid both as a key and as a passphrase.
-        *secret = hex::encode(bytes(16)).into_bytes();
+        // Validation must treat all runs alike. So each is longer than the original, and is valid
+        // as a passphrase, as hexadecimal and as base64.
+        let length = (secret.len() / 2 + 1).max(16).next_multiple_of(2);
+        *secret = hex::encode(bytes(length + 2 * extra)).into_bytes();
     }
     for (_, keys) in &mut settings.keys {
-        keys.encryption_key = bytes(32);
+        keys.encryption_key = bytes(keys.encryption_key.len().max(32) + extra);
         if let Some(key) = &mut keys.decryption_key {
             key.clone_from(&keys.encryption_key);
         }
@@ -271,6 +271,10 @@ impl Call {
                     record(resource.renew(&private).map(describe));
                     if channel == Channel::Results {
                         seen.records = resource.records();
+                        // A record may hold those credentials too. Only its name is not encrypted.
+                        if may_hold_secrets && context.uses_network() {
+                            seen.records.iter_mut().for_each(|(_, value)| value.clear());
+                        }
                     }
                     record(resource.close(&private).map(|()| String::new()));
                     is_open
@@ -327,6 +331,17 @@ mod tests {
         let secrets = || with_random_secrets(0, &settings).secrets;
         assert_eq!(secrets()[0].1.len(), 32);
         assert_ne!(secrets(), secrets());
+    }
+
+    #[test]
+    fn a_random_key_is_never_shorter_than_the_original() {
+        let settings = Settings {
+            secrets: vec![("key".to_owned(), vec![b'0'; 128])],
+            ..Settings::default()
+        };
+        for run in 0..super::RUNS {
+            assert!(with_random_secrets(run, &settings).secrets[0].1.len() >= 128);
+        }
     }
 
     const TOKEN: &str = "s.Zq81vLmW0pXe47TbKd92";

@@ -10,7 +10,7 @@ use keyhost_policy::descriptor::Descriptor;
 
 use super::properties::{Generated, blocks_for_salts, example_exchange};
 use crate::check::{Check, CheckResult, Finding, completed, not_applicable};
-use crate::context::{Context, Previous};
+use crate::context::Context;
 use crate::generator::{Block, Budget, KeySource, Probe, Salt, Written};
 use crate::subject::Kind;
 use requests::Tolerance;

@@ -5,9 +5,9 @@
 
 NAME = {{name}}
 
-# For `make test`, if the component needs them: grants (secrets choose_keys network),
-# and the URL of a loopback server for its HTTP requests.
+# The grants that `make test` needs: any of secrets, choose_keys and network.
 GRANTS ?=
+# The URL of a loopback server for HTTP requests. A helper or lease with examples needs none.
 MOCK ?=
 # The component of an earlier release, whose data this one must still decrypt.
 AGAINST ?=

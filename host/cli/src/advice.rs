@@ -485,7 +485,8 @@ impl Advice {
     fn runner(&self, arguments: &str) -> String {
         let is_placed = self.entered.is_some() || arguments.contains("-chdir=");
         let module = self.chdir.as_deref().filter(|_| !is_placed);
-        let option = |name| module.map_or_else(String::new, |path| format!(" {name}={}", in_shell(path)));
+        let option =
+            |name| module.map_or_else(String::new, |path| format!(" {name}={}", in_shell(path)));
         // In a unit, plain `tofu` may find the state but not the source, and destroy everything. An
         // unsaved state is the exception: it is pushed from where `tofu` itself ran.
         let directory = self.here().join(module.unwrap_or(Path::new("")));

@@ -59,12 +59,14 @@ fn each_module_of_the_config_crate_uses_only_those_before_it() {
 fn each_module_of_the_compliance_crate_uses_only_those_before_it() {
     let layers = [
         "untrusted",
+        "compare",
         "mutate",
         "mock",
         "kms",
         "subject",
         "case",
         "crashes",
+        "simulation",
         "service",
         "hosted",
         "generator",

@@ -109,15 +109,21 @@ impl WasiHttpHooks for Hooks {
         if let Some(outage) = self.observer.as_ref().and_then(|it| it.outage()) {
             return Box::new(std::future::ready(simulate(outage)));
         }
+        let simulator = self
+            .observer
+            .clone()
+            .filter(|observer| observer.simulated_time().is_some());
+        // A simulated request opens no socket, and its observer knows which hosts to expect.
+        let is_granted = |host: &String| simulator.is_some() || self.hosts.contains(host);
         let host = match self.sent {
-            ..=MAXIMUM_REQUESTS => authorize(&self.hosts, request.uri()),
+            ..=MAXIMUM_REQUESTS => authorize(is_granted, request.uri()),
             _ => Err(RequestError::TooMany),
         };
         let (component, log) = (self.component.clone(), Arc::clone(&self.log));
         let observer = self.observer.clone();
         Box::new(async move {
             let response = match host {
-                Ok(host) => send(host, request, deadline, observer.clone()).await,
+                Ok(host) => send(host, request, deadline, observer.clone(), simulator).await,
                 Err(error) => Err(error),
             };
             let response = response.map_err(|error| {
@@ -215,6 +221,7 @@ async fn send(
     request: Request<WasiBody>,
     deadline: Instant,
     observer: Option<Arc<dyn Observer>>,
+    simulator: Option<Arc<dyn Observer>>,
 ) -> Result<Response<Vec<u8>>, RequestError> {
     let Some(request) = collect(request, deadline).await else {
         return Err(RequestError::Incomplete { host });
@@ -223,9 +230,13 @@ async fn send(
         let (url, body) = (request.uri(), String::from_utf8_lossy(request.body()));
         (observer, format!("{url} {:?} {body}\n", request.headers()))
     });
-    let response = tokio::task::spawn_blocking(move || exchange(request, deadline)).await;
-    let response = response.map_err(|_| RequestError::Incomplete { host })?;
-    let mut response = response.map_err(RequestError::Failed)?;
+    let mut response = match simulator {
+        Some(simulator) => simulator.simulate(&request),
+        None => tokio::task::spawn_blocking(move || exchange(request, deadline))
+            .await
+            .map_err(|_| RequestError::Incomplete { host })?
+            .map_err(RequestError::Failed)?,
+    };
     if let Some((observer, request)) = observed {
         observer.response(response.status().as_u16());
         if let Some(body) = observer.exchange(&request, response.body()) {
@@ -249,8 +260,8 @@ async fn collect(request: Request<WasiBody>, deadline: Instant) -> Option<Reques
 }
 
 /// Returns the URI's host if it is granted, and the request uses HTTPS or a loopback address.
-/// `hosts` are in normalized form.
-fn authorize(hosts: &[String], address: &Uri) -> Result<String, RequestError> {
+/// `is_granted` gets the host in normalized form.
+fn authorize(is_granted: impl Fn(&String) -> bool, address: &Uri) -> Result<String, RequestError> {
     let secure = address.scheme() == Some(&Scheme::HTTPS);
     let authority = address
         .authority()
@@ -264,7 +275,7 @@ fn authorize(hosts: &[String], address: &Uri) -> Result<String, RequestError> {
     let host = host.to_string();
     // Also refuse a URI with user information (`user@host`), which would be sent in the `Host`
     // header.
-    if !hosts.contains(&host) || authority.contains('@') {
+    if !is_granted(&host) || authority.contains('@') {
         return Err(RequestError::NotGranted(host));
     }
     let is_loopback = name.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback());
@@ -315,7 +326,10 @@ mod tests {
             ("http://b.example/", false),
             ("http://a.example/", false),
         ] {
-            let allowed = authorize(&hosts, &address.parse().expect(address));
+            let allowed = authorize(
+                |host| hosts.contains(host),
+                &address.parse().expect(address),
+            );
             assert_eq!(allowed.is_ok(), is_allowed, "{address}: {allowed:?}");
         }
     }

@@ -17,6 +17,19 @@ pub trait Observer: Send + Sync {
     #[doc(hidden)]
     fn invalid_argument(&self) {}
 
+    /// The Unix time of a simulated service. While there is one, the component's clock starts at
+    /// that time, its waits take no real time, and its requests go only to [`Observer::simulate`].
+    #[doc(hidden)]
+    fn simulated_time(&self) -> Option<u64> {
+        None
+    }
+
+    /// Responds in place of a server. May run on any thread.
+    #[doc(hidden)]
+    fn simulate(&self, _request: &http::Request<Vec<u8>>) -> http::Response<Vec<u8>> {
+        http::Response::default()
+    }
+
     /// Called before each HTTP request of an online component, which an outage replaces.
     #[doc(hidden)]
     fn outage(&self) -> Option<Outage> {

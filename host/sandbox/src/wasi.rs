@@ -99,7 +99,12 @@ pub(crate) struct RestrictedWasi {
 impl RestrictedWasi {
     pub(crate) fn new(meter: &Meter, sandbox: &Sandbox) -> Self {
         let output = Output::new(meter.exceeded_without_value(Limit::Log));
-        let skips_waits = sandbox.observer.as_ref().is_some_and(|it| it.is_down());
+        let simulated = sandbox
+            .observer
+            .as_ref()
+            .and_then(|observer| observer.simulated_time());
+        let skips_waits =
+            simulated.is_some() || sandbox.observer.as_ref().is_some_and(|it| it.is_down());
         let clock = MonotonicClock::new(sandbox.is_online && !skips_waits);
         // The builder denies access by default, and this context inherits nothing from the process
         // and opens no directory.
@@ -115,7 +120,7 @@ impl RestrictedWasi {
         } else if !sandbox.is_online {
             context.wall_clock(StoppedClock::EPOCH);
         } else if skips_waits {
-            context.wall_clock(SkippingClock(clock.clone()));
+            context.wall_clock(SkippingClock(clock.clone(), simulated));
         }
         // WASI's generators are not seeded for a component that makes HTTP requests, because the
         // nonce of a signed request must not repeat, even during decryption.

@@ -93,7 +93,17 @@ impl Leases {
             Sequence::TwoRenewals,
             Sequence::LostRenewal,
         ] {
-            match Cycle::run(context, &*resource(context, &settings)?, sequence) {
+            context.service.take_unanswered();
+            let result = Cycle::run(context, &*resource(context, &settings)?, sequence);
+            let unanswered = context.service.take_unanswered();
+            if let Some(request) = &unanswered {
+                context.note(&format!(
+                    "not covered: {request}, which got status 404 because no example has it"
+                ));
+            }
+            match result {
+                // An example has one renewal, after which the lease may have another ID.
+                Ok(cycle) if unanswered.is_some() && cycle.terms.len() > 1 => {}
                 Ok(cycle) => cycles.push(cycle),
                 Err(error) => failure = Some(error),
             }

@@ -135,10 +135,9 @@ fn same_effect(
     index: usize,
     attribute: &Attribute,
 ) -> Option<Observation> {
-    // A helper chooses among a few answers, so most values have the same effect.
-    if generated.probe.kind() == PluginKind::CredentialsHelper
-        && (!generated.probe.uses_network() || selects_hosts(generated, attribute))
-    {
+    // A helper chooses among a few answers, so most values have the same effect. Of a network
+    // component, only the first request is seen, and a malformed value may prevent even that.
+    if generated.probe.kind() == PluginKind::CredentialsHelper || generated.probe.uses_network() {
         return None;
     }
     let family = generated.blocks.widest_family(index)?;
@@ -165,20 +164,6 @@ fn same_effect(
                 "{other:.80} has the same effect as {one:.80}, so a user's change may do nothing"
             ),
         ),
-    })
-}
-
-/// Whether a helper's main block sets the attribute to a host of `answers`, or to a domain of one.
-fn selects_hosts(generated: &Generated<'_>, attribute: &Attribute) -> bool {
-    let Ok((case, settings)) = generated.context.helper_case() else {
-        return false;
-    };
-    let value = settings.attributes.get(&attribute.name).map(unquoted);
-    let value = value.unwrap_or_default().to_lowercase();
-    let mut names = case.answers.keys().filter_map(|it| it.split(':').next());
-    names.any(|name| {
-        let domain = name.rmatch_indices('.').nth(1).map_or(0, |(at, _)| at + 1);
-        value.contains(&name[domain..])
     })
 }
 

@@ -41,6 +41,10 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     let tested: Vec<_> = attributes
         .filter(|(index, _)| blocks.families(*index).next().is_some())
         .collect();
+    // Generated blocks get no response, and only a few hosts. An example has neither limit.
+    let is_limited = probe.kind() == PluginKind::CredentialsHelper
+        || probe.kind() == PluginKind::EphemeralResource && probe.uses_network();
+    let varied = context.varied_attributes();
     let idle = tested.iter().filter(|(index, attribute)| {
         !blocks.has_effect(*index)
             && !context.declares(Declaration::NoEffect, &attribute.name)
@@ -48,6 +52,7 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     });
     let proofs = Budget::new(probe, BUDGET);
     let idle: Vec<_> = idle
+        .filter(|(_, attribute)| !(is_limited && varied.contains(attribute.name.as_str())))
         .filter(|(_, it)| !is_proved_by_case(generated, &proofs, it))
         .filter(|(_, it)| is_sent_later(context, it) != Some(true))
         .collect();
@@ -58,7 +63,11 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
             continue;
         };
         let (name, block) = (&attribute.name, &family[1].block);
-        let expected = "another key, request, token or lease for another value";
+        let expected = if is_limited {
+            "an [[example]] that shows the effect of another value"
+        } else {
+            "another key, request, token or lease for another value"
+        };
         if blocks.unfinished.contains(name) {
             context.note(&format!(
                 "`{name}` had no effect in the blocks that the bounded run covered"

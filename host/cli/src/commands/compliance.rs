@@ -55,9 +55,10 @@ pub(super) fn test(global: &Global, command: &Compliance) -> anyhow::Result<Vec<
     Ok(progress::map_files(&components, command.jobs, |path| {
         let report = harness.test(path);
         if report.needs_mock {
-            stderr::warning(&format!(
+            stderr::warning(&message!(
                 "{} makes HTTP requests, which fail without `--mock http://127.0.0.1:PORT`",
-                files::shown(path)
+                files::shown(path),
+                help = "a helper or lease needs no mock if its case file has an [[example]] with `http`"
             ));
         }
         report
@@ -217,6 +218,9 @@ fn predicate(command: &Compliance, report: &Report) -> Value {
     .into_iter()
     .filter_map(|(name, digest)| Some((name.to_owned(), digest.clone()?)))
     .collect();
-    let settings = json!({ "suites": command.suite, "flags": rerun_flags(command) });
+    let mut settings = json!({ "suites": command.suite, "flags": rerun_flags(command) });
+    if let Some(responses) = report.responses {
+        settings["responses"] = responses.name().into();
+    }
     in_toto::render(&report.verdict, command.strict, &inputs, &settings)
 }

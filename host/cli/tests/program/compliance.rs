@@ -240,6 +240,7 @@ fn every_check_that_a_guest_can_fail_has_a_guest_that_fails_it() {
         include_str!("../transcripts/kms-compliance.md"),
         include_str!("../transcripts/compliance-generated.md"),
         include_str!("../transcripts/compliance-against.md"),
+        include_str!("../transcripts/compliance-examples.md"),
         include_str!("../transcripts/compliance-leases.md"),
         include_str!("../transcripts/compliance-services.md"),
     ]
@@ -252,6 +253,7 @@ fn every_check_that_a_guest_can_fail_has_a_guest_that_fails_it() {
         .map(|check| check.id)
         .filter(|id| !failed.contains(id))
         .filter(|id| !transcripts.contains(&format!("FAILED {id} of")) && *id != tests_the_host)
+        .filter(|id| !transcripts.contains(&format!("WARNING {id} of")))
         .collect();
     assert!(uncovered.is_empty(), "{uncovered:?}");
 }

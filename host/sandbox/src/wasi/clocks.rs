@@ -70,8 +70,8 @@ fn nanoseconds(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }
 
-/// The real time, plus the waits that a virtual clock has skipped.
-pub(super) struct SkippingClock(pub(super) MonotonicClock);
+/// The real time or a given Unix time, plus the waits that a virtual clock has skipped.
+pub(super) struct SkippingClock(pub(super) MonotonicClock, pub(super) Option<u64>);
 
 impl HostWallClock for SkippingClock {
     fn resolution(&self) -> Duration {
@@ -79,7 +79,8 @@ impl HostWallClock for SkippingClock {
     }
 
     fn now(&self) -> Duration {
-        UNIX_EPOCH.elapsed().unwrap_or_default() + Duration::from_nanos(self.0.now() - START)
+        let real = || UNIX_EPOCH.elapsed().unwrap_or_default();
+        self.1.map_or_else(real, Duration::from_secs) + Duration::from_nanos(self.0.now() - START)
     }
 }
 

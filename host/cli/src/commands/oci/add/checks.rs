@@ -9,6 +9,7 @@ use keyhost::key_provider::kms::Upgrade;
 use keyhost::unit;
 use keyhost_compliance::Report;
 use keyhost_compliance::check::{Finding, Outcome};
+use keyhost_compliance::report::Responses;
 use keyhost_config::components::ComponentConfig;
 use keyhost_oci::{Artifact, Credentials, Grant, GrantPlan};
 use keyhost_policy::kind::PluginKind;
@@ -58,14 +59,27 @@ pub(super) fn run_suite(
     }
     if interface.imports_network() && command.mock.is_none() {
         options.grant.push("network".to_owned());
-        help = "pass --mock URL to test it against a local server, or --skip-compliance to add it untested";
     }
     for tested in compliance::test(global, &options)? {
         files::print(report(&tested)?)?;
+        if tested.needs_mock {
+            help = "pass --mock URL to test it against a local server, or --skip-compliance to add it untested";
+        }
         ensure!(
             tested.verdict.passed(false),
             message!("the component failed the compliance suite", help = "{help}")
         );
+        if interface.imports_network() && tested.responses == Some(Responses::Examples) {
+            let author = if command.cases.is_some() {
+                "your case file"
+            } else {
+                "the publisher"
+            };
+            files::print(format!(
+                "No real service was used: {author} supplied both the responses and the expected results.
+Passing does not make the component safe to trust with secrets.\n"
+            ))?;
+        }
     }
     Ok(())
 }
@@ -271,7 +285,15 @@ pub(super) fn check_metadata(
                     .choose_keys
                     .then(|| "choose_keys".to_owned()),
             );
-            let (outcome, notes) = compliance::harness(global, &flags)?.check_upgrade(
+            let mut harness = compliance::harness(global, &flags)?;
+            for path in cases.iter().chain(&old_cases) {
+                harness = harness.with_cases(path).map_err(|error| message!(
+                    "cannot read a case file for the upgrade check, so nothing was added",
+                    cause = error.to_string(),
+                    help = "the file may need a newer keyhost; otherwise pass --skip-upgrade-check, then run `keyhost status` before you commit"
+                ))?;
+            }
+            let (outcome, notes) = harness.check_upgrade(
                 (&installed.staged.path, old_cases.as_deref()),
                 (&new.staged.path, cases.as_deref()),
                 (&environments, previous),

@@ -1,0 +1,311 @@
+//! Runs the case file's worked examples, which state what only the author knows.
+
+use std::cell::RefCell;
+
+use keyhost_secrets::crypto::kdf::{Algorithm, Kdf};
+use serde_json::{Map, Value, json};
+
+use crate::case::example::{Delay, Derivation, Example, Fails};
+use crate::case::{Answer, Declaration};
+use crate::check::{Check, CheckResult, Finding, completed_cases, is_refusal, not_applicable};
+use crate::compare::{self, Difference};
+use crate::context::{Context, describe_result};
+use crate::hosted::HostedComponent;
+use crate::kms::{Exchange, Replay, Server};
+use crate::subject::{Ephemeral, Failure, Kind, Kms, Lease, Settings, Subject};
+
+pub(super) const CHECKS: &[Check] = &[
+    Check::new(
+        "examples/results",
+        "For each example, the component sends exactly the listed requests, and gives the stated results.",
+        results,
+    ),
+    Check::new(
+        "examples/attributes",
+        "Each attribute that is not secret has an example in which it differs from the main block, so that its effect is tested.",
+        attributes,
+    )
+    .warns(),
+];
+
+fn results(context: &Context<'_>) -> CheckResult {
+    let Some(component) = context.hosted else {
+        return not_applicable("only `Harness` runs examples");
+    };
+    if context.service.is_simulated() {
+        context.note("not covered: a real service, because every response came from the examples");
+    }
+    let findings = context
+        .until_timeout(context.examples)
+        .filter_map(|example| {
+            let Difference { expected, actual } = run(context, component, example).err()?;
+            Some(Finding::new(
+                format!("the example at line {}", example.line),
+                expected,
+                actual,
+            ))
+        });
+    completed_cases(findings, context.examples.len(), "examples")
+}
+
+fn attributes(context: &Context<'_>) -> CheckResult {
+    let is_network_provider = context.uses_network() && context.subject.kind() == Kind::KeyProvider;
+    let (Some(probe), Ok(main), false) =
+        (context.probe(), context.main_block(), is_network_provider)
+    else {
+        return not_applicable("no example can run");
+    };
+    let plain = probe
+        .attributes
+        .iter()
+        .filter(|attribute| !attribute.kind.is_hidden());
+    let (count, varied) = (plain.clone().count(), context.varied_attributes());
+    let missing = Vec::from_iter(
+        plain
+            .map(|attribute| attribute.name.as_str())
+            .filter(|name| {
+                // A component cannot reach the mock without using the attribute that names it.
+                let is_mock = main
+                    .attributes
+                    .get(*name)
+                    .is_some_and(|value| value.to_string().contains(&context.service.url));
+                let excuses = [Declaration::NoEffect, Declaration::SingleValue];
+                !(varied.contains(*name)
+                    || is_mock
+                    || excuses.iter().any(|list| context.declares(*list, name)))
+            }),
+    );
+    if context.examples.is_empty() {
+        if !missing.is_empty() {
+            context.note(&format!(
+                "not covered: the right effect of `{}`, which only an [[example]] can state",
+                missing.join("`, `")
+            ));
+        }
+        return not_applicable("the case file has no examples");
+    }
+    let expected = "a successful example with another value, or its name in `no_effect` or `single_value` under [declared]";
+    let findings = missing
+        .iter()
+        .map(|name| Finding::new(format!("the attribute {name}"), expected, "none"));
+    completed_cases(findings, count, "attributes")
+}
+
+fn run(
+    context: &Context<'_>,
+    component: &HostedComponent,
+    example: &Example,
+) -> Result<(), Difference> {
+    let settings = &context.example_block(example).map_err(invalid)?;
+    component.build(settings).map_err(invalid)?;
+    let lacks = |name| {
+        Difference::new(
+            format!("an example with {name}"),
+            "one for another kind of component",
+        )
+    };
+    match (component.kind(), component.kms()) {
+        (_, Some(kms)) => round_trip(
+            kms,
+            settings,
+            example.exchange.as_ref().ok_or(lacks("`exchange`"))?,
+        ),
+        (Kind::KeyProvider, _) => {
+            let expected = example.derives.as_ref().ok_or(lacks("`derives`"))?;
+            let actual = component.derivations(settings);
+            derivations(
+                expected,
+                &actual.map_err(|failure| Difference::new("a key", failure))?,
+            )
+        }
+        (Kind::CredentialsHelper, _) => {
+            let host = example.host.as_ref().ok_or(lacks("`host`"))?;
+            context
+                .service
+                .play(example, || token(example, component.token(settings, host)))
+        }
+        (Kind::EphemeralResource, _) if example.open.is_none() && example.fails.is_none() => {
+            Err(lacks("`open`"))
+        }
+        (Kind::EphemeralResource, _) => context.service.play(example, || {
+            lease(
+                example,
+                &*component.ephemeral(settings, false).map_err(invalid)?,
+            )
+        }),
+    }
+}
+
+/// Leaves out the position and excerpt of an error, which refer to a block that the author never saw.
+fn invalid(failure: Failure) -> Difference {
+    let located = failure.message.strip_prefix("case:");
+    let cause = located.and_then(|text| text.lines().next()?.split_once(": "));
+    Difference::new("a valid block", cause.map_or(&*failure.message, |(_, cause)| cause))
+}
+
+fn derivations(expected: &[Derivation], actual: &[Kdf]) -> Result<(), Difference> {
+    if expected.len() != actual.len() {
+        return Err(Difference::new(
+            format!("{} as the number of derivations", expected.len()),
+            actual.len(),
+        ));
+    }
+    for (index, (expected, actual)) in expected.iter().zip(actual).enumerate() {
+        compare::listed("argument", &stated(json!(expected)), &arguments(actual))
+            .map_err(|difference| difference.within(&format!("of derivation {}", index + 1)))?;
+    }
+    Ok(())
+}
+
+fn arguments(kdf: &Kdf) -> Map<String, Value> {
+    // Binary data keeps its length, and its ASCII characters.
+    let text = |bytes: &[u8]| {
+        let ascii = bytes.iter().map(|byte| {
+            if byte.is_ascii() {
+                char::from(*byte)
+            } else {
+                '?'
+            }
+        });
+        String::from_utf8(bytes.to_vec()).unwrap_or_else(|_| ascii.collect())
+    };
+    let mut arguments = match &kdf.algorithm {
+        Algorithm::Pbkdf2 { iterations, hash } => {
+            json!({ "function": "pbkdf2", "iterations": iterations, "hash": hash.name().to_lowercase() })
+        }
+        Algorithm::Argon2id {
+            memory_kib,
+            iterations,
+            parallelism,
+        } => {
+            json!({ "function": "argon2id", "memory_kib": memory_kib, "iterations": iterations, "parallelism": parallelism })
+        }
+        Algorithm::Hkdf { info, hash } => {
+            json!({ "function": "hkdf", "info": text(info), "hash": hash.name().to_lowercase() })
+        }
+        _ => json!({}),
+    };
+    (arguments["length"], arguments["salt"]) = (kdf.length.into(), text(&kdf.salt).into());
+    stated(arguments)
+}
+
+/// The fields of an object that are not null.
+fn stated(object: Value) -> Map<String, Value> {
+    let mut fields: Map<_, _> = serde_json::from_value(object).unwrap_or_default();
+    fields.retain(|_, value| !value.is_null());
+    fields
+}
+
+fn round_trip(
+    kms: &dyn Kms,
+    settings: &Settings,
+    exchanges: &[Exchange],
+) -> Result<(), Difference> {
+    let (replay, sent) = (Replay::new(exchanges.to_vec()), RefCell::new(Vec::new()));
+    let server: Server<'_> = &|url, body| {
+        let fields = serde_json::from_slice(body).unwrap_or_default();
+        sent.borrow_mut().push((url.to_owned(), fields));
+        replay.respond(url, body)
+    };
+    let is_recovered = kms.wrap(settings, server).and_then(|wrapped| {
+        let metadata = wrapped.decision.metadata.unwrap_or_default();
+        Ok(kms.unwrap(settings, &metadata, server)? == wrapped.key)
+    });
+    let encoding = kms.description(settings).unwrap_or_default()["encoding"].take();
+    for ((exchange, (url, fields)), name) in
+        exchanges.iter().zip(sent.take()).zip(["wrap", "unwrap"])
+    {
+        exchange
+            .compare(&url, &fields, &encoding)
+            .map_err(|difference| difference.within(&format!("in the {name} request")))?;
+    }
+    match is_recovered {
+        Ok(true) => Ok(()),
+        Ok(false) => Err(Difference::new("the key that was wrapped", "another key")),
+        Err(error) => Err(Difference::new("the key that was wrapped", error.failure)),
+    }
+}
+
+fn token(
+    example: &Example,
+    result: Result<(String, Option<Vec<u8>>), Failure>,
+) -> Result<(), Difference> {
+    let Some((answer, token)) = unless_failed("get", example.fails.as_ref(), result)? else {
+        return Ok(());
+    };
+    let expected = json!({ "answer": example.answer.unwrap_or(Answer::Fetched).name(), "token": example.token });
+    let actual =
+        json!({ "answer": answer, "token": token.as_deref().map(String::from_utf8_lossy) });
+    compare::listed("result", &stated(expected), &stated(actual))
+}
+
+fn lease(example: &Example, resource: &dyn Ephemeral) -> Result<(), Difference> {
+    let opened = unless_failed("open", example.fails.as_ref(), resource.open())?;
+    let (Some(opened), Some(open)) = (opened, &example.open) else {
+        return Ok(());
+    };
+    let (mut values, mut lease) = (opened.values, opened.lease);
+    for (name, secret) in opened.secrets {
+        values.insert(name, String::from_utf8_lossy(&secret).into());
+    }
+    compare::listed("output", &open.values, &values)?;
+    times(resource, &lease, [&open.renew_in, &open.ends_in])
+        .map_err(|difference| difference.within("of `open`"))?;
+    if let Some(renew) = &example.renew {
+        let due = lease
+            .renew_at
+            .ok_or(Difference::new("a renewal time from `open`", "none"))?;
+        let delay = due.saturating_sub(resource.now()) / 2;
+        resource.set_now(resource.now() + delay);
+        if let Some(renewed) = unless_failed(
+            "renew",
+            renew.fails.as_ref(),
+            resource.renew(&lease.private),
+        )? {
+            lease = renewed;
+            let call = format!("of `renew`, which runs {delay} seconds after `open`");
+            times(resource, &lease, [&renew.renew_in, &renew.ends_in])
+                .map_err(|difference| difference.within(&call))?;
+        }
+    }
+    let fails = example.close.as_ref().map(|close| &close.fails);
+    unless_failed("close", fails, resource.close(&lease.private)).map(drop)
+}
+
+fn times(
+    resource: &dyn Ephemeral,
+    lease: &Lease,
+    [renew_in, ends_in]: [&Option<Delay>; 2],
+) -> Result<(), Difference> {
+    let delay = |time: Option<u64>| {
+        time.map_or(json!("never"), |time| {
+            json!(time.checked_signed_diff(resource.now()))
+        })
+    };
+    let expected = json!({ "renew_in": renew_in, "ends_in": ends_in });
+    let actual = json!({ "renew_in": delay(lease.renew_at), "ends_in": delay(resource.ends_at()) });
+    compare::listed("result", &stated(expected), &stated(actual))
+}
+
+/// The result of a call, or `None` if it failed as the example states.
+fn unless_failed<T>(
+    call: &str,
+    fails: Option<&Fails>,
+    result: Result<T, Failure>,
+) -> Result<Option<T>, Difference> {
+    let expected = match (fails, &result) {
+        (None, Ok(_)) => return Ok(result.ok()),
+        (Some(Fails(text)), Err(failure))
+            if is_refusal(&result) && failure.message.contains(text) =>
+        {
+            return Ok(None);
+        }
+        (None, _) => "no error".to_owned(),
+        (Some(Fails(text)), _) if text.is_empty() => "an error".to_owned(),
+        (Some(Fails(text)), _) => format!("an error with {text:?}"),
+    };
+    Err(Difference::new(
+        format!("{expected} from `{call}`"),
+        describe_result(&result),
+    ))
+}
