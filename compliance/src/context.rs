@@ -2,7 +2,7 @@
 //! returns a `String` error, which becomes the reason for skipping the check.
 
 use std::any::Any;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -196,6 +196,7 @@ impl<'a> Context<'a> {
             .iter()
             .flat_map(|it| &it.component().grants().network);
         hosts.any(|host| text.contains(host))
+            || self.service.is_simulated() && text.contains(&self.service.url)
     }
 
     pub(crate) fn cases(&self) -> Result<&'a Cases, String> {
@@ -333,23 +334,11 @@ impl<'a> Context<'a> {
     }
 
     /// The blocks of the examples that do not fail at once.
-    fn example_blocks(&self) -> impl Iterator<Item = Settings> {
+    pub(crate) fn example_blocks(&self) -> impl Iterator<Item = Settings> {
         let examples = self
             .until_timeout(self.examples)
             .filter(|example| example.fails.is_none());
         examples.filter_map(|example| self.example_block(example).ok())
-    }
-
-    /// The attributes in which one of those blocks differs from the main block.
-    pub(crate) fn varied_attributes(&self) -> BTreeSet<&str> {
-        let (Some(probe), Ok(main)) = (self.probe(), self.main_block()) else {
-            return BTreeSet::new();
-        };
-        let main = Block::of(&main, probe.descriptor);
-        let varied = self.example_blocks().flat_map(|settings| {
-            Block::of(&settings, probe.descriptor).differences(&main, &probe.attributes)
-        });
-        varied.map(|attribute| attribute.name.as_str()).collect()
     }
 
     /// The blocks of the valid cases and examples, starting with the main block.

@@ -68,7 +68,11 @@ pub(crate) fn closest(examples: &[Example], sent: &Sent) -> Option<Response<Vec<
         .filter(|(_, entry)| entry.has_route(sent))
         .max_by_key(|(example, entry)| {
             let fit = (entry.compare(sent).is_ok(), entry.similarity(sent));
-            let is_usual = (entry.status.is_success(), example.attributes.is_empty());
+            let is_usual = (
+                entry.status.is_success(),
+                example.attributes.is_empty(),
+                example.renew.is_some(),
+            );
             (!example.has_failure(), fit, is_usual, Reverse(example.line))
         })?;
     Some(entry.respond())

@@ -65,6 +65,13 @@ pub(crate) fn returned(response: &Value, stored: &[&String]) -> Vec<Returned> {
     found
 }
 
+/// Whether a response has a value in a field of this name, at any depth.
+pub(crate) fn has_field(response: &Value, name: &str) -> bool {
+    leaves(response)
+        .iter()
+        .any(|(pointer, value)| pointer.rsplit('/').next() == Some(name) && *value != "")
+}
+
 /// Variants of `response` in which the returned values are longer or have other characters or
 /// versions. `fixed` holds the values that the request itself determines.
 pub(crate) fn variants(

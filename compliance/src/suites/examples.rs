@@ -39,6 +39,18 @@ fn results(context: &Context<'_>) -> CheckResult {
         .until_timeout(context.examples)
         .filter_map(|example| {
             let Difference { expected, actual } = run(context, component, example).err()?;
+            for entry in example
+                .http
+                .iter()
+                .filter(|entry| entry.response.starts_with(['{', '[']))
+            {
+                if let Err(error) = serde_json::from_str::<Value>(&entry.response) {
+                    context.note(&format!(
+                        "the response to {} is not JSON: {error}",
+                        entry.request.text
+                    ));
+                }
+            }
             Some(Finding::new(
                 format!("the example at line {}", example.line),
                 expected,
@@ -55,26 +67,22 @@ fn attributes(context: &Context<'_>) -> CheckResult {
     else {
         return not_applicable("no example can run");
     };
+    let blocks = Vec::from_iter(context.example_blocks());
+    let is_covered = |name: &str| {
+        let value = main.attributes.get(name);
+        blocks.iter().any(|block| block.attributes.get(name) != value)
+            // A component cannot reach the mock without using the attribute that names it.
+            || value.is_some_and(|value| value.to_string().contains(&context.service.url))
+            || context.declares(Declaration::NoEffect, name)
+            || context.declares(Declaration::SingleValue, name)
+    };
     let plain = probe
         .attributes
         .iter()
         .filter(|attribute| !attribute.kind.is_hidden());
-    let (count, varied) = (plain.clone().count(), context.varied_attributes());
-    let missing = Vec::from_iter(
-        plain
-            .map(|attribute| attribute.name.as_str())
-            .filter(|name| {
-                // A component cannot reach the mock without using the attribute that names it.
-                let is_mock = main
-                    .attributes
-                    .get(*name)
-                    .is_some_and(|value| value.to_string().contains(&context.service.url));
-                let excuses = [Declaration::NoEffect, Declaration::SingleValue];
-                !(varied.contains(*name)
-                    || is_mock
-                    || excuses.iter().any(|list| context.declares(*list, name)))
-            }),
-    );
+    let mut missing = Vec::from_iter(plain.map(|attribute| attribute.name.as_str()));
+    let count = missing.len();
+    missing.retain(|name| !is_covered(name));
     if context.examples.is_empty() {
         if !missing.is_empty() {
             context.note(&format!(
@@ -89,6 +97,19 @@ fn attributes(context: &Context<'_>) -> CheckResult {
         .iter()
         .map(|name| Finding::new(format!("the attribute {name}"), expected, "none"));
     completed_cases(findings, count, "attributes")
+}
+
+/// Whether an example passes, and would fail with the main block's value of the attribute.
+pub(super) fn show_effect(context: &Context<'_>, attribute: &str) -> bool {
+    let passes = |example: &Example| {
+        context
+            .hosted
+            .is_some_and(|component| run(context, component, example).is_ok())
+    };
+    context.until_timeout(context.examples).any(|example| {
+        let mut reverted = example.clone();
+        reverted.attributes.remove(attribute).is_some() && passes(example) && !passes(&reverted)
+    })
 }
 
 fn run(
@@ -140,7 +161,10 @@ fn run(
 fn invalid(failure: Failure) -> Difference {
     let located = failure.message.strip_prefix("case:");
     let cause = located.and_then(|text| text.lines().next()?.split_once(": "));
-    Difference::new("a valid block", cause.map_or(&*failure.message, |(_, cause)| cause))
+    Difference::new(
+        "a valid block",
+        cause.map_or(&*failure.message, |(_, cause)| cause),
+    )
 }
 
 fn derivations(expected: &[Derivation], actual: &[Kdf]) -> Result<(), Difference> {

@@ -314,7 +314,9 @@ fn exchanges(context: &Context<'_>) -> CheckResult {
     let (kms, (_, settings)) = (kms(context)?, context.provide_case()?);
     let replay = kms.replay();
     let (all, matched) = (&replay.exchanges, RefCell::new(Vec::new()));
+    let last_url = RefCell::new(String::new());
     let server: Server<'_> = &|url, body| {
+        last_url.replace(url.to_owned());
         let request = serde_json::from_slice(body).unwrap_or_default();
         matched
             .borrow_mut()
@@ -327,9 +329,12 @@ fn exchanges(context: &Context<'_>) -> CheckResult {
     for (settings, metadata) in context.until_timeout(valid_cases(context)?) {
         match round_trip(kms, &settings, server) {
             Ok(()) => paired.extend(matched.borrow().iter()),
-            Err(error) => {
-                broken.extend(matched.borrow().first().map(|wrap| (*wrap, error.failure)))
-            }
+            Err(error) => broken.extend(
+                matched
+                    .borrow()
+                    .first()
+                    .map(|wrap| (*wrap, (last_url.take(), error.failure))),
+            ),
         }
         metadata.map(|metadata| kms.unwrap(&settings, &metadata, server));
         used.extend(matched.take());
@@ -344,9 +349,9 @@ fn exchanges(context: &Context<'_>) -> CheckResult {
         let case = format!("exchange {}, to {}", index + 1, all[index].url);
         match broken
             .iter()
-            .find(|(wrap, _)| all[index].continues(&all[**wrap]))
+            .find(|(wrap, (url, _))| all[index].url == *url && all[index].continues(&all[**wrap]))
         {
-            Some((wrap, failure)) => {
+            Some((wrap, (_, failure))) => {
                 let expected = format!(
                     "a listed unwrap request after the response of exchange {}",
                     wrap + 1

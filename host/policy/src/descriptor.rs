@@ -265,7 +265,7 @@ impl Descriptor {
             }
             if attribute.exposes_secret() {
                 return violation(format!(
-                    "{name} is named like a secret, but does not have a secret type"
+                    "{name} is named like a secret, but does not have a secret type; if it is public, give its name an ending such as _name, _id or _path"
                 ));
             }
             let Some(default) = &attribute.default else {

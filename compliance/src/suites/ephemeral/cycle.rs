@@ -102,6 +102,8 @@ impl Leases {
                 ));
             }
             match result {
+                // Only the main block must have examples.
+                _ if unanswered.is_some() && !suffix.is_empty() => break,
                 // An example has one renewal, after which the lease may have another ID.
                 Ok(cycle) if unanswered.is_some() && cycle.terms.len() > 1 => {}
                 Ok(cycle) => cycles.push(cycle),

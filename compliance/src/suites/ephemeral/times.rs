@@ -104,6 +104,7 @@ pub(super) fn granted_duration(context: &Context<'_>) -> CheckResult {
     note_shorter_login(context, duration)?;
     let (start, resource) = (Instant::now(), &*main_resource(context)?);
     let (mut findings, mut private) = (Vec::new(), None::<String>);
+    let (mut has_field, mut is_tested) = (false, false);
     for (call, divisor) in [("open", 2), ("renew", 4)] {
         let variation = shortening(duration, resource.now(), divisor, None);
         let (lease, traffic) = context.service.watch(variation, || match &private {
@@ -116,29 +117,33 @@ pub(super) fn granted_duration(context: &Context<'_>) -> CheckResult {
             Ok(lease) => lease,
         };
         let granted = granted(duration, &traffic.fields, resource.now());
-        let Some((seconds, _)) = granted.into_iter().max() else {
-            let expected = format!(
-                "a response with a duration of that unit in `{}`",
-                duration.field
-            );
-            findings.extend(
-                private
-                    .is_none()
-                    .then(|| Finding::new(call, expected, "none")),
-            );
-            break;
-        };
-        let case = format!("{call}, if the service grants {seconds} seconds");
-        let term = Term::of(resource, &lease);
-        let end = (term.now + drift(start)).saturating_add(seconds);
-        findings.extend(match term.ends_at.or(term.renew_at) {
-            None => Some(Finding::new(case, "a lease that ends", "an endless one")),
-            Some(_) => outlives(&case, term, end).or_else(|| untimely(&case, term)),
-        });
+        has_field |= traffic
+            .fields
+            .iter()
+            .any(|field| field.name == duration.field);
+        if let Some((seconds, _)) = granted.into_iter().max() {
+            is_tested = true;
+            let case = format!("{call}, if the service grants {seconds} seconds");
+            let term = Term::of(resource, &lease);
+            let end = (term.now + drift(start)).saturating_add(seconds);
+            findings.extend(match term.ends_at.or(term.renew_at) {
+                None => Some(Finding::new(case, "a lease that ends", "an endless one")),
+                Some(_) => outlives(&case, term, end).or_else(|| untimely(&case, term)),
+            });
+        }
         if lease.renew_at.is_none() {
             break;
         }
         private = Some(lease.private);
+    }
+    let field = &duration.field;
+    if !has_field {
+        let expected = format!("a response with `{field}`, which `granted_duration` names");
+        findings.push(Finding::new("open and renew", expected, "none"));
+    } else if !is_tested {
+        return Err(format!(
+            "a shorter lease, because `{field}` is not a plain duration in the declared unit"
+        ));
     }
     completed(findings, "1 lease")
 }

@@ -5,7 +5,9 @@ use serde_json::Value;
 use super::{Generated, Observation};
 use crate::case::Declaration;
 use crate::check::{CheckResult, Finding, completed, not_applicable};
-use crate::generator::wrap_responses::{Returned, Variant, returned, separate_versions, variants};
+use crate::generator::wrap_responses::{
+    Returned, Variant, has_field, returned, separate_versions, variants,
+};
 use crate::generator::{Block, Budget, KeySource, Refusal, Request, unquoted};
 
 const BUDGET: u64 = 1_000;
@@ -155,12 +157,32 @@ fn other_blocks(
         returned,
         ..
     } = example;
-    let lost = |key: &KeySource| {
-        let text = missing(key, returned.iter().map(|it| &it.text))?;
-        Some(&returned.iter().find(|it| it.text == *text)?.field)
+    // An example can show that an attribute, such as a cipher mode, removes a field from the response.
+    let is_optional = |block: &Block, field: &str| {
+        let changed = block.differences(example, &probe.attributes);
+        generated.context.examples.iter().any(|other| {
+            let wrap = other.exchange.iter().flatten().next();
+            changed
+                .iter()
+                .any(|attribute| other.attributes.contains_key(&attribute.name))
+                && wrap.is_some_and(|wrap| !has_field(&wrap.response.clone().into(), field))
+        })
+    };
+    let lost = |block: &Block, key: &KeySource| {
+        let request = request(key)?;
+        let mut absent = returned.iter().filter(|value| !request.has(&value.text));
+        Some(
+            &absent
+                .find(|value| !is_optional(block, &value.field))?
+                .field,
+        )
     };
     let problem = |block: &Block| {
-        if let Some(field) = probe.read(block, metadata).ok().as_ref().and_then(lost) {
+        if let Some(field) = probe
+            .read(block, metadata)
+            .ok()
+            .and_then(|key| lost(block, &key))
+        {
             return Some(format!(
                 "for data that another block wrote, the request changes `{field}`, so that data is unreadable"
             ));
@@ -174,7 +196,7 @@ fn other_blocks(
         if values.any(|value| is_version(unquoted(value))) {
             return None;
         }
-        let field = lost(&probe.wrap_with(block, response).ok()?.key)?;
+        let field = lost(block, &probe.wrap_with(block, response).ok()?.key)?;
         Some(format!(
             "the request changes `{field}`, so the service cannot decrypt the key"
         ))
@@ -182,9 +204,11 @@ fn other_blocks(
     let blocks = generated.blocks.ordinary();
     let failures = budget.map(blocks, |block| Some((block.clone(), problem(block)?)));
     let examples = generated.smallest(failures.into_iter().flatten().collect(), problem);
+    let expected =
+        format!("{INTACT}, or an [[example]] in which the service returns no such field");
     examples
         .iter()
-        .map(|(block, text)| generated.finding(block, INTACT, text))
+        .map(|(block, text)| generated.finding(block, &expected, text))
         .collect()
 }
 

@@ -12,6 +12,7 @@ use crate::generator::{Block, Budget, Refusal, Trial, unquoted};
 use crate::mutate::Mutator;
 use crate::service::Variation;
 use crate::subject::Kind;
+use crate::suites::examples;
 
 /// The budget for finding attributes that only allow or forbid other values or metadata.
 const BUDGET: u64 = 1_000;
@@ -44,7 +45,6 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     // Generated blocks get no response, and only a few hosts. An example has neither limit.
     let is_limited = probe.kind() == PluginKind::CredentialsHelper
         || probe.kind() == PluginKind::EphemeralResource && probe.uses_network();
-    let varied = context.varied_attributes();
     let idle = tested.iter().filter(|(index, attribute)| {
         !blocks.has_effect(*index)
             && !context.declares(Declaration::NoEffect, &attribute.name)
@@ -52,7 +52,7 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     });
     let proofs = Budget::new(probe, BUDGET);
     let idle: Vec<_> = idle
-        .filter(|(_, attribute)| !(is_limited && varied.contains(attribute.name.as_str())))
+        .filter(|(_, attribute)| !(is_limited && examples::show_effect(context, &attribute.name)))
         .filter(|(_, it)| !is_proved_by_case(generated, &proofs, it))
         .filter(|(_, it)| is_sent_later(context, it) != Some(true))
         .collect();

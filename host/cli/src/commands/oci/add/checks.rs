@@ -69,16 +69,18 @@ pub(super) fn run_suite(
             tested.verdict.passed(false),
             message!("the component failed the compliance suite", help = "{help}")
         );
-        if interface.imports_network() && tested.responses == Some(Responses::Examples) {
+        if tested.responses == Some(Responses::Examples) {
             let author = if command.cases.is_some() {
                 "your case file"
             } else {
                 "the publisher"
             };
             files::print(format!(
-                "No real service was used: {author} supplied both the responses and the expected results.
-Passing does not make the component safe to trust with secrets.\n"
+                "No real service was used: {author} supplied both the responses and the expected results.\n"
             ))?;
+            if interface.imports_network() {
+                files::print("Passing does not make the component safe to trust with secrets.\n")?;
+            }
         }
     }
     Ok(())
