@@ -65,10 +65,42 @@ fn buffer_body(body: HyperOutgoingBody) -> HyperOutgoingBody {
     with_ambient_tokio_runtime(|| {
         tokio::spawn(async move {
             match Limited::new(body, MAXIMUM_BODY).collect().await {
-                Ok(collected) => _ = sender.send_data(collected.to_bytes()).await,
+                Ok(collected) => {
+                    _ = sender.send_data(collected.to_bytes()).await;
+                    // A `Channel` can lose a frame that arrives just before its sender is dropped. It
+                    // has room for one, so this waits until the body has been read.
+                    _ = sender.send_data(bytes::Bytes::new()).await;
+                }
                 Err(_) => sender.abort(Error::HttpRequestBodySize(None)),
             }
         })
     });
     buffered.boxed_unsync()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+    use std::task::{Context, Poll, Waker};
+
+    use http_body_util::Full;
+
+    use super::{BodyExt, Error, buffer_body};
+
+    #[test]
+    fn a_body_survives_being_read_while_its_buffering_ends() {
+        for _ in 0..2_000 {
+            let body = Full::from("text").map_err(Error::from).boxed_unsync();
+            let mut reading = pin!(buffer_body(body).collect());
+            let body = loop {
+                if let Poll::Ready(body) = reading
+                    .as_mut()
+                    .poll(&mut Context::from_waker(Waker::noop()))
+                {
+                    break body;
+                }
+            };
+            assert_eq!(body.expect("complete").to_bytes(), "text");
+        }
+    }
 }
