@@ -2,15 +2,17 @@
 
 use std::ffi::OsString;
 use std::os::unix::fs::MetadataExt;
+use std::os::unix::process::ExitStatusExt;
 use std::path::{self, Path, PathBuf};
-use std::process::{Command, Stdio};
-use std::time::Duration;
-use std::{fs, io};
+use std::process::{Command, ExitStatus, Stdio};
+use std::time::{Duration, Instant};
+use std::{fs, io, thread};
 
 use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text::{self, Redactions};
 use keyhost_secrets::{file, terminal};
+use rustix::process::Signal;
 use zeroize::Zeroizing;
 
 use super::program::{self, Failure};
@@ -168,6 +170,7 @@ fn run(words: &[String], directory: &Path) -> Result<Zeroizing<Vec<u8>>, Message
     };
     let outcome = terminal::interact(|| {
         program::run(&mut command, TIMEOUT, io::empty(), on_stdout, on_stderr)
+            .inspect(await_interrupt)
     });
     let problem = match outcome {
         Ok(status) if status.success() => return Ok(bytes),
@@ -187,6 +190,18 @@ fn run(words: &[String], directory: &Path) -> Result<Zeroizing<Vec<u8>>, Message
     match terminal::is_released() {
         true => Err(problem.cause(&terminal::unavailable())),
         false => Err(problem),
+    }
+}
+
+/// Ctrl-C can end a program before another thread has run keyhost's own handler. Waiting for that
+/// keeps the next program from prompting.
+fn await_interrupt(status: &ExitStatus) {
+    let deadline = Instant::now() + Duration::from_secs(1);
+    while status.signal() == Some(Signal::INT.as_raw())
+        && !terminal::is_interrupted()
+        && Instant::now() < deadline
+    {
+        thread::sleep(Duration::from_millis(5));
     }
 }
 
