@@ -108,6 +108,8 @@ test: basic-tools rust-guests test-install
 # TIERS=test-all leaves out what `make test` runs.
 TIERS = test test-all
 test-all: guests without-compiler test-install
+	@# Otherwise several tests would compile each of these at once.
+	@for guest in $(GUESTS)/pbkdf2-*.wasm; do $(KEYHOST) --cache-dir "$(CACHE)" inspect $$guest >/dev/null || exit; done
 	@$(call RUN_TESTS,$(TIERS))
 
 test-tofu: RUN_OPTIONS = --only host/test-support/any-tofu.txt

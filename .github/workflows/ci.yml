@@ -3,7 +3,7 @@ on:
   push:
     branches: [main]
   pull_request:
-  # Security advisories are published between pushes too.
+  # Security advisories and OpenTofu releases are published between pushes too.
   schedule:
     - cron: "17 5 * * 1"
 
@@ -15,7 +15,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [checks, test, test-all, release]
+        # The first four are `.ci/run all`.
+        part: [checks, test, integration, variations, release]
     runs-on: ubuntu-24.04
     container:
       image: rust:1.95-bookworm
@@ -53,6 +54,26 @@ jobs:
         with:
           persist-credentials: false
       - run: make check-dependencies DENY=advisories
+
+  newest-tofu:
+    if: github.event_name == 'schedule'
+    runs-on: ubuntu-24.04
+    container: rust:1.95-bookworm
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - name: Download the newest OpenTofu release
+        working-directory: /tmp
+        run: |
+          releases=https://github.com/opentofu/opentofu/releases
+          url=$(curl --fail --silent --show-error --location --output /dev/null --write-out '%{url_effective}' $releases/latest)
+          version=${url##*/v}
+          curl --fail --silent --show-error --location --remote-name "$releases/download/v$version/tofu_${version}_{linux_amd64.zip,SHA256SUMS}"
+          sha256sum --check --ignore-missing "tofu_${version}_SHA256SUMS"
+          unzip "tofu_${version}_linux_amd64.zip" tofu
+      - run: make test-tofu TOFU=/tmp/tofu
 
   platforms:
     strategy:

@@ -36,22 +36,7 @@ pub(crate) const CACHE: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/cache");
 /// The language and path of each pbkdf2 component.
 pub(crate) fn built() -> &'static [(&'static str, PathBuf)] {
     static BUILT: OnceLock<Vec<(&str, PathBuf)>> = OnceLock::new();
-    BUILT.get_or_init(|| {
-        let built = Vec::from(COMPONENTS.map(|(language, name)| (language, guest(name))));
-        // Interpreters are slow to compile, so fill the cache once instead of in every test
-        // concurrently.
-        for (_, path) in &built {
-            run(keyhost().arg("inspect").arg(path));
-        }
-        built
-    })
-}
-
-/// The program, with the tests' cache.
-pub(crate) fn keyhost() -> Command {
-    let mut keyhost = Command::new(KEYHOST);
-    keyhost.env("KEYHOST_CACHE_DIR", CACHE);
-    keyhost
+    BUILT.get_or_init(|| Vec::from(COMPONENTS.map(|(language, name)| (language, guest(name)))))
 }
 
 /// Requests the keys of `key_provider.it.a`. `component_settings` goes into the `component` block,
