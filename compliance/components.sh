@@ -10,6 +10,10 @@ for pattern in "${patterns[@]-}"; do
         echo "error: ** in the input components needs Bash 4 or later" >&2
         exit 1
     fi
+    if [[ /$pattern/ == *[!/]'**'* || /$pattern/ == *'**'[!/]* ]]; then
+        echo "error: ** must be a whole part of a path, as in **/*.wasm" >&2
+        exit 1
+    fi
     # A pattern's matches are not split again.
     # shellcheck disable=SC2206
     matches=($pattern)

@@ -27,6 +27,8 @@ use editable::Editable;
 
 pub(crate) const PROVIDER: &str = "key_provider.team";
 
+const COPIED_KEYS: &str = "First replace each remaining key that they could have copied, such as a CI job's or the recovery key.\n";
+
 pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
     if global.recovery_identity.is_some() {
         let message = message!(
@@ -41,7 +43,7 @@ pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
         .map_or(PROVIDER.to_owned(), Address::to_string);
     let global = &global.searching(Search::Provider(provider));
     let edit = |change: &dyn Fn(&TeamKey<'_>) -> keyhost::Result<Outcome>| {
-        with_key(global, team, |key| report(global, key, &change(key)?))
+        with_key(global, team, |key| report(global, key, &change(key)?, ""))
     };
     match &team.command {
         TeamCommand::Init(command) => setup::init(global, team, command),
@@ -57,7 +59,7 @@ pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
             let names = Vec::from_iter(identify(names)?.iter().map(Who::word));
             with_key(global, team, |key| {
                 let outcome = key.remove(&names, &|shared| confirm(revoked, shared))?;
-                report(global, key, &outcome)?;
+                report(global, key, &outcome, COPIED_KEYS)?;
                 report_remaining_access(global, key, &names)
             })
         }
@@ -123,8 +125,13 @@ fn verify(key: &TeamKey<'_>, base: Option<&Version>) -> anyhow::Result<()> {
     files::print(text)
 }
 
-/// Prints the changes and the next steps.
-fn report(global: &Global, key: &TeamKey<'_>, outcome: &Outcome) -> anyhow::Result<()> {
+/// Prints the changes and the next steps, which start with `first`.
+fn report(
+    global: &Global,
+    key: &TeamKey<'_>,
+    outcome: &Outcome,
+    first: &str,
+) -> anyhow::Result<()> {
     let file = files::shown(key.path());
     if outcome.changes.is_empty() {
         return files::print(format!("{file} already has these keys; nothing changed\n"));
@@ -155,7 +162,7 @@ forged it. Review such a state, then move it, naming only its module:
     let next = advice::current()
         .covering(&global.config_path(), Some(key))
         .complete(&next);
-    files::print(format!("{}{others}\n{next}", changes(key, outcome)))
+    files::print(format!("{}{others}\n{first}{next}", changes(key, outcome)))
 }
 
 fn report_remaining_access(
@@ -175,10 +182,7 @@ fn report_remaining_access(
     }
     let check = advice::current().command(&check);
     files::print(format!(
-        "Also replace each remaining key that they could have copied, such as a CI job's or the recovery key.
-Finally, check that no access is left:
-  {check}
-"
+        "Finally, check that no access is left:\n  {check}\n"
     ))?;
     (key.removed_but_listed_elsewhere().iter()).for_each(stderr::warning);
     Ok(())

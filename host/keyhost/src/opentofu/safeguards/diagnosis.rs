@@ -113,7 +113,7 @@ impl Finding {
             }
             Self::PossiblyUnencryptedBackend(_) => message!(
                 "the state in the backend is not encrypted",
-                help = "if it has never been encrypted, run `{keyhost} rekey --migrate-from unencrypted`"
+                help = "if it has never been encrypted, run `{keyhost} rekey --migrate-from unencrypted`; with Terragrunt, do so for its dependencies too"
             ),
             Self::UnencryptedBackup(path) => message!(
                 "{} is still unencrypted",

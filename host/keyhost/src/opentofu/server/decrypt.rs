@@ -335,7 +335,7 @@ impl Undecryptable<'_> {
             return message.without_help().help(advice);
         }
         let message = message.or_help(Some(match self.causes.is_empty() {
-            true => "run once with `--migrate-from opentofu` if OpenTofu encrypted it with the same settings, or with `--migrate-from method.TYPE.NAME` for a method of the module",
+            true => "run `keyhost rekey --migrate-from opentofu` if OpenTofu encrypted it with the same settings, or `keyhost rekey --migrate-from method.TYPE.NAME` for a method of the module",
             false => "check the passphrase or key; if it was changed, add the old method as a fallback, or run `keyhost rekey --migrate-from method.TYPE.NAME` for a method of the module",
         }));
         let lacks_own_key = (self.causes.iter())
