@@ -148,7 +148,7 @@ impl<'a> Context<'a> {
             self.notes.lock().unwrap_or_else(PoisonError::into_inner),
             shown(text),
         );
-        if notes.last() != Some(&text) {
+        if !notes.contains(&text) {
             notes.push(text);
         }
     }

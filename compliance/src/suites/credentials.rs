@@ -167,9 +167,23 @@ fn changes(context: &Context<'_>) -> CheckResult {
 
 fn other_hosts(context: &Context<'_>) -> CheckResult {
     let (case, settings) = context.helper_case()?;
-    let fetch = |host: &str| get(context, &settings, host).ok()?.1;
+    let mut served = Vec::from_iter(served_hosts(case).map(|host| (settings.clone(), host)));
+    // An example's block may select hosts in another way, such as by a wildcard. A mock need not know it.
+    for example in context
+        .examples
+        .iter()
+        .filter(|example| example.token.is_some() && context.service.is_simulated())
+    {
+        served.extend(
+            context
+                .example_block(example)
+                .ok()
+                .zip(example.host.as_deref()),
+        );
+    }
     let (mut findings, mut count) = (Vec::new(), 0);
-    for host in context.until_timeout(served_hosts(case)) {
+    for (settings, host) in context.until_timeout(served) {
+        let fetch = |host: &str| get(context, &settings, host).ok()?.1;
         let Some(token) = fetch(host) else { continue };
         count += 1;
         // If each call gets a new token, any token may be this host's.

@@ -160,11 +160,11 @@ fn run(
 /// Leaves out the position and excerpt of an error, which refer to a block that the author never saw.
 fn invalid(failure: Failure) -> Difference {
     let located = failure.message.strip_prefix("case:");
-    let cause = located.and_then(|text| text.lines().next()?.split_once(": "));
-    Difference::new(
-        "a valid block",
-        cause.map_or(&*failure.message, |(_, cause)| cause),
-    )
+    let Some((_, cause)) = located.and_then(|text| text.split_once(": ")) else {
+        return Difference::new("a valid block", failure);
+    };
+    let lines = cause.lines().filter(|line| !line.contains(" | "));
+    Difference::new("a valid block", Vec::from_iter(lines).join("\n"))
 }
 
 fn derivations(expected: &[Derivation], actual: &[Kdf]) -> Result<(), Difference> {

@@ -12,7 +12,7 @@ const RENDERER: [&str; 2] = [
 /// The files that call `Message::parse`, because a released interface there has a whole message in a
 /// `String`. New interfaces take a `Message`, so this list must not grow.
 const ADAPTERS: [&str; 19] = [
-    "compliance/src/check.rs",
+    "compliance/src/untrusted.rs",
     "host/config/src/source.rs",
     "host/keyhost/src/error.rs",
     "host/keyhost/src/keys/envelope.rs",

@@ -143,7 +143,7 @@ bool exports_ephemeral_resource_open(plugin_string_t *attributes,
 
     store_borrow_bucket_t bucket;
     plugin_string_t id = text(state.id);
-    const char *increment = decimal(yyjson_get_uint(yyjson_obj_get(secret, "lease_duration")));
+    const char *increment = join(decimal(yyjson_get_uint(yyjson_obj_get(secret, "lease_duration"))), "s");
     plugin_list_u8_t record = {(uint8_t *)increment, strlen(increment)};
     if (!open_bucket(&bucket) || !store_method_bucket_set(bucket, &id, &record, &(store_error_t){0}))
         return abandon(&state, error, "storage error");
@@ -173,7 +173,11 @@ bool exports_ephemeral_resource_renew(plugin_string_t *private_, uint64_t now,
 bool exports_ephemeral_resource_close(plugin_string_t *private_, plugin_string_t *error) {
     state_t state;
     if (!parse_state(private_, &state)) return fail(error, "invalid lease");
-    const char *body = OBJECT("lease_id", state.id, "sync", "true");
+    yyjson_mut_doc *document = yyjson_mut_doc_new(NULL);
+    yyjson_mut_val *fields = yyjson_mut_obj(document);
+    yyjson_mut_obj_add_str(document, fields, "lease_id", state.id);
+    yyjson_mut_obj_add_true(document, fields, "sync");
+    const char *body = yyjson_mut_val_write(fields, 0, NULL);
     yyjson_val *ignored;
     if (!call(&state, "PUT", "sys/leases/revoke", body, &ignored, error)) return false;
     store_borrow_bucket_t bucket;
