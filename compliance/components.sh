@@ -2,7 +2,7 @@
 # Expands the patterns in COMPONENTS into the array `components`, and exits unless each has a match.
 
 components=()
-read -rd '' -a patterns <<<"$COMPONENTS" || true
+read -rd '' -a patterns <<<"${COMPONENTS:-}" || true
 shopt -s nullglob
 for pattern in "${patterns[@]-}"; do
     # Bash 3, which macOS has, would search only one level.

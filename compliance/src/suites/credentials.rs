@@ -290,7 +290,8 @@ fn whole_token(context: &Context<'_>) -> CheckResult {
 
 fn service_failure(context: &Context<'_>) -> CheckResult {
     let fallbacks = Vec::from_iter(context.examples.iter().filter_map(|example| {
-        let is_outage = example.http.last()?.status.is_server_error();
+        let mut statuses = example.http.iter().map(|entry| entry.status);
+        let is_outage = statuses.any(|status| status.is_server_error() || status == 429);
         example.answer.filter(|_| is_outage).map(Answer::name)
     }));
     let (case, settings) = context.helper_case()?;
@@ -317,7 +318,7 @@ fn service_failure(context: &Context<'_>) -> CheckResult {
                         "{host}, if the service {description} from request {} on",
                         sent + 1
                     );
-                    let expected = "a failure, or an [[example]] with status 503 and this `answer` if it is intended";
+                    let expected = "a failure, or an [[example]] with such a status and this `answer` if it is intended";
                     findings.push(Finding::new(case, expected, describe(&result)));
                     break 'host;
                 }

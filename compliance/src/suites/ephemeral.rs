@@ -162,8 +162,9 @@ fn closes_again(context: &Context<'_>) -> CheckResult {
 fn closed_is_closed(context: &Context<'_>) -> CheckResult {
     first_cycle(context)?.closed.clone().or(Err(CLOSE_FAILED))?;
     let is_revoked = !context.declared().is_some_and(|it| it.no_revocation);
+    let mut cycles = leases(context)?.iter().flat_map(|block| &block.cycles);
     let is_unknown =
-        is_revoked && is_simulated(context)? && first_cycle(context)?.revived.is_some();
+        is_revoked && is_simulated(context)? && cycles.any(|cycle| cycle.revived.is_some());
     let (findings, summary) = each_cycle(context, None, |_, cycle| match cycle.records_left {
         // A service may give a renewed lease a new ID, which was lost too.
         _ if cycle.closed.is_err() || cycle.sequence == Sequence::LostRenewal => None,
