@@ -40,6 +40,7 @@ jobs:
           go-version-file: go.mod
       - run: make
       # `make test` then checks that this build decrypts what that release encrypted.
+      # If a release fails, delete its tag: otherwise the next one is compared with it.
       - name: Build the previous release
         run: |
           tag=$(git describe --tags --abbrev=0 --match 'v[0-9]*' HEAD^ 2> /dev/null) || exit 0
