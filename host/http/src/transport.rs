@@ -8,13 +8,14 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
-use std::{fmt, mem, panic, thread};
+use std::{fmt, mem};
 
 use bytes::Bytes;
 use http::header::{CONTENT_LENGTH, HOST};
 use keyhost_secrets::message::Message;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text::{self, Redactions};
+use keyhost_secrets::threads;
 use reqwest::blocking;
 use rustls::{AlertDescription, CertificateError};
 use url::Url;
@@ -84,12 +85,7 @@ impl Transport {
         };
         // Use a separate thread, because reqwest's blocking client may panic inside an async
         // runtime, and the caller may be running in one.
-        let outcome = thread::scope(|scope| {
-            thread::Builder::new()
-                .spawn_scoped(scope, || self.exchange(request, url, &route?, deadline))?
-                .join()
-                .unwrap_or_else(|payload| panic::resume_unwind(payload))
-        });
+        let outcome = threads::apart(|| self.exchange(request, url, &route?, deadline)).flatten();
         outcome.map_err(|error| explain(&error, &peer, request.secrets()))
     }
 

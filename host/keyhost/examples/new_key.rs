@@ -11,7 +11,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     let address = std::env::args()
         .nth(1)
         .ok_or("the address of a key provider is missing")?;
-    let config = Config::load("keyhost.hcl".as_ref(), &Inputs::default())?;
+    let inputs = Inputs::from_environment(std::env::vars_os())?;
+    let config = Config::load("keyhost.hcl".as_ref(), &inputs)?;
     let providers = KeyProviders::new(&config, Cache::none(), Arc::new(NoLog));
     let new = providers.provide(&address.parse()?, &Purpose::Encrypt)?;
     let stored = providers.provide(&address.parse()?, &Purpose::Decrypt(new.metadata))?;

@@ -48,6 +48,43 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
+//! # Load a component
+//!
+//! A `component` block names a `.wasm` file and pins its SHA-256 digest. keyhost refuses any other
+//! file. Compiling can take seconds, so keep the compiled code in a [`Cache`].
+//!
+//! ```
+//! use std::sync::Arc;
+//!
+//! use keyhost::{Cache, Config, Inputs, KeyProviders, NoLog};
+//!
+//! # let temporary = tempfile::tempdir()?;
+//! # let directory = temporary.path();
+//! # let wasm = keyhost_components::named("pbkdf2").ok_or("not bundled")?.bytes;
+//! # std::fs::write(directory.join("my-provider.wasm"), wasm)?;
+//! # let reviewed_digest = keyhost_secrets::sha256::Digest::of(wasm);
+//! let path = directory.join("keyhost.hcl");
+//! std::fs::write(&path, format!(r#"
+//!     component "my-provider" {{
+//!       path   = "my-provider.wasm"
+//!       sha256 = "{reviewed_digest}" # as sha256sum prints it
+//!     }}
+//!     encryption {{
+//!       key_provider "my-provider" "main" {{ passphrase = "correct horse battery staple" }}
+//!     }}
+//! "#))?;
+//! // The environment supplies variables, such as KEYHOST_VAR_passphrase for var.passphrase.
+//! let config = Config::load(&path, &Inputs::from_environment(std::env::vars_os())?)?;
+//! let cache = Cache::new(directory.join("cache"), Box::new(|warning| eprintln!("{warning}")));
+//! let providers = KeyProviders::new(&config, cache, Arc::new(NoLog));
+//!
+//! let new = providers.new_key(&"key_provider.my-provider.main".parse()?)?;
+//! assert_eq!(new.keys.encryption_key.len(), 32);
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! Every call blocks. It works inside a Tokio task, but use `spawn_blocking` to keep other tasks running.
+//!
 //! # Generate a key and recover it
 //!
 //! Store the metadata beside the data that the key encrypts. The metadata contains no secret.

@@ -13,9 +13,12 @@ fn run(name: &str, argument: &str) -> String {
     let config = format!(
         r#"
 {component}
+variable "key" {{
+  sensitive = true
+}}
 encryption {{
   key_provider "static" "a" {{
-    key = "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff"
+    key = var.key
   }}
   method "aes_gcm" "m" {{
     keys = key_provider.static.a
@@ -31,6 +34,10 @@ encryption {{
     fs::write(directory.path().join("a.tfstate"), STATE).expect("state");
     let run = Command::new(example(name))
         .arg(argument)
+        .env(
+            "KEYHOST_VAR_key",
+            "00112233445566778899aabbccddeeff".repeat(2),
+        )
         .current_dir(&directory)
         .output()
         .expect("cargo test builds it");

@@ -88,7 +88,8 @@ impl Explain for Refused {
             Self::Interface(path, error) => message!("{} ", shown_text::path(path), then = error),
             Self::Cache(reason) => Message::parse(reason),
             Self::Invalid(path, reason) => {
-                message!("{} cannot be used\n  {reason}", shown_text::path(path))
+                let path = shown_text::path(path);
+                Message::parse(&format!("{path} cannot be used\n  {reason}"))
             }
             Self::NotDownloaded => message!(
                 "the component has not been downloaded",
@@ -202,7 +203,11 @@ impl<'a> Request<'a> {
     }
 
     fn invalid(&self, error: &wasmtime::Error) -> Refused {
-        let reason = message!("{error:#}").sanitized_line();
+        // Wasmtime's own errors may quote the file.
+        let reason = match error.downcast_ref::<Message>() {
+            Some(own) => own.to_string(),
+            None => message!("{error:#}").sanitized_line(),
+        };
         Refused::Invalid(self.path.to_owned(), reason)
     }
 }

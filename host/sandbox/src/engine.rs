@@ -6,10 +6,20 @@ mod clock;
 use std::io;
 use std::sync::Arc;
 
-use wasmtime::{Config, Enabled, PoolingAllocationConfig, WasmBacktraceDetails};
+use wasmtime::{Config, Enabled, PoolingAllocationConfig, WasmBacktraceDetails, WasmFeatures};
 
 use clock::Clock;
 pub(crate) use clock::{RunningClock, TICK};
+
+/// The WebAssembly features that a component may use. Wasmtime's defaults depend on its Cargo
+/// features, which an embedder can add to.
+pub(crate) const FEATURES: WasmFeatures = WasmFeatures::WASM2
+    .difference(WasmFeatures::GC_TYPES)
+    .union(WasmFeatures::COMPONENT_MODEL)
+    .union(WasmFeatures::EXTENDED_CONST)
+    .union(WasmFeatures::FUNCTION_REFERENCES)
+    .union(WasmFeatures::MULTI_MEMORY)
+    .union(WasmFeatures::TAIL_CALL);
 
 /// The size of a guest's stack, in bytes. Interpreted languages need more than Rust does.
 const STACK_SIZE: usize = 1 << 20;
@@ -120,6 +130,16 @@ impl Engine {
     }
 }
 
+/// Runs `work` outside the caller's Tokio runtime, if there is one. WASI blocks on the current
+/// runtime, which panics inside a task.
+#[doc(hidden)]
+pub fn outside_tokio<T: Send>(work: impl FnOnce() -> T + Send) -> io::Result<T> {
+    match tokio::runtime::Handle::try_current() {
+        Ok(_) => keyhost_secrets::threads::apart(work),
+        Err(_) => Ok(work()),
+    }
+}
+
 fn runtime(config: &mut Config) -> wasmtime::Result<wasmtime::Engine> {
     #[cfg(feature = "compiler")]
     config.enable_compiler(false);
@@ -129,15 +149,14 @@ fn runtime(config: &mut Config) -> wasmtime::Result<wasmtime::Engine> {
 fn config() -> Config {
     let mut config = Config::new();
     config
-        .wasm_component_model(true)
+        .wasm_features(WasmFeatures::all(), false)
+        .wasm_features(FEATURES, true)
+        .concurrency_support(false)
         .consume_fuel(true)
         .epoch_interruption(true)
         .max_wasm_stack(STACK_SIZE)
         .wasm_backtrace_details(WasmBacktraceDetails::Disable)
         .generate_address_map(false)
-        .wasm_memory64(false)
-        .wasm_multi_memory(true)
-        .wasm_relaxed_simd(false)
         .memory_guaranteed_dense_image_size(PAGE_SIZE);
     if is_address_space_small() {
         config
@@ -189,12 +208,17 @@ const POOLED_TABLE_ELEMENTS: usize = 1 << 17;
 /// returned to the system.
 const KEEP_RESIDENT: usize = 256 << 10;
 
+/// How many memories, and how many tables, a valid module can have.
+const MAXIMUM_PER_MODULE: u32 = 100;
+
 fn pool() -> PoolingAllocationConfig {
     let mut pool = PoolingAllocationConfig::new();
     pool.total_component_instances(POOL_SIZE)
         .total_core_instances(16 * POOL_SIZE)
         .total_memories(2 * POOL_SIZE)
         .total_tables(16 * POOL_SIZE)
+        .max_memories_per_module(MAXIMUM_PER_MODULE)
+        .max_tables_per_module(MAXIMUM_PER_MODULE)
         .table_elements(POOLED_TABLE_ELEMENTS)
         .pagemap_scan(Enabled::Auto)
         .linear_memory_keep_resident(KEEP_RESIDENT)

@@ -30,6 +30,16 @@ pub fn begin<'scope, T: Send + 'scope>(
     }
 }
 
+/// Runs `work` on a new thread and waits for it, so that it may block even if the caller is an
+/// async task. Fails if no thread can be started.
+#[doc(hidden)]
+pub fn apart<T: Send>(work: impl FnOnce() -> T + Send) -> std::io::Result<T> {
+    scope(|scope| {
+        let thread = Builder::new().spawn_scoped(scope, work)?;
+        Ok(thread.join().unwrap_or_else(|panic| resume_unwind(panic)))
+    })
+}
+
 /// Runs two closures in parallel.
 pub fn side_by_side<A: Send, B>(
     one: impl FnOnce() -> A + Send,

@@ -13,8 +13,8 @@ use aws_runtime::env_config::file::EnvConfigFiles;
 use aws_types::os_shim_internal::{Env, Fs};
 use keyhost_http::{Client, Proxies, Tls};
 use keyhost_secrets::message::message;
-use keyhost_secrets::shown_text;
-use tokio::runtime::{Builder, Runtime};
+use keyhost_secrets::{shown_text, threads};
+use tokio::runtime::Builder;
 
 use super::attributes::Attributes;
 use super::role::{Role, Roles};
@@ -32,7 +32,6 @@ const EXPIRY_MARGIN: Duration = Duration::from_secs(60);
 
 /// The AWS identity and SDK configuration of a block.
 pub(super) struct Account {
-    runtime: Runtime,
     pub(super) config: SdkConfig,
     pub(super) region: String,
     pub(super) client: Client,
@@ -46,9 +45,7 @@ impl Account {
         attributes: &Attributes,
         files: EnvConfigFiles,
     ) -> Result<Self> {
-        let runtime = Builder::new_current_thread().enable_all().build();
-        let runtime = runtime.map_err(|error| Error::Failed(error.to_string()))?;
-        let client = runtime.block_on(client(settings, attributes, &files))?;
+        let client = block_on(client(settings, attributes, &files))??;
         let mut loader = aws_config::defaults(BehaviorVersion::latest())
             .http_client(transport::shared(&client))
             .retry_config(RetryConfig::standard().with_max_attempts(attributes.max_attempts()))
@@ -65,7 +62,7 @@ impl Account {
         if attributes.use_dualstack_endpoint {
             loader = loader.use_dual_stack(true);
         }
-        let config = runtime.block_on(loader.load());
+        let config = block_on(loader.load())?;
         let region = config.region().cloned().ok_or_else(|| {
             let message = message!(
                 "no AWS region is configured",
@@ -92,7 +89,6 @@ impl Account {
         let mut config = config.into_builder();
         config.set_credentials_provider(provider);
         Ok(Self {
-            runtime,
             config: config.build(),
             region: name,
             client,
@@ -114,7 +110,7 @@ impl Account {
         {
             return Ok(credentials.clone());
         }
-        let credentials = self.runtime.block_on(self.roles.assume(&self.config))?;
+        let credentials = block_on(self.roles.assume(&self.config))??;
         let refresh_at = credentials.expiry().map(|expiry| expiry - EXPIRY_MARGIN);
         let refresh_at =
             refresh_at.map_or(now + CACHE_LIFETIME, |time| time.min(now + CACHE_LIFETIME));
@@ -125,12 +121,23 @@ impl Account {
     /// Names the owner of `credentials` for errors: by ARN, or by access key ID if STS fails.
     pub(super) fn describe_caller(&self, credentials: &Credentials) -> String {
         let client = self.roles.client(&self.config, Some(credentials.clone()));
-        let response = self.runtime.block_on(client.get_caller_identity().send());
-        match response.ok().and_then(|caller| caller.arn) {
+        let response = block_on(client.get_caller_identity().send());
+        match response.ok().and_then(|caller| caller.ok()?.arn) {
             Some(arn) => shown_text::sanitize(&arn),
             None => format!("the access key {}", credentials.access_key_id()),
         }
     }
+}
+
+/// Runs an SDK call on its own thread, because the caller may be a task of another runtime.
+fn block_on<T: Send>(call: impl Future<Output = T> + Send) -> Result<T> {
+    let output = threads::apart(|| {
+        let runtime = Builder::new_current_thread().enable_all().build();
+        runtime.map(|runtime| runtime.block_on(call))
+    });
+    output
+        .flatten()
+        .map_err(|error| Error::Failed(error.to_string()))
 }
 
 fn static_credentials(settings: &Settings) -> Result<Option<Credentials>> {

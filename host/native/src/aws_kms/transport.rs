@@ -64,7 +64,7 @@ struct Transport {
 }
 
 impl HttpConnector for Transport {
-    /// This blocks the thread, which is harmless because the account's runtime has no other task.
+    /// This blocks the thread, which is harmless because its runtime has no other task.
     fn call(&self, request: HttpRequest) -> HttpConnectorFuture {
         HttpConnectorFuture::ready(self.send(request))
     }

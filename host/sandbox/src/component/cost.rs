@@ -8,6 +8,7 @@ mod function;
 mod interface;
 mod module;
 
+use keyhost_secrets::message::message;
 use wasmparser::types::TypesRef;
 use wasmparser::{
     BinaryReaderError, Encoding, FuncValidatorAllocations, Parser, Payload, ValidPayload,
@@ -16,6 +17,7 @@ use wasmparser::{
 use wasmtime::{bail, format_err};
 
 use super::imports::damage;
+use crate::engine::FEATURES;
 use function::FunctionCost;
 use interface::Definitions;
 
@@ -66,13 +68,18 @@ pub(crate) fn check(wasm: &[u8]) -> wasmtime::Result<usize> {
 
 fn invalid(error: &BinaryReaderError) -> wasmtime::Error {
     let missing = error.missing_wasm_feature();
-    match missing.and_then(|features| features.iter_names().next()) {
-        Some((name, _)) => format_err!(
-            "it uses the WebAssembly feature `{}`, which keyhost does not support",
-            name.to_lowercase().replace('_', "-")
-        ),
-        None => format_err!("the file is damaged: {}", damage(error)),
-    }
+    let Some((name, feature)) = missing.and_then(|features| features.iter_names().next()) else {
+        return format_err!("the file is damaged: {}", damage(error));
+    };
+    let help = match feature == WasmFeatures::CM_ASYNC {
+        true => "build it without async; with componentize-qjs, pass --sync",
+        false => "build it without that feature",
+    };
+    wasmtime::Error::new(message!(
+        "it uses the WebAssembly feature `{}`, which keyhost does not support",
+        name.to_lowercase().replace('_', "-"),
+        help = "{help}"
+    ))
 }
 
 fn estimate(wasm: &[u8]) -> wasmtime::Result<usize> {
@@ -80,10 +87,7 @@ fn estimate(wasm: &[u8]) -> wasmtime::Result<usize> {
         length: wasm.len(),
         ..Estimator::default()
     };
-    // Disable the features that the engine lacks, so that the validator refuses them without
-    // spending time on type checking.
-    let features = WasmFeatures::default() - WasmFeatures::EXCEPTIONS - WasmFeatures::GC;
-    let mut validator = Validator::new_with_features(features);
+    let mut validator = Validator::new_with_features(FEATURES);
     let mut allocations = FuncValidatorAllocations::default();
     for payload in Parser::new(0).parse_all(wasm) {
         let payload = payload?;

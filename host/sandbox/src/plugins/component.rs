@@ -16,7 +16,7 @@ use crate::call_state::{Reveal, State};
 use crate::component::cache::Cache;
 use crate::component::{self, Contents, Refused, Request};
 use crate::derivation::{Key, Made};
-use crate::engine::Engine;
+use crate::engine::{Engine, outside_tokio};
 use crate::fault::Fault;
 use crate::observer::Observer;
 use crate::recipe::{Operation, RevealKey};
@@ -192,7 +192,20 @@ impl Component {
 
     /// Runs a call in a fresh instance. An error that the component returns becomes a
     /// [`CallError::Guest`] with its message.
-    pub(super) fn call<T>(
+    pub(super) fn call<T: Send>(
+        &self,
+        sandbox: &Sandbox,
+        call: impl FnOnce(&Instance, &mut Store<State>) -> wasmtime::Result<T> + Send,
+    ) -> Result<Answered<T>, CallError> {
+        // An observer may rely on running in its caller's thread.
+        if self.contents.interface.imports_wasi() && sandbox.observer.is_none() {
+            return outside_tokio(|| self.call_here(sandbox, call))
+                .map_err(|error| CallError::Fault(Fault::internal(&error.into())))?;
+        }
+        self.call_here(sandbox, call)
+    }
+
+    fn call_here<T>(
         &self,
         sandbox: &Sandbox,
         call: impl FnOnce(&Instance, &mut Store<State>) -> wasmtime::Result<T>,

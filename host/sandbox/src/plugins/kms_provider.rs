@@ -78,10 +78,10 @@ impl Component {
         })
     }
 
-    fn call_kms<T>(
+    fn call_kms<T: Send>(
         &self,
         error: ErrorKind,
-        call: impl FnOnce(&Guest, &mut Store<State>) -> wasmtime::Result<Result<T, String>>,
+        call: impl FnOnce(&Guest, &mut Store<State>) -> wasmtime::Result<Result<T, String>> + Send,
     ) -> Result<Answered<T>, CallError> {
         self.call(&self.sandbox.deterministic(), |instance, store| {
             let plugin = KmsProvider::new(&mut *store, instance)?;

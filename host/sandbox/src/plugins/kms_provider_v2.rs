@@ -48,10 +48,10 @@ impl Component {
         })
     }
 
-    fn call_kms_v2<T>(
+    fn call_kms_v2<T: Send>(
         &self,
         error: ErrorKind,
-        call: impl FnOnce(&Guest, &mut Store<State>) -> wasmtime::Result<Result<T, String>>,
+        call: impl FnOnce(&Guest, &mut Store<State>) -> wasmtime::Result<Result<T, String>> + Send,
     ) -> Result<Answered<T>, CallError> {
         self.call(&self.sandbox.deterministic(), |instance, store| {
             let plugin = KmsProviderV2::new(&mut *store, instance)?;
