@@ -270,7 +270,7 @@ impl Cases {
 }
 
 /// Behavior that is right for one component and a mistake in another. Needs `version = 2`.
-#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct Declared {
     /// Attributes that select the key: changing one makes existing data unreadable.
@@ -290,7 +290,7 @@ pub(crate) struct Declared {
 }
 
 /// A field of the service's JSON responses, which the suite shortens.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct GrantedDuration {
     /// The field's own name, at any depth.
@@ -299,7 +299,7 @@ pub(crate) struct GrantedDuration {
     pub(crate) unit: TimeUnit,
 }
 
-#[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum TimeUnit {
     Nanoseconds,

@@ -35,7 +35,7 @@ pub(crate) struct Context<'a> {
     /// `None` if the component has no case file.
     cases: Option<&'a Cases>,
     /// `None` unless the case file has version 2.
-    declared: Option<&'a Declared>,
+    pub(crate) declared: Option<&'a Declared>,
     pub(crate) examples: &'a [Example],
     /// `None` unless the component runs in keyhost's sandbox, which generated blocks need.
     pub(crate) hosted: Option<&'a HostedComponent>,

@@ -16,13 +16,13 @@ use keyhost_policy::log::LogSink;
 use keyhost_sandbox::component::cache::Cache;
 use keyhost_sandbox::component::imports::{Interface, InterfaceError};
 use keyhost_sandbox::component::{Refused, Request};
-use keyhost_sandbox::engine::Engine;
+use keyhost_sandbox::engine::{Engine, outside_tokio};
 use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::{file, shown_text};
 use serde_json::Value;
 
-use crate::case::CaseFile;
+use crate::case::{CaseFile, Declared};
 use crate::check::{Check, Judgement, Note, Outcome};
 use crate::context::{Context, Options, Previous};
 use crate::generator::{Block, Probe, made_up_secret};
@@ -55,6 +55,7 @@ pub struct Harness {
     grants: Vec<Grant>,
     mock: Option<Mock>,
     cases: Option<LoadedCases>,
+    allows_gaps: bool,
     previous: Option<PathBuf>,
     checks: Vec<Check>,
     options: Options,
@@ -98,6 +99,7 @@ impl Harness {
             grants: Vec::new(),
             mock: None,
             cases: None,
+            allows_gaps: false,
             previous: None,
             checks: runner::checks(),
             options: Options::default(),
@@ -111,6 +113,15 @@ impl Harness {
     pub fn with_cases(mut self, path: impl AsRef<Path>) -> Result<Self, HarnessError> {
         self.cases = Some(LoadedCases::read(path.as_ref(), self.mock.as_ref())?);
         Ok(self)
+    }
+
+    /// For a case file that is not the author's: a missing case, or a missing `[declared]`, leads
+    /// to notes instead of failures.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn allowing_gaps(mut self, allows_gaps: bool) -> Self {
+        self.allows_gaps = allows_gaps;
+        self
     }
 
     /// Adds a grant.
@@ -164,7 +175,8 @@ impl Harness {
             cases: self.cases.as_ref().map(|cases| cases.name.clone()),
             result: Ok(Vec::new()),
         });
-        if let Err(reason) = self.run(component, &mut report) {
+        let result = outside_tokio(|| self.run(component, &mut report));
+        if let Err(reason) = result.map_err(Message::new).flatten() {
             report.verdict.result = Err(reason.sanitized_line());
         }
         report
@@ -202,6 +214,9 @@ impl Harness {
         });
         let mut context = Context::hosted(&component, cases.as_ref(), self.options);
         context.previous = previous.as_ref();
+        context
+            .declared
+            .take_if(|it| self.allows_gaps && **it == Declared::default());
         let (judgements, notes) = runner::run_in(&context, &self.checks);
         let name = &report.verdict.component;
         report.crash = judgements
@@ -217,6 +232,9 @@ impl Harness {
                 }
             });
         report.verdict.result = Ok(judgements);
+        if self.allows_gaps {
+            report.verdict.allow_gaps();
+        }
         report.notes = [notes, report.verdict.unexplained_skips()].concat();
         report.selects_key = attributes_that_select_the_key(&context);
         Ok(())

@@ -131,6 +131,36 @@ impl Verdict {
         failed.map(|judgement| judgement.check.id).collect()
     }
 
+    /// How a key provider makes the key of the `[provide]` block, if the host accepted that key.
+    #[doc(hidden)]
+    pub fn recipe(&self) -> Option<&str> {
+        let mut judgements = self.result.iter().flatten();
+        match &judgements
+            .find(|it| it.check.id == "provide/may-encrypt")?
+            .outcome
+        {
+            Outcome::Passed(recipe) => Some(recipe),
+            _ => None,
+        }
+    }
+
+    /// Skips each check that only asked for another case, and only warns about an attribute whose
+    /// effect another case might show.
+    pub(crate) fn allow_gaps(&mut self) {
+        for Judgement { check, outcome, .. } in self.result.iter_mut().flatten() {
+            if let Outcome::Failed(findings) | Outcome::Warned(findings) = outcome
+                && let [missing] = &findings[..]
+                && suites::OPTIONAL_CASES.contains(&check.id)
+            {
+                *outcome = Outcome::Skipped(format!("the case file lacks {}", missing.expected));
+            } else if let Outcome::Failed(findings) = outcome
+                && matches!(check.id, "generated/effect" | "kms/attribute-use")
+            {
+                *outcome = Outcome::Warned(std::mem::take(findings));
+            }
+        }
+    }
+
     /// A note for each check that applies but could not run, if the component passes regardless.
     pub(crate) fn unexplained_skips(&self) -> Vec<Note> {
         let judgements = self.result.iter().filter(|_| self.passed(false)).flatten();

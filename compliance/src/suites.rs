@@ -17,6 +17,8 @@ mod parsing;
 mod provide;
 mod secrecy;
 
+pub(crate) use completeness::OPTIONAL_CASES;
+
 use crate::check::Check;
 use crate::subject::Kind;
 

@@ -35,9 +35,10 @@ pub fn render_with(
         }
     }
     format!(
-        "{}{}{}{digests}{}\n",
+        "{}{}{}{}{digests}{}\n",
         findings(verdicts, details, paint),
         table(verdicts),
+        recipes(verdicts),
         not_applicable(verdicts),
         paint(colour, &summary(verdicts, strict)),
     )
@@ -132,6 +133,12 @@ fn table(verdicts: &[Verdict]) -> String {
         text.push('\n');
     }
     text + "\n"
+}
+
+/// One line for each key provider.
+fn recipes(verdicts: &[Verdict]) -> String {
+    let line = |it: &Verdict| Some(format!("key of {}: {}\n", it.component, it.recipe()?));
+    verdicts.iter().filter_map(line).collect()
 }
 
 /// One line for each component that has checks with nothing to test.

@@ -79,6 +79,16 @@ pub(super) const CHECKS: &[Check] = &[
     .only(Kind::EphemeralResource),
 ];
 
+/// The checks that ask for a case without which the rest of the suite still runs.
+pub(crate) const OPTIONAL_CASES: [&str; 6] = [
+    "completeness/invalid-hcl",
+    "completeness/invalid-build",
+    "completeness/valid-hcl",
+    "completeness/absent-metadata",
+    "completeness/invalid-metadata",
+    "completeness/valid-metadata",
+];
+
 fn case_file(context: &Context<'_>) -> CheckResult {
     let expected = "NAME.compliance.toml beside NAME.wasm, or --cases FILE";
     let missing = context.cases().err();

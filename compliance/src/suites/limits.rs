@@ -7,10 +7,9 @@ use crate::subject::{Decision, Kind};
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "limits/imports",
-        "The component imports WASI only if it uses storage or HTTP. Other WASI interfaces are disabled, so importing them only costs time and memory.",
+        "The sandbox provides every import. A component that imports WASI gets a note about its restrictions.",
         imports,
-    )
-    .warns(),
+    ),
     Check::new(
         "limits/memory",
         "Each call stays within the suite's memory budget, 32 MiB by default, so that many instances can run in parallel.",
@@ -27,14 +26,13 @@ pub(super) const CHECKS: &[Check] = &[
 
 fn imports(context: &Context<'_>) -> CheckResult {
     let imports = context.subject.imports();
-    // The toolchains of JavaScript and Python import either all of WASI or none of it.
-    let needs_wasi =
-        context.uses_network() || imports.iter().any(|it| it.starts_with("wasi:keyvalue/"));
-    let others = imports
-        .iter()
-        .filter(|it| !needs_wasi && !it.starts_with("keyhost:plugin/"));
-    let findings = others.map(|import| Finding::new(import, "only keyhost:plugin", "an import"));
-    completed(findings, imports.join(", "))
+    let is_wasi = |it: &String| it.starts_with("wasi:") && !it.starts_with("wasi:keyvalue/");
+    // A network component has real clocks.
+    if imports.iter().any(is_wasi) && !context.uses_network() {
+        context.note("it imports WASI, whose clock shows 1970, and which has no files, sockets or environment");
+    }
+    // A component with any other import does not load.
+    completed(None, imports.join(", "))
 }
 
 fn check(

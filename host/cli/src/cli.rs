@@ -139,7 +139,7 @@ pub(crate) enum Command {
     Compliance(Compliance),
     /// Create a component project in the language of your choice
     New(New),
-    /// Generate C or Go bindings for the plugin API
+    /// Write the plugin API as WIT, or as C or Go bindings
     Bindings(Bindings),
     /// Convert a core WebAssembly module to a component
     Componentize(Componentize),
@@ -258,7 +258,7 @@ pub(crate) enum Data {
 
 #[derive(Args)]
 pub(crate) struct Inspect {
-    /// A component file, or the type of a bundled component
+    /// A component file, or the type of a configured or bundled component
     #[arg(value_name = "COMPONENT")]
     pub(crate) path: PathBuf,
     /// Output format
@@ -410,6 +410,9 @@ pub(crate) struct Status {
 
 #[derive(Args)]
 pub(crate) struct Compliance {
+    /// Set by `add` for an operator's own case file.
+    #[arg(skip)]
+    pub(crate) allows_gaps: bool,
     /// The components to test
     #[arg(value_name = "COMPONENT", required_unless_present = "schema")]
     pub(crate) components: Vec<PathBuf>,
@@ -528,10 +531,10 @@ pub(crate) struct Bindings {
     /// The kind of plugin; kms is version 1 of the KMS interface
     #[arg(long, value_name = "KIND", default_value = "key-provider")]
     pub(crate) kind: Kind,
-    /// The programming language
+    /// The language; wit is for a toolchain that generates its own bindings
     #[arg(long, value_name = "LANGUAGE", default_value = "c")]
     pub(crate) language: bindings::Language,
-    /// Where to write plugin.h and plugin.c, or the Go module
+    /// Where to write plugin.h and plugin.c, the Go module, or the WIT files
     #[arg(value_name = "DIRECTORY")]
     pub(crate) directory: PathBuf,
 }

@@ -48,6 +48,11 @@ impl Artifact {
         self.requested.pinned(self.manifest_digest)
     }
 
+    /// Returns an annotation of the manifest. The publisher wrote it, so sanitize it for display.
+    pub fn annotation(&self, name: &str) -> Option<&str> {
+        self.layout.annotations.get(name).map(String::as_str)
+    }
+
     /// Checks that the manifest's component layer has the digest that the configuration pins.
     fn check_pin(&self, sha256: Digest) -> Result<()> {
         check_digest(

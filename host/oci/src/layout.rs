@@ -3,6 +3,8 @@
 //! The layout allows one layer, so the case file is [stored separately](crate::cases). The
 //! manifest names its digest and size in annotations, so a signature covers both files.
 
+use std::collections::BTreeMap;
+
 use serde_json::Value;
 
 use crate::error::{Error, ErrorKind, Result};
@@ -29,6 +31,7 @@ pub(crate) struct Layout {
     pub(crate) component: Descriptor,
     pub(crate) config: Descriptor,
     pub(crate) cases: Option<Descriptor>,
+    pub(crate) annotations: BTreeMap<String, String>,
 }
 
 impl Layout {
@@ -71,11 +74,11 @@ impl Layout {
                 )));
             }
         };
-        let mut annotations = manifest.annotations.unwrap_or_default();
+        let annotations = manifest.annotations.unwrap_or_default();
         let size = annotations
             .get(CASES_SIZE)
             .and_then(|size| size.parse().ok());
-        let cases = match (annotations.remove(CASES_DIGEST), size) {
+        let cases = match (annotations.get(CASES_DIGEST).cloned(), size) {
             (None, _) => None,
             (Some(digest), Some(size)) => Some(Descriptor {
                 digest,
@@ -92,6 +95,7 @@ impl Layout {
             component,
             config: manifest.config,
             cases,
+            annotations,
         })
     }
 }

@@ -3,8 +3,8 @@ use std::fs;
 use anyhow::Context;
 
 use crate::cli::Bindings;
-use crate::files;
-use crate::project::bindings;
+use crate::project::bindings::{self, Language};
+use crate::{files, stderr};
 
 /// Writes the bindings for a language and a kind of component.
 pub(crate) fn run(command: &Bindings) -> anyhow::Result<()> {
@@ -15,6 +15,13 @@ pub(crate) fn run(command: &Bindings) -> anyhow::Result<()> {
         fs::create_dir_all(directory)
             .with_context(|| format!("failed to create {}", files::shown(directory)))?;
         files::publish(&path, bytes)?;
+    }
+    if matches!(command.language, Language::Wit) {
+        let (world, kind) = (command.kind.latest().world(), command.kind.name());
+        stderr::note(&format!("Build your component for the world {world}."));
+        stderr::help(&format!(
+            "for a starting case file, run `keyhost new NAME --kind {kind} --language c`, and copy NAME/NAME.compliance.toml"
+        ));
     }
     Ok(())
 }

@@ -93,6 +93,7 @@ pub(super) fn harness(global: &Global, command: &Compliance) -> anyhow::Result<H
         ..Options::default()
     };
     Ok(harness
+        .allowing_gaps(command.allows_gaps)
         .with_checks(runner::select(&command.suite)?)
         .with_options(options))
 }

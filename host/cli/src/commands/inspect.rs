@@ -11,14 +11,14 @@ use keyhost_policy::kind::PluginKind;
 use keyhost_policy::limits::Limits;
 use keyhost_sandbox::component::Request;
 use keyhost_sandbox::component::imports::Interface;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{message, shell_word};
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::shown_text;
 use serde_json::{Map, Value, json};
 
 use crate::cli::{Format, Global, Inspect};
 use crate::error::UsageError;
-use crate::files;
+use crate::{files, stderr};
 
 /// A component's kind, imports and descriptor.
 pub(super) struct Inspection {
@@ -30,30 +30,56 @@ pub(super) struct Inspection {
     kms: Option<KmsInspection>,
 }
 
-/// Describes a component file, or else a bundled component or built-in key provider.
+/// Describes a component file, or else the configured, bundled or built-in type of that name.
 pub(crate) fn run(global: &Global, command: &Inspect) -> anyhow::Result<()> {
-    let name = command.path.to_str();
+    let shown = files::shown(&command.path);
+    let name = command.path.to_str().filter(|_| !command.path.is_file());
+    if name.is_some_and(|name| name.starts_with("oci://")) {
+        let message = message!(
+            "`inspect` does not download components",
+            help = "`keyhost add --dry-run {}` shows and tests it, and adds nothing",
+            shell_word(&shown)
+        );
+        return Err(UsageError::new(message).into());
+    }
+    let name = name.filter(|name| is_name(name));
+    let has_config = || global.named_config().is_some() || global.config_path().exists();
+    let config = (name.is_some() && has_config()).then(|| global.load_config());
+    let configured = config
+        .iter()
+        .flatten()
+        .flat_map(|it| it.components())
+        .find(|it| name == Some(&it.name) && it.official.is_none());
     let bundled = name.and_then(keyhost_components::named);
-    let bundled = bundled.filter(|_| !command.path.exists());
     let registry = keyhost::key_provider::Registry::default();
     let native = registry
         .descriptors()
         .find(|native| name == Some(&native.id));
-    if let (None, Some(native), false) = (bundled, native, command.path.exists()) {
-        return match command.format {
-            Format::Text => files::print(native_text(native)),
-            Format::Json => files::print_json(&native_json(native)),
-        };
-    }
-    if bundled.is_none() && name.is_some_and(is_name) && !command.path.exists() {
-        let message = message!(
-            "{} is neither a file nor a bundled component",
-            files::shown(&command.path),
-            help = "`keyhost components` lists the bundled ones"
-        );
-        return Err(UsageError::new(message).into());
-    }
-    let mut inspection = Inspection::of(global, &command.path, bundled)?;
+    let mut inspection = match (configured, bundled, native) {
+        (Some(configured), ..) => Inspection::load(global, keyhost::request(configured))?,
+        (None, None, Some(native)) => {
+            return match command.format {
+                Format::Text => files::print(native_text(native)),
+                Format::Json => files::print_json(&native_json(native)),
+            };
+        }
+        (None, None, None) if name.is_some() => {
+            config.transpose()?;
+            let message = message!(
+                "{shown} is neither a file nor a configured or bundled component",
+                help = "`keyhost components` lists the bundled ones"
+            );
+            return Err(UsageError::new(message).into());
+        }
+        _ => {
+            if matches!(config, Some(Err(_))) {
+                stderr::warning(&format!(
+                    "the configuration does not load, so this is the bundled {shown}"
+                ));
+            }
+            Inspection::of(global, &command.path, bundled)?
+        }
+    };
     if let Some(kms) = &mut inspection.kms {
         kms.find_destinations(global, inspection.digest);
     }
@@ -70,14 +96,17 @@ impl Inspection {
         path: &Path,
         bundled: Option<&'static Official>,
     ) -> anyhow::Result<Self> {
-        let limits = Limits::default();
+        Self::load(global, Request::new(path, bundled, &Limits::default()))
+    }
+
+    fn load(global: &Global, request: Request<'_>) -> anyhow::Result<Self> {
         let request = Request {
             // Grant every import so that the component loads. This is safe, because it gets no
             // secrets and can reach no network host.
             grants: Grants::to_look_at(),
-            ..Request::new(path, bundled, &limits)
+            ..request
         };
-        let name = files::shown(path);
+        let name = files::shown(request.path);
         let component = global.load_component(&name, &request)?;
         let unusable = || format!("{name} cannot be used");
         let declared = component.describe().with_context(unusable)?;

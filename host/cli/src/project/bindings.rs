@@ -1,4 +1,4 @@
-//! Bindings for the languages whose toolchains cannot read WIT.
+//! The WIT files, and bindings for the languages whose toolchains cannot read them.
 
 use clap::ValueEnum;
 use wit_bindgen_core::Files;
@@ -35,13 +35,27 @@ const UPSTREAM_RUNTIME: &str = "go.bytecodealliance.org/pkg";
 pub(crate) enum Language {
     C,
     Go,
+    Wit,
 }
 
 pub(crate) fn generate(language: Language, kind: Kind) -> anyhow::Result<Files> {
     match language {
         Language::C => generate_c(kind),
         Language::Go => generate_go(kind),
+        Language::Wit => Ok(wit()),
     }
+}
+
+/// The worlds of every kind, and the WASI packages that a grant allows.
+fn wit() -> Files {
+    let mut files = Files::default();
+    for (path, text) in contract::files()
+        .into_iter()
+        .chain(embedded::template_layer("wit"))
+    {
+        files.push(&path, text.as_bytes());
+    }
+    files
 }
 
 /// Generates `plugin.h` and `plugin.c` for a kind of component.

@@ -174,7 +174,7 @@ const ROWS: [Row; 34] = [
     ("secret_in_log", None, "secrecy/log"),
     ("much_memory", None, "limits/memory"),
     ("much_fuel", None, "limits/fuel"),
-    ("imports_wasi", None, "limits/imports"),
+    ("imports_wasi", None, ""),
     ("no_fault", None, ""),
 ];
 
@@ -245,14 +245,17 @@ fn every_check_that_a_guest_can_fail_has_a_guest_that_fails_it() {
         include_str!("../transcripts/compliance-services.md"),
     ]
     .concat();
-    // No guest can fail this check, because the host never passes a failing response to a guest.
-    let tests_the_host = "kms/failing-responses";
+    // No guest can fail these checks: the host never passes a failing response to a guest, and
+    // does not load one with an unknown import.
+    let test_the_host = ["kms/failing-responses", "limits/imports"];
     let checks = runner::checks();
     let uncovered: Vec<_> = checks
         .iter()
         .map(|check| check.id)
         .filter(|id| !failed.contains(id))
-        .filter(|id| !transcripts.contains(&format!("FAILED {id} of")) && *id != tests_the_host)
+        .filter(|id| {
+            !transcripts.contains(&format!("FAILED {id} of")) && !test_the_host.contains(id)
+        })
         .filter(|id| !transcripts.contains(&format!("WARNING {id} of")))
         .collect();
     assert!(uncovered.is_empty(), "{uncovered:?}");
@@ -333,6 +336,24 @@ fn the_library_tests_a_component_by_its_path() {
     report.assert_passed();
     assert_eq!(report.selects_key, ["info"]);
     assert!(report.to_string().contains("upgrade"), "{report}");
+}
+
+#[test]
+#[ignore = "needs guests: `make test`"]
+fn a_module_may_have_several_memories_and_tables() {
+    let module = "(core module (memory 1) (memory 1) (table 1 funcref) (table 1 funcref))";
+    let extra = wat::parse_str(format!("(component {module})")).expect("WAT");
+    let wasm = fs::read(built_guest("static")).expect("component");
+    let file = tempfile::NamedTempFile::new().expect("file");
+    // Append the module's section, which follows the 8-byte header, and an instance of it.
+    let mut wasm = [&wasm, &extra[8..]].concat();
+    let types = wasmparser::validate(&wasm).expect("valid");
+    let index = u8::try_from(types.as_ref().module_count() - 1).expect("few modules");
+    wasm.extend([2, 4, 1, 0, index, 0]);
+    fs::write(&file, wasm).expect("file");
+    let cases = built_guest("static").with_extension("compliance.toml");
+    let harness = Harness::new().and_then(|it| it.with_cases(cases));
+    harness.expect("harness").test(&file).assert_passed();
 }
 
 /// The example in `docs/reference/compliance.md`.

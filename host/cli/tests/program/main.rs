@@ -14,6 +14,7 @@ mod faulty;
 #[path = "../../../fuzz/src/lib.rs"]
 mod fuzz;
 mod fuzzed;
+mod in_tokio;
 mod interrupted;
 mod key_services;
 mod languages;

@@ -61,7 +61,7 @@ pub(super) fn run(global: &Global, command: &Add) -> anyhow::Result<()> {
     };
 
     let summary = Summary::new(Some(&source), Some(sha256), Some(&component));
-    files::print(summary.render(name))?;
+    files::print(summary.render(name, &artifact))?;
     let mut grants = GrantPlan::new(&component.required_grants());
     let installed =
         previous.and_then(|previous| Installed::load(global, previous, target.directory()));

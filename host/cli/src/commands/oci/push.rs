@@ -7,9 +7,10 @@ use std::{env, fs};
 use anyhow::{Context, ensure};
 use keyhost_compliance::case::CaseFile;
 use keyhost_compliance::mock;
-use keyhost_oci::{Credentials, MAX_CASES_SIZE, Package, Reference};
+use keyhost_oci::{Artifact, Credentials, MAX_CASES_SIZE, Package, Reference};
 use keyhost_policy::limits::Limits;
 use keyhost_secrets::file;
+use keyhost_secrets::message::message;
 use keyhost_secrets::sha256::Digest;
 
 use super::Described;
@@ -46,11 +47,30 @@ pub(super) fn run(global: &Global, command: &Push) -> anyhow::Result<()> {
     package
         .annotations
         .extend([version].into_iter().chain(command.annotation.clone()));
-    let digest = package.push(&reference, &Credentials::from_environment())?;
+    let credentials = Credentials::from_environment();
+    let published = published_version(&reference, &credentials);
+    let digest = package.push(&reference, &credentials)?;
+    if let Some(replaced) = published.filter(|published| *published != digest) {
+        stderr::warning(&message!(
+            "{reference} already existed, and was replaced",
+            help = "give each release its own tag; users who added this one keep sha256:{replaced}"
+        ));
+    }
     stderr::note(&format!(
         "Pushed {name} to {reference}. Sign this digest with `cosign sign`:"
     ));
     files::print(format!("{}@sha256:{digest}\n", reference.name()))
+}
+
+/// The manifest that a version tag such as `1.2.3` names now. Tags such as `stable` and `1.2` are
+/// meant to move. A failed lookup is ignored, because pushing needs no permission to read.
+fn published_version(reference: &Reference, credentials: &Credentials) -> Option<Digest> {
+    let text = reference.to_string();
+    let tag = text.rsplit([':', '/']).next()?;
+    let (major, rest) = tag.trim_start_matches('v').split_once('.')?;
+    major.parse::<u64>().ok().filter(|_| rest.contains('.'))?;
+    let artifact = Artifact::resolve(reference, credentials).ok()?;
+    artifact.reference().digest()
 }
 
 /// Reads and validates the case file, so that no other kind of file is published by mistake.

@@ -1,7 +1,7 @@
 //! AWS KMS, emulated by moto with signature and permission checks enabled.
 
-use std::fs;
 use std::process::Command;
+use std::{env, fs};
 
 use keyhost_test_support::{Server, tool};
 use serde_json::{Value, json};
@@ -96,6 +96,28 @@ fn encrypting_and_decrypting_each_need_only_their_own_permission() {
     let denied = fixture.run(&["state", "encrypt", "plain.json"], &forged);
     assert_failure(&denied, &["SignatureDoesNotMatch"]);
     assert!(!denied.stderr.contains("another-secret"));
+}
+
+#[test]
+#[ignore = "needs moto: `make test-all`"]
+fn the_library_works_in_a_tokio_task() {
+    // The endpoint comes from the environment, so the test runs itself with another one.
+    if let Some(config) = env::var_os("TASK_CONFIG") {
+        return crate::in_tokio::round_trip(config.as_ref(), "key_provider.aws_kms.main");
+    }
+    let aws = Aws::start();
+    let fixture = aws.fixture(&aws.role_attributes());
+    let output = Command::new(env::current_exe().expect("test program"))
+        .args(["--ignored", "aws_kms::the_library_works_in_a_tokio_task"])
+        .env_clear()
+        .env("HOME", fixture.directory.path())
+        .env("AWS_EC2_METADATA_DISABLED", "true")
+        .env("AWS_ENDPOINT_URL", &aws.endpoint)
+        .env("TASK_CONFIG", fixture.directory.path().join("keyhost.hcl"))
+        .output()
+        .expect("test program");
+    let output = String::from_utf8_lossy(&output.stdout);
+    assert!(output.contains("ok. 1 passed"), "{output}");
 }
 
 /// Decryption takes the encryption context from the stored metadata, not from the current block,

@@ -45,12 +45,16 @@ pub(super) fn run_suite(
     }
     let mut options = Compliance::with_defaults(&staged.path)?;
     options.cases.clone_from(&command.cases);
+    options.allows_gaps = command.cases.is_some();
     options.mock.clone_from(&command.mock);
     let relevant = grants
         .all()
         .filter(|grant| matches!(grant, Grant::Secrets | Grant::ChooseKeys));
     options.grant = relevant.map(ToString::to_string).collect();
-    let mut help = "report this to the publisher; --skip-compliance adds it untested";
+    let mut help = match command.cases {
+        Some(_) => "check your case file, or report this to the publisher",
+        None => "report this to the publisher; --skip-compliance adds it untested",
+    };
     let interface = &component.contents.interface;
     if interface.may_choose_keys(component.contents.kind)
         && !grants.all().any(|grant| *grant == Grant::ChooseKeys)
@@ -62,6 +66,10 @@ pub(super) fn run_suite(
     }
     for tested in compliance::test(global, &options)? {
         files::print(report(&tested)?)?;
+        if let Some(recipe) = tested.verdict.recipe() {
+            let whose = command.cases.as_ref().map_or("the publisher's", |_| "your");
+            files::print(format!("Key for {whose} test block: {recipe}\n"))?;
+        }
         if tested.needs_mock {
             help = "pass --mock URL to test it against a local server, or --skip-compliance to add it untested";
         }
@@ -110,16 +118,16 @@ fn report(report: &Report) -> anyhow::Result<String> {
     ];
     let mut details = String::new();
     for result in results {
-        let (index, finding) = match &result.outcome {
-            Outcome::Passed(_) => (0, None),
-            Outcome::Warned(findings) => (1, findings.first()),
-            Outcome::Failed(findings) => (2, findings.first()),
-            outcome if outcome.is_not_applicable() => (4, None),
-            Outcome::Skipped(_) => (3, None),
+        let (index, findings): (_, &[_]) = match &result.outcome {
+            Outcome::Passed(_) => (0, &[]),
+            Outcome::Warned(findings) => (1, findings),
+            Outcome::Failed(findings) => (2, findings.get(..1).unwrap_or_default()),
+            outcome if outcome.is_not_applicable() => (4, &[]),
+            Outcome::Skipped(_) => (3, &[]),
         };
         let (label, count) = &mut counts[index];
         *count += 1;
-        if let Some(finding) = finding {
+        for finding in findings {
             let (
                 check,
                 Finding {

@@ -1,7 +1,7 @@
 //! Shows a component, and how it differs from the one that it replaces.
 
 use keyhost_config::components::ComponentSource;
-use keyhost_oci::Policy;
+use keyhost_oci::{Artifact, Policy};
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::shown_text;
 
@@ -32,8 +32,17 @@ impl Summary {
         }
     }
 
-    pub(super) fn render(&self, name: &str) -> String {
-        let lines = [&self.origin[..], &self.details].concat();
+    pub(super) fn render(&self, name: &str, artifact: &Artifact) -> String {
+        let claims = [("code", "source"), ("licence", "licenses")].map(|(label, key)| {
+            let claim = artifact.annotation(&format!("org.opencontainers.image.{key}"));
+            line(
+                label,
+                claim
+                    .filter(|it| !it.trim().is_empty())
+                    .unwrap_or("not stated"),
+            )
+        });
+        let lines = [&self.origin[..], &claims, &self.details].concat();
         format!("Component \"{name}\":\n  {}\n", lines.join("\n  "))
     }
 
