@@ -71,6 +71,8 @@ fn invalid(error: &BinaryReaderError) -> wasmtime::Error {
     let Some((name, feature)) = missing.and_then(|features| features.iter_names().next()) else {
         return format_err!("the file is damaged: {}", damage(error));
     };
+    // wasmparser splits the garbage collection proposal in two.
+    let name = name.trim_end_matches("_TYPES");
     let help = match feature == WasmFeatures::CM_ASYNC {
         true => "build it without async; with componentize-qjs, pass --sync",
         false => "build it without that feature",

@@ -109,7 +109,7 @@ fn an_unsupported_feature_is_named_instead_of_reported_as_damage() {
         ("(func try catch_all end)", "legacy-exceptions"),
         ("(type (struct))", "gc"),
         ("(type (array i8))", "gc"),
-        ("(func (param externref))", "gc-types"),
+        ("(func (param externref))", "gc"),
         ("(memory 1 1 shared)", "threads"),
         ("(memory i64 1)", "memory64"),
         ("(func unreachable f32x4.relaxed_min drop)", "relaxed-simd"),
