@@ -84,7 +84,7 @@ pub(super) const CHECKS: &[Check] = &[
 ];
 
 const LOCAL: &str = "`open` sends no request";
-const NO_MEMORY: &str = "which needs a service with a memory; pass --mock";
+const NEEDS_STATE: &str = "which needs a stateful service; pass --mock";
 const NEVER_RENEWED: &str = "the lease is never renewed";
 
 /// `ephemeral/opens` and `ephemeral/closes` report these, and the other checks are skipped.
@@ -185,7 +185,7 @@ fn closed_is_closed(context: &Context<'_>) -> CheckResult {
         )),
     })?;
     if is_unknown && findings.is_empty() {
-        return Err(format!("renewing a closed lease, {NO_MEMORY}"));
+        return Err(format!("renewing a closed lease, {NEEDS_STATE}"));
     }
     Ok((findings, summary))
 }
@@ -218,7 +218,7 @@ fn foreign_private(context: &Context<'_>) -> CheckResult {
 
 fn fresh(context: &Context<'_>) -> CheckResult {
     if is_simulated(context)? {
-        return Err(format!("two leases at once, {NO_MEMORY}"));
+        return Err(format!("two leases at once, {NEEDS_STATE}"));
     }
     let resource = &*main_resource(context)?;
     let first = opened(resource)?;

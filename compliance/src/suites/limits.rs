@@ -29,7 +29,7 @@ fn imports(context: &Context<'_>) -> CheckResult {
     let is_wasi = |it: &String| it.starts_with("wasi:") && !it.starts_with("wasi:keyvalue/");
     // A network component has real clocks.
     if imports.iter().any(is_wasi) && !context.uses_network() {
-        context.note("it imports WASI, whose clock shows 1970, and which has no files, sockets or environment");
+        context.note("the component imports WASI; in the sandbox, the clock shows 1970, and there are no files, sockets or environment variables");
     }
     // A component with any other import does not load.
     completed(None, imports.join(", "))
