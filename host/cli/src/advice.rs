@@ -47,6 +47,12 @@ pub(crate) struct Advice {
     /// The module that the message is about, which may have its own configuration.
     module: Option<PathBuf>,
     environment: BTreeMap<String, String>,
+    /// The environment variables that override a default with a value that cannot be repeated.
+    #[serde(default)]
+    required: BTreeSet<String>,
+    /// The variables whose default may be another environment's, so that `rekey` must not use it.
+    #[serde(default)]
+    guessed: Vec<String>,
     is_workspace_unknown: bool,
     config: Option<PathBuf>,
     is_config_from_environment: bool,
@@ -97,6 +103,7 @@ pub(crate) fn start(Cli { global, command }: &Cli) {
             .filter(|_| global.var_file.is_empty());
         advice.var_files = files.map(|it| it.as_ref().map(rebase)).collect();
         advice.variables.clone_from(&outer.variables);
+        advice.required.clone_from(&outer.required);
         advice.environment.clone_from(&outer.environment);
         advice
             .environment
@@ -142,9 +149,12 @@ pub(crate) fn add_config(config: &Config, options: &[String]) {
     for (key, value) in env::vars_os() {
         if let Some((key, value)) = key.to_str().zip(value.to_str())
             && let Some(name) = key.strip_prefix(OWN_PREFIX).or(key.strip_prefix("TF_VAR_"))
-            && config.is_public(name, value)
         {
-            advice.environment.insert(key.into(), value.into());
+            if config.is_public(name, value) {
+                advice.environment.insert(key.into(), value.into());
+            } else if config.has_default(name) && !value.is_empty() {
+                advice.required.insert(key.into());
+            }
         }
     }
     if !advice.variables.is_empty() {
@@ -152,6 +162,11 @@ pub(crate) fn add_config(config: &Config, options: &[String]) {
         let names = names.cloned().collect();
         advice.declared.insert(resolve(config.directory()), names);
     }
+}
+
+/// Makes a suggested `rekey` ask for the values of these variables.
+pub(crate) fn add_guesses(names: Vec<String>) {
+    lock().guessed = names;
 }
 
 /// Lets the keyhost processes below a command repeat this one's options.
@@ -405,6 +420,11 @@ impl Advice {
         let mut words = Vec::from_iter(
             environment.map(|(name, it)| format!("{name}={}", in_shell(it.as_ref()))),
         );
+        let required = self
+            .required
+            .iter()
+            .filter(|name| !self.environment.contains_key(*name));
+        words.extend(required.map(|name| format!("{name}={}", placeholder(name))));
         if self.is_workspace_unknown {
             words.push(format!("{WORKSPACE}={}", placeholder("FAILED_WORKSPACE")));
         }
@@ -431,6 +451,13 @@ impl Advice {
         words.extend(self.program_words(|variable| {
             let is_for_module = !self.declared.values().any(|it| it.contains(variable));
             self.declares(variable) || searches && (self.entered.is_none() || is_for_module)
+        }));
+        let guessed = self.guessed.iter().filter(|_| name == "rekey");
+        words.extend(guessed.map(|variable| {
+            format!(
+                "--var {variable}={}",
+                placeholder(&format!("VALUE_OF_{variable}"))
+            )
         }));
         words.push(name.to_owned());
 

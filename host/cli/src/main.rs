@@ -19,6 +19,7 @@ mod modules;
 mod progress;
 mod project;
 mod shim;
+mod signals;
 mod stderr;
 mod time_limit;
 

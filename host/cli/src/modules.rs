@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 use anyhow::{bail, ensure};
 use keyhost::inventory::{Entry, Gap, Inventory, Location, Schedule, Skipped, Verdict};
@@ -12,13 +11,12 @@ use keyhost_config::workspace;
 use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text::sanitize;
 use keyhost_secrets::terminal;
-use signal_hook::consts::{SIGINT, SIGTERM};
-use signal_hook::flag;
 
 use crate::cli::{Global, Modules};
 use crate::error::UsageError;
 use crate::global::unwrap_config_error;
 use crate::progress::Progress;
+use crate::signals::{self, defer_interrupts};
 use crate::{files, stderr};
 
 /// A state, or a module whose states could not be listed.
@@ -154,16 +152,6 @@ pub(crate) fn visit<T: Send>(
     Ok(gaps)
 }
 
-/// Installs handlers for SIGINT and SIGTERM, so that the first signal lets the states in progress
-/// finish. A second one ends the process.
-pub(crate) fn defer_interrupts() -> anyhow::Result<()> {
-    for signal in [SIGINT, SIGTERM] {
-        flag::register_conditional_default(signal, Arc::clone(&terminal::INTERRUPTED))?;
-        flag::register(signal, Arc::clone(&terminal::INTERRUPTED))?;
-    }
-    Ok(())
-}
-
 /// Fails if a signal arrived after [`defer_interrupts`].
 pub(crate) fn check_interrupt() -> anyhow::Result<()> {
     ensure!(
@@ -196,6 +184,7 @@ pub(crate) fn inventory(
     if files::is_standard_stream(&global.config_path()) {
         return Err(UsageError::new("tofu needs the configuration in a file".to_owned()).into());
     }
+    signals::clean_up_on_exit()?;
     let (mut inputs, keeps_environment) = (global.inputs()?, migration.uses_module_method());
     if keeps_environment {
         // An inherited `TF_ENCRYPTION` defines the method to migrate from or to, so it must not

@@ -42,6 +42,7 @@ pub struct Config {
     directory: PathBuf,
     is_overridden: bool,
     depends_on_workspace: bool,
+    uses_cwd: bool,
     without_override: Option<Box<Self>>,
 }
 
@@ -125,6 +126,7 @@ impl Config {
             .blocks("storage")
             .next()
             .map(|block| storage(evaluator, block, directory));
+        let uses = Vec::from_iter(body.expressions().into_iter().map(Uses::of));
         Ok(Self {
             components,
             blocks: component_blocks(&sources, &body)?,
@@ -135,8 +137,8 @@ impl Config {
             sources,
             directory: directory.to_owned(),
             is_overridden,
-            depends_on_workspace: (body.expressions().into_iter())
-                .any(|expression| Uses::of(expression).workspace),
+            depends_on_workspace: uses.iter().any(|uses| uses.workspace),
+            uses_cwd: uses.iter().any(|uses| uses.cwd),
             without_override: None,
         })
     }

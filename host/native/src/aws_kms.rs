@@ -8,9 +8,11 @@ mod shared_files;
 mod transport;
 
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 
 use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
+use keyhost_secrets::shown_text::sanitize;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -44,6 +46,8 @@ struct Metadata {
 #[serde(rename_all = "PascalCase")]
 struct DataKey {
     ciphertext_blob: String,
+    /// The ARN.
+    key_id: Option<String>,
     plaintext: Zeroizing<String>,
 }
 
@@ -55,6 +59,8 @@ struct Decrypted {
 
 struct AwsKms {
     key_id: String,
+    /// The ARN that an alias has resolved to.
+    arn: OnceLock<String>,
     key_spec: String,
     encryption_context: BTreeMap<String, String>,
     service: Service,
@@ -73,6 +79,7 @@ impl AwsKms {
             service: Service::new(&account.config, &account.region, &account.client)?,
             account,
             key_id: attributes.kms_key_id,
+            arn: OnceLock::new(),
             key_spec: attributes.key_spec,
             encryption_context: attributes.encryption_context,
             warnings,
@@ -117,6 +124,12 @@ impl KeyProvider for AwsKms {
         }
         let generated: DataKey = self.call("GenerateDataKey", request)?;
         provider::check_ciphertext(&generated.ciphertext_blob)?;
+        if let Some(arn) = generated
+            .key_id
+            .filter(|_| self.key_id.starts_with("alias/"))
+        {
+            self.arn.get_or_init(|| sanitize(&arn));
+        }
         let metadata = Metadata {
             ciphertext_blob: generated.ciphertext_blob,
             encryption_context: self.encryption_context.clone(),
@@ -149,6 +162,7 @@ impl KeyProvider for AwsKms {
     }
 
     fn explain(&self) -> String {
-        format!("a data key from AWS KMS, wrapped by {}", self.key_id)
+        let key = self.arn.get().unwrap_or(&self.key_id);
+        format!("a data key from AWS KMS, wrapped by {key}")
     }
 }

@@ -160,6 +160,9 @@ fn check(global: &Global, config: &Config, report: &mut Report) {
         check_methods(global, config, report);
     }
     check_team(&providers, report);
+    for advice in providers.selection_advice() {
+        report.note("key", &advice);
+    }
     if matches!(global.search, Search::States)
         && let Err(error) = check_module(global, config, report)
     {

@@ -57,7 +57,14 @@ fn decrypt(global: &Global, command: &StateDecrypt) -> anyhow::Result<()> {
         let opened = encryption.open(contents, kind)?;
         let fallback = opened.by_fallback.then_some(opened.method);
         let sealed = Sealed::Unencrypted(opened.plaintext);
-        Ok((sealed, Outcome { changed, fallback }))
+        Ok((
+            sealed,
+            Outcome {
+                changed,
+                fallback,
+                metadata: None,
+            },
+        ))
     })
 }
 
@@ -83,11 +90,7 @@ fn encrypt(global: &Global, command: &StateEncrypt) -> anyhow::Result<()> {
             }
             // Skip encrypted files, so that an interrupted command can be repeated.
             Contents::Encrypted(envelope) if destination.in_place => {
-                let outcome = Outcome {
-                    changed: false,
-                    fallback: None,
-                };
-                return Ok((Sealed::Envelope(envelope), outcome));
+                return Ok((Sealed::Envelope(envelope), Outcome::default()));
             }
             Contents::Encrypted(_) => {
                 bail!(message!(
@@ -108,7 +111,7 @@ fn encrypt(global: &Global, command: &StateEncrypt) -> anyhow::Result<()> {
         }
         let outcome = Outcome {
             changed: true,
-            fallback: None,
+            ..Outcome::default()
         };
         Ok((sealed, outcome))
     })
@@ -139,14 +142,18 @@ fn rotate(global: &Global, command: &StateRotate) -> anyhow::Result<()> {
     let result = rewrite::run(global, files, &destination, "rotated", |targets, bytes| {
         let contents = Contents::of(bytes)?;
         let (encryption, kind) = targets.of(&contents)?;
-        let was_plain = matches!(contents, Contents::Plain(..));
+        let metadata = match &contents {
+            Contents::Encrypted(envelope) => Some(envelope.metadata.clone()),
+            Contents::Plain(..) => None,
+        };
         let before = readers(&contents);
         let rotated = encryption.rotate(contents, kind)?;
         if let Sealed::Envelope(envelope) = &rotated.sealed {
             report.send(before.changes(&Readers::of_envelope(envelope)))?;
         }
         let outcome = Outcome {
-            changed: !(was_plain && matches!(rotated.sealed, Sealed::Unencrypted(_))),
+            changed: metadata.is_some() || matches!(rotated.sealed, Sealed::Envelope(_)),
+            metadata: metadata.filter(|_| !rotated.by_fallback),
             fallback: rotated.by_fallback.then_some(rotated.opened_by),
         };
         Ok((rotated.sealed, outcome))

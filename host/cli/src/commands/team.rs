@@ -356,7 +356,7 @@ fn retire(global: &Global, key: &TeamKey<'_>, command: &TeamRetire) -> anyhow::R
     let encryption = global.tofu_encryption()?;
     let mut inventory = modules::inventory(global, encryption, Migration::None)?;
     let entries = inventory.scan(&directories);
-    modules::defer_interrupts()?;
+    crate::signals::defer_interrupts()?;
     for directory in &directories {
         retirement.require_complete(directory);
     }

@@ -23,6 +23,8 @@ plan {{ method = method.aes_gcm.main }}
 """
 MODULE = """resource "terraform_data" "a" {{ input = "revision-{}" }}
 output "a" {{ value = terraform_data.a.input }}"""
+DIFFERENCE = "select different keys"
+ARN = "arn:aws:kms:eu-west-1:111122223333:key/state"
 # Only to end a run that hangs.
 TIMEOUT_SECONDS = 300
 
@@ -69,6 +71,10 @@ def openbao(attribute=""):
     return BLOCK.format(type="openbao", attributes=f'key_name = "state"\n  {attribute}')
 
 
+def aws(attribute="", key="alias/state"):
+    return BLOCK.format(type="aws_kms", attributes=f'kms_key_id = "{key}"\n  key_spec = "AES_256"\n  {attribute}')
+
+
 def with_fallback(new, old):
     """Joins two blocks. The old provider keeps its name, and the new one is `next`."""
     fallback = "state {\n method = method.aes_gcm.next\n fallback { method = method.aes_gcm.main }\n}"
@@ -81,7 +87,7 @@ class Checkout:
         self.root = Path(tempfile.mkdtemp(dir=environment["ROWS"]))
         self.module = self.root / "module"
         self.environment = dict(environment)
-        self.block = openbao() if self.source.openbao else pbkdf2(self.source.expression)
+        self.block = aws() if self.source.aws else openbao() if self.source.openbao else pbkdf2(self.source.expression)
         self.revision = 0
         # What the operator adds on keyhost's advice.
         self.options = self.exports = ""
@@ -123,6 +129,8 @@ class Checkout:
 
     def fixed_block(self, key):
         """An encryption block that selects `key` whatever the inputs are."""
+        if self.source.aws:
+            return aws(f'access_key = "{key}"\n  secret_key = "test"', ARN)
         return openbao(f'address = "{self.environment[f"URL_{key}"]}"') if self.source.openbao else pbkdf2(f'"{key}"')
 
     def configure_tofu(self):
@@ -140,6 +148,8 @@ class Checkout:
         status, output = bash(script, self.row.launcher.through == "committed", cwd=self.module, env=self.environment)
         output = re.sub(r"\x1b\[[0-9;]*m|[│╷╵]", "", output)
         self.log.append(f"$ {script}\n{output}[{status}]")
+        for warning in re.findall(rf"warning: .*{DIFFERENCE}.*\n(?:(?:  |help: ).*\n)*", output):
+            require(warning.count("\n") <= 3 and "help: " in warning, "a warning is too long, or has no advice")
         return Run(status == 0, " ".join(output.split()))
 
     def launch(self, launcher, keyhost=True):

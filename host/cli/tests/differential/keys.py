@@ -1,8 +1,8 @@
 """Checks that keyhost selects the key that OpenTofu selects, or refuses.
 
 Each row of table.py runs with OpenTofu's own key provider, and again with the same block in
-keyhost.hcl. Plain tofu then finds out which key decrypts each result. The test uses the keyhost,
-tofu, terragrunt and bao in PATH.
+keyhost.hcl. Plain tofu then finds out which key decrypts each result. environments.py adds the rows
+that OpenTofu's providers cannot run. The test uses the keyhost, tofu, terragrunt and bao in PATH.
 """
 
 import argparse
@@ -19,12 +19,11 @@ from contextlib import ExitStack
 from fnmatch import fnmatchcase
 from pathlib import Path
 
+import environments
 import servers
 import table
-from checkout import Checkout, Failure, openbao, pbkdf2, require, with_fallback
+from checkout import DIFFERENCE, Checkout, Failure, openbao, pbkdf2, require, with_fallback
 from table import METHOD, Launcher
-
-DIFFERENCE = "select different keys"
 
 
 class Trial:
@@ -106,6 +105,8 @@ class Trial:
             yield "exports", f"{found[1]}={value}"
         if found := re.search(r"set `(\w+)` in key_provider\.openbao\.main", advice):
             yield "attribute", f'{found[1]} = "{url if found[1] == "address" else key}"'
+        if "ARN" in advice:
+            yield "arn", key
         if found := re.search(r"start keyhost with the same (\w+)", advice):
             yield "exports", f"{found[1]}={url if found[1].endswith('ADDR') else key}"
         if found := re.search(r"run `[^`]* rekey [^`]*(--migrate-\w+ \w+)[^`]*` instead", advice):
@@ -126,6 +127,8 @@ class Trial:
             launcher = self.launcher
             if kind == "rekey":
                 checkout.options, launcher = text, self.everyday._replace(rekey=True)
+            elif kind == "arn":
+                checkout.configure_keyhost(checkout.fixed_block(text))
             elif kind == "attribute":
                 checkout.configure_keyhost(openbao(text))
             else:
@@ -185,6 +188,10 @@ def start(stack, directory):
         # A short run of tofu otherwise spends a quarter of its time collecting garbage.
         "GOGC": "400",
     }
+    credentials = Path(environment["HOME"], ".aws/credentials")
+    credentials.parent.mkdir()
+    credentials.write_text("".join(table.AWS_PROFILE.format(name, name) for name in table.VALUES))
+    environment |= servers.start_aws() | environments.create_identities(directory)
     backend = servers.start_backend(stack, environment, directory)
     return environment | backend | servers.start_openbao(stack, environment, table.VALUES)
 
@@ -200,7 +207,7 @@ def main():
     parser.add_argument("--jobs", type=int, default=os.cpu_count())
     parser.add_argument("--keep", action="store_true", help="keep the modules, and show the commands of every row")
     arguments = parser.parse_args()
-    rows = table.sample() if arguments.sample else table.rows()
+    rows = table.sample() + environments.sample() if arguments.sample else table.rows() + environments.rows()
     rows = [row for row in rows if any(fnmatchcase(str(row), pattern) for pattern in arguments.patterns)]
     if not rows:
         parser.error("no row matches")
@@ -213,7 +220,7 @@ def main():
     released = arguments.released and os.path.abspath(shutil.which(arguments.released))
 
     def check(row):
-        trial = Trial(row, environment)
+        trial = (Trial if isinstance(row, table.Row) else environments.Trial)(row, environment)
         try:
             return trial.released_state(released) if released else trial.new_state(), "", trial.log
         except Failure as failure:

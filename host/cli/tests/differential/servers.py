@@ -1,14 +1,18 @@
 """The loopback servers that all rows share."""
 
 import json
+import os
+import re
 import socket
 import subprocess
 import sys
 import time
+from base64 import b64decode, b64encode
 from http.client import HTTPConnection
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from threading import Thread
+from urllib.parse import parse_qsl
 
 TOKEN = "root-token-for-tests"
 HTTP_BACKEND = Path(__file__).resolve().parents[3] / "test-support/http_backend.py"
@@ -50,13 +54,13 @@ def start_backend(stack, environment, directory):
     return {"URL_BACKEND": f"http://127.0.0.1:{port}"}
 
 
-def start_proxy(port, namespace):
-    """Serves one namespace at an address of its own, as if it were a separate server."""
+def serve(respond):
+    """Starts a server in this process. `respond` takes a path, headers and a body."""
 
-    class Proxy(BaseHTTPRequestHandler):
+    class Handler(BaseHTTPRequestHandler):
         def do_PUT(self):
             body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-            status, answer = request(port, "PUT", self.path, body, namespace)
+            status, answer = respond(self.path, self.headers, body)
             self.send_response_only(status)
             self.send_header("Content-Length", str(len(answer)))
             self.send_header("Connection", "close")
@@ -65,9 +69,39 @@ def start_proxy(port, namespace):
 
         do_POST = do_PUT
 
-    server = ThreadingHTTPServer(("127.0.0.1", 0), Proxy)
+    server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
     Thread(target=server.serve_forever, daemon=True).start()
     return server.server_port
+
+
+def start_proxy(port, namespace):
+    """Serves one namespace at an address of its own, as if it were a separate server."""
+    return serve(lambda path, _, body: request(port, "PUT", path, body, namespace))
+
+
+def respond_as_aws(_, headers, body):
+    """KMS and STS. An access key starts with its account's name, and each account has one KMS key."""
+    if "X-Amz-Target" not in headers:
+        form = dict(parse_qsl(body.decode()))
+        action, account = form["Action"], form.get("RoleArn", "").rpartition("/")[2]
+        result = (
+            "<Account>111122223333</Account><Arn>arn:aws:iam::111122223333:user/test</Arn>"
+            f"<Credentials><AccessKeyId>{account}_role</AccessKeyId><SecretAccessKey>test</SecretAccessKey>"
+            "<SessionToken>test</SessionToken><Expiration>2099-01-01T00:00:00Z</Expiration></Credentials>"
+        )
+        return 200, f"<{action}Response><{action}Result>{result}</{action}Result></{action}Response>".encode()
+    account, fields = re.search("Credential=([a-z]+)", headers["Authorization"])[1], json.loads(body)
+    binding = json.dumps([account, fields.get("EncryptionContext")]).encode()
+    blob = b64decode(fields.get("CiphertextBlob", "")) or os.urandom(32) + binding
+    if blob[32:] != binding:
+        return 400, b'{"__type": "IncorrectKeyException"}'
+    return 200, b'{"Plaintext": "%s", "CiphertextBlob": "%s"}' % (b64encode(blob[:32]), b64encode(blob))
+
+
+def start_aws():
+    # OpenTofu's aws_kms ignores the general variable for STS.
+    url = f"http://127.0.0.1:{serve(respond_as_aws)}"
+    return {f"AWS_ENDPOINT_URL{service}": url for service in ("", "_IAM", "_KMS", "_STS")} | {"AWS_REGION": "eu-west-1"}
 
 
 def start_openbao(stack, environment, namespaces):

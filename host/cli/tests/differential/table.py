@@ -8,6 +8,7 @@ from itertools import cycle, product
 from typing import NamedTuple
 
 VALUES = ("prod", "default")
+AWS_PROFILE = "[{}]\naws_access_key_id = {}\naws_secret_access_key = test\n"
 
 
 class Source(NamedTuple):
@@ -25,6 +26,8 @@ class Source(NamedTuple):
     spelling: str = "VALUE"
     # If set, the provider is openbao, and this is the environment before the source changes it.
     openbao: str = ""
+    # Whether the provider is aws_kms with an alias. Each value is the name of an account and its profile.
+    aws: bool = False
     # keyhost cannot read this source, so it may refuse any value.
     unreadable: bool = False
 
@@ -51,12 +54,9 @@ SOURCES = {
     "module-default": Source(module_default("variables.tf")),
     "TF_VAR": Source(environment="TF_VAR_env=VALUE"),
     "tfvars": Source(tfvars("terraform.tfvars")),
-    "tfvars-json": Source(tfvars("terraform.tfvars.json")),
     "auto": Source(tfvars("a.auto.tfvars")),
-    "auto-json": Source(tfvars("a.auto.tfvars.json")),
     "var": Source(arguments="-var env=VALUE"),
     "var-file": Source(tfvars("a.tfvars"), arguments="-var-file=a.tfvars"),
-    "var-file-json": Source(tfvars("a.json"), arguments="-var-file a.json"),
     "pipe": Source(arguments="""-var-file=<(echo 'env = "VALUE"')""", unreadable=True),
     "TF_CLI_ARGS": Source(environment="TF_CLI_ARGS=-var=env=VALUE"),
     "TF_CLI_ARGS_cmd": Source(tfvars("a.tfvars"), "TF_CLI_ARGS_{init,plan,apply}=-var-file=a.tfvars"),
@@ -64,13 +64,28 @@ SOURCES = {
     "TF_WORKSPACE": workspace(environment="TF_WORKSPACE=VALUE"),
     "TF_DATA_DIR": workspace(files=(("data/environment", "VALUE"),), environment="TF_DATA_DIR=data"),
     "BAO_ADDR": Source(environment="BAO_ADDR=$URL_VALUE", openbao="BAO_ADDR=$URL_default"),
-    "VAULT_ADDR": Source(environment="VAULT_ADDR=$URL_VALUE", openbao="VAULT_ADDR=$URL_default"),
     "BAO_NAMESPACE": Source(environment="BAO_NAMESPACE=VALUE", openbao="BAO_ADDR=$URL BAO_NAMESPACE=default"),
-    "VAULT_NAMESPACE": Source(environment="VAULT_NAMESPACE=VALUE", openbao="BAO_ADDR=$URL VAULT_NAMESPACE=default"),
+    "AWS-role": Source(environment="AWS_ACCESS_KEY_ID=VALUE_role AWS_SECRET_ACCESS_KEY=test", aws=True),
+    "AWS_DEFAULT_PROFILE": Source(environment="AWS_DEFAULT_PROFILE=VALUE", aws=True),
 }
+VAULT_NAMESPACE = Source(environment="VAULT_NAMESPACE=VALUE", openbao="BAO_ADDR=$URL VAULT_NAMESPACE=default")
 
 # Several sources at once, and less common forms. These run directly and from a script.
 VARIANTS = {
+    "tfvars-json": Source(tfvars("terraform.tfvars.json")),
+    "auto-json": Source(tfvars("a.auto.tfvars.json")),
+    "var-file-json": Source(tfvars("a.json"), arguments="-var-file a.json"),
+    "VAULT_ADDR": Source(environment="VAULT_ADDR=$URL_VALUE", openbao="VAULT_ADDR=$URL_default"),
+    "VAULT_NAMESPACE": VAULT_NAMESPACE,
+    "AWS_PROFILE": Source(environment="AWS_PROFILE=VALUE", aws=True),
+    "AWS_ACCESS_KEY": Source(environment="AWS_ACCESS_KEY=VALUE AWS_SECRET_KEY=test", aws=True),
+    "AWS-empty": Source(environment="AWS_PROFILE= AWS_REGION= AWS_DEFAULT_REGION=eu-west-1", aws=True),
+    "AWS-web-identity": Source(
+        (("jwt", "test"),), "AWS_WEB_IDENTITY_TOKEN_FILE=jwt AWS_ROLE_ARN=arn:aws:iam::111122223333:role/VALUE", aws=True
+    ),
+    "AWS-home": Source(
+        (("home/.aws/credentials", AWS_PROFILE.format("default", "VALUE")),), "HOME=$PWD/home", aws=True
+    ),
     "module-default+TF_VAR": Source(module_default("variables.tf"), "TF_VAR_env=OTHER"),
     "TF_VAR+tfvars": Source(tfvars("terraform.tfvars"), "TF_VAR_env=OTHER"),
     "tfvars+tfvars-json": Source(tfvars("terraform.tfvars", "OTHER") + tfvars("terraform.tfvars.json")),
@@ -85,7 +100,7 @@ VARIANTS = {
     "BAO_ADDR+VAULT": Source(
         environment="BAO_ADDR=$URL_VALUE VAULT_ADDR=$URL_OTHER", openbao="VAULT_ADDR=$URL_default"
     ),
-    "BAO_NAMESPACE+VAULT": SOURCES["VAULT_NAMESPACE"]._replace(environment="BAO_NAMESPACE=VALUE VAULT_NAMESPACE=OTHER"),
+    "BAO_NAMESPACE+VAULT": VAULT_NAMESPACE._replace(environment="BAO_NAMESPACE=VALUE VAULT_NAMESPACE=OTHER"),
     "BAO_AGENT_ADDR": Source(environment="BAO_AGENT_ADDR=$URL_VALUE", openbao="BAO_ADDR=$URL_default"),
     "override-file": Source(module_default("variables_override.tf")),
     "tofu-file": Source(module_default("variables.tofu")),
@@ -188,6 +203,7 @@ PARTS = (
     (VARIANTS, ("direct", "script"), "local"),
     (TERRAGRUNT, ("terragrunt",), "local"),
     (("module-default", "tfvars", "var-file", "var", "TF_VAR", "TF_WORKSPACE", "BAO_NAMESPACE"), REKEY, "local"),
+    (("AWS_DEFAULT_PROFILE",), REKEY, "local"),
     (("var-file", "BAO_NAMESPACE"), LAUNCHERS | REKEY, "http"),
 )
 
@@ -204,15 +220,12 @@ def sample():
     """Has each of the main sources with a conflicting value, every launcher, and some values that agree."""
     others = (
         "inputs/terragrunt/local/prod",
-        "tfvars/rekey-from-unencrypted/local/prod",
         "tfvars/rekey-from-method/local/default",
         "var-file/rekey-to-method/local/prod",
         "BAO_NAMESPACE/script/http/prod",
         "var-file/committed/http/default",
-        "TF_VAR+tfvars/script/local/default",
-        "auto+var/direct/local/default",
+        "AWS-role/script/local/default",
         "TF_CLI_ARGS+cmd/direct/local/default",
-        "BAO_NAMESPACE+VAULT/script/local/default",
         "map-TF_VAR/script/local/default",
         "sensitive/direct/local/prod",
         "unused-variable/direct/local/prod",

@@ -2,8 +2,9 @@
 //! secret changes, the data encrypted with its key can no longer be decrypted.
 
 use std::collections::BTreeSet;
+use std::env;
 use std::ffi::OsString;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::secret::Secret;
@@ -139,8 +140,37 @@ impl Config {
         environment: Option<&str>,
         options: &[(&str, &str)],
     ) -> Option<Origin> {
+        let (origin, differs) = self.tofu_origin(name, module, environment, options)?;
+        differs.then_some(origin)
+    }
+
+    /// Like [`Config::conflicting_origin`], but returns any origin, and whether it conflicts.
+    #[doc(hidden)]
+    pub fn tofu_origin(
+        &self,
+        name: &str,
+        module: Option<&Path>,
+        environment: Option<&str>,
+        options: &[(&str, &str)],
+    ) -> Option<(Origin, bool)> {
         let own = self.scope.variable(name)?;
-        origin::conflicting(own, name, module, environment, options)
+        Some(origin::of_tofu(own, name, module, environment, options))
+    }
+
+    /// Whether the variable `name` has a `default`.
+    #[doc(hidden)]
+    pub fn has_default(&self, name: &str) -> bool {
+        (self.scope.variable(name)).is_some_and(|variable| variable.default.is_some())
+    }
+
+    /// Whether the configuration uses `path.cwd`, which is its own directory and not `module`.
+    #[doc(hidden)]
+    pub fn has_other_cwd(&self, module: &Path) -> bool {
+        let is_other = |own: PathBuf| {
+            let cwd = self.context().working_directory.clone();
+            own != module && cwd.or_else(|| env::current_dir().ok()) == Some(own)
+        };
+        self.uses_cwd && self.directory.join(".").canonicalize().is_ok_and(is_other)
     }
 
     /// Whether the configuration declares the variable `name`.
@@ -184,12 +214,19 @@ impl Config {
     /// Whether the `var_files` of the backend location set a variable of the configuration.
     #[doc(hidden)]
     pub fn depends_on_location(&self) -> bool {
-        let (context, files) = (self.context(), &self.context().state_files);
-        let mut names = files
-            .iter()
-            .flat_map(|it| context.variables_in(it))
-            .flatten();
-        names.any(|name| self.has_variable(&name))
+        self.location_variables()
+            .any(|name| self.has_variable(&name))
+    }
+
+    /// Whether those `var_files` set the variable `name`.
+    #[doc(hidden)]
+    pub fn is_set_by_location(&self, name: &str) -> bool {
+        self.location_variables().any(|other| other == name)
+    }
+
+    fn location_variables(&self) -> impl Iterator<Item = String> {
+        let files = self.context().state_files.iter();
+        (files.flat_map(|path| self.context().variables_in(path))).flatten()
     }
 
     /// The variables that the `recovery` block depends on. `None` if it may depend on the workspace.
@@ -270,12 +307,13 @@ impl Config {
     }
 
     /// The variables on which the selected attributes of a block depend, and those of the methods
-    /// that use its keys.
+    /// that use its keys and of the `recovery` block.
     pub fn variables_of(&self, address: &Address, is_selected: impl Fn(&str) -> bool) -> Vec<&str> {
         let users = self.users_of(address);
         let methods = users.iter().filter_map(|name| self.encryption.get(name));
         let own = self.attributes(address).filter(|it| is_selected(&it.name));
-        let all = Vec::from_iter(own.chain(methods.flat_map(|(it, _)| &it.body.attributes)));
+        let others = methods.map(|(block, _)| block).chain(&self.recovery);
+        let all = Vec::from_iter(own.chain(others.flat_map(|block| &block.body.attributes)));
         let is_used =
             |name: &&str| (all.iter()).any(|it| self.evaluator().has_variable(&it.value, name));
         self.scope.variable_names().filter(is_used).collect()

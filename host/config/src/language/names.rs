@@ -343,6 +343,8 @@ pub(crate) struct Uses {
     pub(crate) locals: BTreeSet<String>,
     /// Whether the expression refers to `terraform` or `tofu`, and so may use the workspace.
     pub(crate) workspace: bool,
+    /// Whether the expression refers to `path.cwd`.
+    pub(crate) cwd: bool,
     /// Whether the expression calls `sensitive(…)`.
     pub(super) calls_sensitive: bool,
     /// Whether the arguments of `nonsensitive(…)` are skipped.
@@ -399,6 +401,7 @@ impl Visit for Uses {
                 }
                 return;
             }
+            (Some("path"), Some("cwd")) => self.cwd = true,
             (Some("local"), Some(name)) => {
                 self.locals.insert(name.to_owned());
             }

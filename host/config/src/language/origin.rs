@@ -47,14 +47,14 @@ impl fmt::Display for Origin {
     }
 }
 
-/// Where `tofu` gets a variable from, unless its value is known to be that of `own`.
-pub(crate) fn conflicting(
+/// Where `tofu` gets a variable from, and whether its value may differ from that of `own`.
+pub(crate) fn of_tofu(
     own: &Variable,
     name: &str,
     module: Option<&Path>,
     environment: Option<&str>,
     options: &[(&str, &str)],
-) -> Option<Origin> {
+) -> (Origin, bool) {
     let mut theirs = Variable {
         value: own.default.clone(),
         origin: Origin::Default,
@@ -63,10 +63,14 @@ pub(crate) fn conflicting(
     };
     match assign(&mut theirs, name, module, environment, options) {
         // Without any value, `tofu` prompts for one, and the answer cannot be seen.
-        Ok(()) => (theirs.value.is_some() && theirs.value != own.value).then_some(theirs.origin),
-        Err(origin) => Some(Origin::Unknown(format!(
-            "{origin}, which keyhost cannot read"
-        ))),
+        Ok(()) => (
+            theirs.origin,
+            theirs.value.is_some() && theirs.value != own.value,
+        ),
+        Err(origin) => (
+            Origin::Unknown(format!("{origin}, which keyhost cannot read")),
+            true,
+        ),
     }
 }
 

@@ -31,7 +31,7 @@ pub(crate) struct Variable {
     pub(super) kind: Option<Type>,
     pub(crate) value: Option<Value>,
     pub(crate) origin: Origin,
-    pub(super) default: Option<Value>,
+    pub(crate) default: Option<Value>,
     /// Whether a null value overrides the default.
     pub(super) is_nullable: bool,
     /// The source that is read on first reference, unless an input set the value. The span is for
@@ -240,9 +240,6 @@ fn decode_declaration(
 ) -> Result<Variable, ConfigError> {
     let source = secret_source(evaluator, directory, block)?;
     let nullable = block.body.attribute("nullable");
-    let marks = ["sensitive", "ephemeral"].map(|mark| block.body.attribute(mark));
-    let mut marks = marks.into_iter().flatten();
-    let is_marked = marks.any(|mark| mark.value.expression.as_bool() != Some(false));
     Ok(Variable {
         kind: None,
         is_nullable: nullable.is_none_or(|it| it.value.expression.as_bool() != Some(false)),
@@ -252,7 +249,7 @@ fn decode_declaration(
             None => Origin::Default,
         },
         default: None,
-        is_sensitive: is_marked || source.is_some(),
+        is_sensitive: is_marked(block) || source.is_some(),
         depends_on_workspace: (block.body.attributes.iter())
             .any(|it| Uses::of(&it.value.expression).workspace),
         source,
@@ -260,6 +257,12 @@ fn decode_declaration(
         is_in_module,
         fault: None,
     })
+}
+
+/// Whether a `variable` block is `sensitive` or `ephemeral`.
+pub(crate) fn is_marked(block: &Block) -> bool {
+    let marks = ["sensitive", "ephemeral"].map(|mark| block.body.attribute(mark));
+    (marks.iter().flatten()).any(|mark| mark.value.expression.as_bool() != Some(false))
 }
 
 fn decode_type_and_default(

@@ -1,4 +1,4 @@
-//! The values of a module's variables, for a `tofu` that keyhost starts.
+//! A module's variables: which blocks use them, and their values for a `tofu` that keyhost starts.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -7,13 +7,93 @@ use serde_json::{Map, Value};
 
 use crate::blocks::assemble;
 use crate::language::names::{Symbols, locals};
-use crate::language::variable::variables;
+use crate::language::variable::{is_marked, variables};
+use crate::load;
 use crate::load::context::Context;
 use crate::load::inputs::Inputs;
 use crate::load::module::ModuleFiles;
 use crate::load::source_map::Sources;
-use crate::parse::document::Body;
+use crate::parse::document::{Block, Body};
+use crate::parse::layout::MODULE_FILE;
+use crate::parse::scanner;
+use crate::parse::syntax::Syntax;
 use crate::source::ConfigError;
+
+/// Whether a module declares a variable, or may do so in a file that keyhost cannot read.
+pub fn declares(directory: &Path, name: &str) -> bool {
+    let search = || {
+        let files = ModuleFiles::list(directory)?;
+        for path in &files.primary {
+            let source = load::read::read(path)?;
+            if source.text().contains("variable") && source.text().contains(name) {
+                let body = Syntax::of(path).parse(&source, &MODULE_FILE)?;
+                if body.blocks("variable").any(|block| block.labels == [name]) {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok::<_, ConfigError>(false)
+    };
+    search().unwrap_or(true)
+}
+
+/// The variables that a module uses in some top-level blocks, directly or through local values.
+/// `counts` takes the type of a block, and whether the variable is marked as secret. Returns `None`
+/// if the module's files are invalid.
+pub fn used_variables(
+    directory: &Path,
+    counts: impl Fn(&str, bool) -> bool,
+) -> Option<BTreeSet<String>> {
+    let (sources, body) = read(directory, &Context::default()).ok()?;
+    let symbols = Symbols {
+        locals: locals(&sources, &body).ok()?,
+        ..Symbols::default()
+    };
+    let (files, mut references) = (ModuleFiles::list(directory).ok()?, BTreeSet::new());
+    for path in files.primary.iter().chain(&files.overrides) {
+        // Only the text is searched, because keyhost cannot parse every expression of a resource.
+        for (kind, text) in top_level_blocks(path)? {
+            let words = text.split(|next: char| !next.is_alphanumeric() && !"_-".contains(next));
+            for pair in Vec::from_iter(words.filter(|word| !word.is_empty())).windows(2) {
+                if let [root @ ("local" | "var"), name] = *pair {
+                    references.insert([kind.as_str(), root, name].map(str::to_owned));
+                }
+            }
+        }
+    }
+    let is_used = |variable: &&Block| {
+        let (own, is_secret) = (variable.labels.concat(), is_marked(variable));
+        let mut counted = references
+            .iter()
+            .filter(|[kind, ..]| counts(kind, is_secret));
+        counted.any(|[_, root, name]| match symbols.locals.get(name) {
+            Some(local) if root == "local" => symbols.has_variable(&local.expression, &own),
+            _ => root == "var" && *name == own,
+        })
+    };
+    let used = body.blocks("variable").filter(is_used);
+    Some(used.map(|block| block.labels.concat()).collect())
+}
+
+/// The type and the text of each block in a file, without comments.
+fn top_level_blocks(path: &Path) -> Option<Vec<(String, String)>> {
+    let source = load::read::read(path).ok()?;
+    if Syntax::of(path) == Syntax::Json {
+        let blocks = serde_json::from_str::<Map<_, _>>(source.text())
+            .ok()?
+            .into_iter();
+        return Some(
+            blocks
+                .map(|(kind, body)| (kind, body.to_string()))
+                .collect(),
+        );
+    }
+    let scanner::Scanned { items, plain } = scanner::scan(source.text().as_bytes())?;
+    let text = |range| String::from_utf8_lossy(&plain[range]).into_owned();
+    let ends = items.iter().skip(1).map(|next| next.name.start);
+    let blocks = items.iter().zip(ends.chain([plain.len()]));
+    Some((blocks.map(|(item, end)| (text(item.name.clone()), text(item.end..end)))).collect())
+}
 
 /// The variables that a module's own `encryption` block depends on.
 ///

@@ -121,7 +121,7 @@ impl User {
     }
 
     /// Records a warning, and returns whether it has yet to be shown.
-    pub(super) fn is_new_warning(&self, id: String) -> bool {
+    pub(crate) fn is_new_warning(&self, id: String) -> bool {
         lock(&self.warned).insert(id)
     }
 }

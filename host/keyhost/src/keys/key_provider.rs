@@ -448,7 +448,7 @@ impl<'a> KeyProviders<'a> {
         self.finish(self.evaluate_stored(&self.chain(address)?, stored, Strength::Any)?)
     }
 
-    fn shared_provider_key(
+    pub(crate) fn shared_provider_key(
         &self,
         address: &Address,
         stored: &StoredMetadata,

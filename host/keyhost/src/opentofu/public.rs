@@ -40,6 +40,8 @@ pub mod tofu {
     pub use crate::opentofu::runner::error::TofuError;
     pub use crate::opentofu::runner::module::Module;
     #[doc(hidden)]
+    pub use crate::opentofu::runner::scratch::clean_up_before;
+    #[doc(hidden)]
     pub use crate::opentofu::safeguards::{bypass, terraform};
     pub use crate::opentofu::safeguards::{diagnosis, guard};
     pub use crate::opentofu::status::{Status, TeamStatus};

@@ -29,6 +29,7 @@ use keyhost_secrets::message::{Message, message};
 
 use super::agent::Session;
 use super::agent::journal::Watch;
+use super::agent::readers::access_changes;
 use super::encryption::{Access, Encryption};
 use super::git;
 use super::paths::shown;
@@ -36,6 +37,7 @@ use super::runner::error::TofuError;
 use super::runner::messages::NO_MATCH;
 use super::runner::module::Module;
 use super::server::checks::check_own_block;
+use super::server::same_key::{warn_about_inputs, warn_about_workspaces};
 use crate::error::{Error, Result, failure};
 use crate::keys::decision::{Circumstances, Key, decide};
 use crate::keys::key_provider::KeyProviders;
@@ -133,6 +135,7 @@ impl Module<'_> {
             return Ok(None);
         };
         module.require_encryption(workspace, &goal)?;
+        self.compare_keys(workspace, &goal, &snapshot)?;
         module.write(workspace, &goal, &snapshot, lock_timeout)?;
         (module.read_back(workspace, &goal, lock_timeout)).map_err(RekeyError::unreadable_copy)?;
         copy.check_in_source(&self.verifying(&goal))?;
@@ -152,6 +155,7 @@ impl Module<'_> {
         };
         let (goal, before) = (goal?, Before::of(&snapshot));
         self.require_encryption(workspace, &goal)?;
+        self.compare_keys(workspace, &goal, &snapshot)?;
         let mut attempts = 1;
         loop {
             let spare = match &goal {
@@ -200,7 +204,21 @@ impl Module<'_> {
         let Some(snapshot) = take_snapshot(self, workspace, self.lock_timeout)? else {
             return Ok(None);
         };
-        (self.result(workspace, &self.goal(workspace)?, Before::of(&snapshot))).map(Some)
+        let goal = self.goal(workspace)?;
+        let changes_key = self.compare_keys(workspace, &goal, &snapshot)?;
+        warn_about_inputs(self, self.session(workspace)?.providers(), changes_key);
+        (self.result(workspace, &goal, Before::of(&snapshot))).map(Some)
+    }
+
+    /// Whether the state gets a first or another key from keyhost, which may call for a warning.
+    fn compare_keys(&self, workspace: &str, goal: &Goal, snapshot: &Snapshot) -> Result<bool> {
+        let changes_key = match (goal, &snapshot.own_metadata) {
+            (Goal::Key(new), Some(old)) => !access_changes(old, &new.metadata).is_empty(),
+            _ => matches!(goal, Goal::Key(_)),
+        };
+        let session = self.session(workspace)?;
+        warn_about_workspaces(self, session.providers(), workspace, changes_key);
+        Ok(changes_key)
     }
 
     /// Fails if the backend is known not to lock. Call it before [`Module::rekey`], which

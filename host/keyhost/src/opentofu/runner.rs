@@ -1,5 +1,6 @@
 //! Runs `tofu` and Terragrunt for commands such as `status` and `rekey`.
 
+pub(super) mod alias;
 pub(crate) mod error;
 pub(super) mod messages;
 pub(super) mod module;

@@ -5,6 +5,7 @@ pub(super) mod decrypt;
 pub(super) mod same_key;
 
 mod callback;
+mod doubts;
 mod provide;
 mod request;
 mod terminal;

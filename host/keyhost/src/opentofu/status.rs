@@ -99,7 +99,7 @@ impl Module<'_> {
         let session = self.runner.agent().session(&unit.loaded);
         let mut status = self.compare(workspace, &session)?;
         let providers = session.providers();
-        warn_about_inputs(self, providers);
+        warn_about_inputs(self, providers, false);
         let address = providers.decide(&TargetName::State)?.team;
         // The secret may have been unlocked for another environment, earlier in this command.
         if let (Some(team), Some(_)) = (&address, &status.team)

@@ -24,6 +24,8 @@ use crate::files::read_credential;
 use crate::provider::{Error, Result, Settings};
 use crate::remote::{exposed, variable};
 
+const DEFAULT_PROFILE: &str = "default";
+
 /// How long credentials are cached at most.
 const CACHE_LIFETIME: Duration = Duration::from_secs(600);
 
@@ -45,16 +47,49 @@ impl Account {
         attributes: &Attributes,
         files: EnvConfigFiles,
     ) -> Result<Self> {
-        let client = block_on(client(settings, attributes, &files))??;
+        // The SDK would take an empty variable for a name.
+        let profile = attributes
+            .profile
+            .clone()
+            .or_else(|| variable("AWS_PROFILE"));
+        let profile = profile.unwrap_or_else(|| DEFAULT_PROFILE.to_owned());
+        // A load error is ignored here. The credential provider reports a malformed file if it needs
+        // that file.
+        let selected = Some(profile.clone().into());
+        let profiles = block_on(aws_config::profile::load(
+            &Fs::real(),
+            &Env::real(),
+            &files,
+            selected,
+        ))?
+        .ok();
+        let setting = |name| Some(profiles.as_ref()?.get(name)?.to_owned());
+        let (own, web_identity) = (static_credentials(settings)?, Role::web_identity(settings)?);
+        let has_identity =
+            own.is_some() || web_identity.is_some() || variable("AWS_ACCESS_KEY_ID").is_some();
+        // The SDK would go on to the machine's role, which may be in another account.
+        if !has_identity
+            && profile != DEFAULT_PROFILE
+            && (profiles.as_ref()).is_some_and(|all| all.get_profile(&profile).is_none())
+        {
+            let message = message!(
+                "the AWS profile \"{}\" does not exist",
+                shown_text::sanitize(&profile),
+                help = "correct the attribute profile, or AWS_PROFILE"
+            );
+            return Err(Error::Configuration(message.to_string()));
+        }
+        let client = client(settings, attributes, setting("ca_bundle"))?;
         let mut loader = aws_config::defaults(BehaviorVersion::latest())
             .http_client(transport::shared(&client))
             .retry_config(RetryConfig::standard().with_max_attempts(attributes.max_attempts()))
+            .profile_name(profile)
             .profile_files(files.clone());
-        if let Some(region) = attributes.region.clone() {
+        let region = (attributes.region.clone())
+            .or_else(|| variable("AWS_REGION"))
+            .or_else(|| variable("AWS_DEFAULT_REGION"));
+        if let Some(region) = region.or_else(|| setting("region")) {
             loader = loader.region(Region::new(region));
-        }
-        if let Some(profile) = &attributes.profile {
-            loader = loader.profile_name(profile);
         }
         if attributes.use_fips_endpoint {
             loader = loader.use_fips(true);
@@ -72,7 +107,7 @@ impl Account {
         })?;
         let name = region.to_string();
         // As in OpenTofu, the block takes precedence over the environment.
-        let provider = match (static_credentials(settings)?, &attributes.profile) {
+        let provider = match (own, &attributes.profile) {
             (Some(credentials), _) => Some(SharedCredentialsProvider::new(credentials)),
             (None, Some(profile)) => {
                 let base = ProviderConfig::without_region()
@@ -94,7 +129,7 @@ impl Account {
             client,
             roles: Roles {
                 region: attributes.sts_region.clone(),
-                web_identity: Role::web_identity(settings)?,
+                web_identity,
                 role: Role::assumed(settings)?,
             },
             cached: Mutex::default(),
@@ -155,20 +190,16 @@ fn static_credentials(settings: &Settings) -> Result<Option<Credentials>> {
     }
 }
 
-async fn client(
+fn client(
     settings: &Settings,
     attributes: &Attributes,
-    files: &EnvConfigFiles,
+    profile_bundle: Option<String>,
 ) -> Result<Client> {
-    let profile = attributes.profile.clone().map(Into::into);
-    // A load error is ignored here. The credential provider reports a malformed file if it needs
-    // that file.
-    let profiles = aws_config::profile::load(&Fs::real(), &Env::real(), files, profile).await;
     let bundle = attributes
         .custom_ca_bundle
         .clone()
         .or_else(|| variable("AWS_CA_BUNDLE"))
-        .or_else(|| profiles.ok()?.get("ca_bundle").map(str::to_owned))
+        .or(profile_bundle)
         .filter(|path| !path.is_empty());
     let mut tls = Tls::default();
     tls.ca_certificates = bundle

@@ -76,6 +76,9 @@ impl Setup {
         }
         guard::refuse_terraform(&invocation, &command.command[0])?;
         let module = invocation.session(&agent)?;
+        if invocation.mode != Mode::Stateless {
+            advice::add_guesses(invocation.guessed_variables(&module));
+        }
         if let Migration::From(method) | Migration::To(method) = &mut migration
             && let OtherMethod::Module(address) = &*method
             && invocation.is_tofu()

@@ -8,37 +8,15 @@ use std::sync::mpsc::Sender;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
-use anyhow::Context;
 use keyhost_secrets::process_group;
 use rustix::process::{Pid, Signal, kill_process};
-use signal_hook::consts::{SIGALRM, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2};
-use signal_hook::iterator::Signals;
 
 use super::Event;
 use crate::background;
-
-const FORWARDED: [i32; 7] = [SIGALRM, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2];
+use crate::signals::{FATAL, intercept};
 
 /// How long to wait for a sender that signals keyhost before the rest of its group.
 const DELIVERY_TIMEOUT: Duration = Duration::from_millis(200);
-
-/// Intercepts the [`FORWARDED`] signals, replacing their default actions. A signal that is already
-/// ignored is left alone, so that the command also ignores it, as `nohup` requires.
-fn intercept() -> anyhow::Result<Signals> {
-    let handled = FORWARDED.into_iter().filter(|signal| !is_ignored(*signal));
-    Signals::new(handled).context("failed to install signal handlers")
-}
-
-#[allow(unsafe_code)]
-fn is_ignored(signal: i32) -> bool {
-    // SAFETY: all zeroes is a valid `sigaction`. With a null pointer as the new action, the call
-    // only writes the current action into `action`.
-    unsafe {
-        let mut action: libc::sigaction = std::mem::zeroed();
-        libc::sigaction(signal, std::ptr::null(), &raw mut action) == 0
-            && action.sa_sigaction == libc::SIG_IGN
-    }
-}
 
 /// Sends each intercepted signal to `events`.
 pub(super) fn listen(events: Sender<Event>) -> anyhow::Result<()> {
@@ -159,7 +137,7 @@ pub(crate) fn run_signal_probe(socket: Option<PathBuf>) -> anyhow::Result<()> {
 /// Blocks the forwarded signals before the program starts, so that none can terminate it.
 #[allow(unsafe_code)]
 fn block_signals(command: &mut Command) {
-    let set = set_of(&FORWARDED);
+    let set = set_of(&FATAL);
     // SAFETY: `sigprocmask` is async-signal-safe, and only reads `set`.
     unsafe {
         command.pre_exec(move || {

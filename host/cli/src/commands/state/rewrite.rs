@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 use keyhost::file::LockedFile;
+use keyhost::key_provider::metadata::StoredMetadata;
 use keyhost::state::Sealed;
 use keyhost::unit::StatePaths;
 use keyhost_secrets::message::message;
@@ -19,11 +20,14 @@ use crate::files::{self, Access};
 use crate::stderr;
 
 /// The result of transforming a file.
+#[derive(Default)]
 pub(super) struct Outcome {
     /// Whether the contents changed.
     pub(super) changed: bool,
     /// The fallback method that decrypted the file, if any.
     pub(super) fallback: Option<String>,
+    /// The earlier metadata, if one method decrypted the file and encrypted it again.
+    pub(super) metadata: Option<StoredMetadata>,
 }
 
 /// Applies `change` to every file. Nothing is written for a file that fails. `verb` is the past
@@ -60,8 +64,9 @@ pub(super) fn run(
             };
             if let (Some(states), Some(file)) = (&states, written) {
                 states.check_write(file, &config, &global.workspace())?;
-                if let (Sealed::Envelope(_), Some(module)) = (&sealed, states.module_of(file)) {
-                    targets.providers.check_inputs_in(module)?;
+                if let (Sealed::Envelope(new), Some(module)) = (&sealed, states.module_of(file)) {
+                    let metadata = outcome.metadata.as_ref().zip(Some(&new.metadata));
+                    targets.providers.check_rotation_in(module, metadata)?;
                 }
             }
             if outcome.changed

@@ -2,10 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use keyhost_config::Config;
 use keyhost_config::reference::Address;
+use keyhost_config::target::TargetName;
+use keyhost_secrets::message::{Message, message};
 use serde_json::Value;
 
 use super::KeyProviders;
+use super::metadata::Purpose;
 
 /// A server, namespace or account that a provider takes from the environment.
 pub(crate) struct Setting {
@@ -37,52 +41,19 @@ const OPENBAO: &[Setting] = &[
     BAO_NAMESPACE,
 ];
 
-const AWS_IDENTITY: &[&str] = &[
-    "access_key",
-    "assume_role",
-    "assume_role_with_web_identity",
-    "profile",
-];
+/// All that the environment adds to an alias of AWS KMS if the block has its own identity.
+pub(crate) const AWS_REGION: Setting = Setting {
+    variables: &["AWS_REGION", "AWS_DEFAULT_REGION", "AWS_PROFILE"],
+    attributes: &["region"],
+    advice: "`region`",
+};
 
-/// What an alias of AWS KMS is relative to.
-const AWS_ALIAS: &[Setting] = &[
-    aws(&["AWS_ENDPOINT_URL_KMS", "AWS_ENDPOINT_URL"], &[]),
-    aws(&["AWS_PROFILE", "AWS_DEFAULT_PROFILE"], AWS_IDENTITY),
-    aws(
-        &["AWS_REGION", "AWS_DEFAULT_REGION", "AWS_PROFILE"],
-        &["region"],
-    ),
-    aws(&["AWS_ACCESS_KEY_ID"], AWS_IDENTITY),
-    aws(&["AWS_ROLE_ARN"], AWS_IDENTITY),
-    aws(
-        &[
-            "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI",
-            "AWS_CONTAINER_CREDENTIALS_FULL_URI",
-        ],
-        AWS_IDENTITY,
-    ),
-    aws(&["AWS_CONFIG_FILE"], &["shared_config_files"]),
-    aws(&["AWS_SHARED_CONFIG_FILE"], &["shared_config_files"]),
-    aws(
-        &["AWS_SHARED_CREDENTIALS_FILE"],
-        &["shared_credentials_files"],
-    ),
-];
+/// The attributes of `aws_kms` that fix the account.
+const AWS_ACCOUNT: [&str; 3] = ["access_key", "assume_role", "assume_role_with_web_identity"];
 
-const fn aws(variables: &'static [&'static str], attributes: &'static [&'static str]) -> Setting {
-    Setting {
-        variables,
-        attributes,
-        advice: "`kms_key_id` to the key's ARN",
-    }
-}
-
-/// Whether an environment variable belongs to any provider's [`Setting`].
+/// Whether an environment variable may select any provider's key.
 pub(crate) fn is_setting(name: &str) -> bool {
-    OPENBAO
-        .iter()
-        .chain(AWS_ALIAS)
-        .any(|it| it.variables.contains(&name))
+    name.starts_with("AWS_") || OPENBAO.iter().any(|it| it.variables.contains(&name))
 }
 
 /// The inputs that select some keys.
@@ -90,6 +61,8 @@ pub(crate) fn is_setting(name: &str) -> bool {
 pub(crate) struct Selection<'a> {
     pub(crate) variables: BTreeSet<&'a str>,
     pub(crate) settings: Vec<(Address, &'static Setting)>,
+    /// The `aws_kms` blocks whose key is an alias in the account that the environment selects.
+    pub(crate) aliases: Vec<Address>,
 }
 
 /// The inputs of these providers, and of those that they take keys from. A team key does not
@@ -98,7 +71,17 @@ pub(crate) fn of<'a>(providers: &KeyProviders<'a>, addresses: &[Address]) -> Sel
     let (config, mut selection) = (providers.config, Selection::default());
     let chains = addresses.iter().flat_map(|it| config.providers_behind(it));
     for address in BTreeSet::from_iter(chains) {
-        let (attributes, settings) = selectors(providers, &address);
+        let (attributes, mut settings) = selectors(providers, &address);
+        if is_alias(providers, &address) {
+            if AWS_ACCOUNT
+                .iter()
+                .any(|name| sets(providers, &address, name))
+            {
+                settings = &[AWS_REGION];
+            } else {
+                selection.aliases.push(address.clone());
+            }
+        }
         let selects = |name: &str| attributes.is_empty() || attributes.contains(&name);
         (selection.variables).extend(config.variables_of(&address, selects));
         let is_replaced =
@@ -130,25 +113,73 @@ fn selectors(
     address: &Address,
 ) -> (&'static [&'static str], &'static [Setting]) {
     let component = providers.config.component(address);
-    let is_alias = |id: Value| id.as_str().is_some_and(|id| id.starts_with("alias/"));
     match address.kind() {
         _ if component.is_ok_and(|it| it.official.is_none()) => (&[], &[]),
         "age" => (&["recipients", "recipients_file"], &[]),
-        "aws_kms" if plain_value(providers, address, "kms_key_id").is_some_and(is_alias) => {
-            (&[], AWS_ALIAS)
-        }
-        "aws_kms" => (&["kms_key_id", "encryption_context"], &[]),
+        "aws_kms" if !is_alias(providers, address) => (&["kms_key_id", "encryption_context"], &[]),
         "azure_vault" => (&["vault_uri", "vault_key_name"], &[]),
         "gcp_kms" => (
             &["kms_encryption_key", "additional_authenticated_data"],
             &[],
         ),
         "openbao" => (
-            &["address", "namespace", "transit_engine_path", "key_name"],
+            &[
+                "address",
+                "namespace",
+                "transit_engine_path",
+                "key_name",
+                "associated_data",
+            ],
             OPENBAO,
         ),
         "team" => (&["file"], &[]),
         _ => (&[], &[]),
+    }
+}
+
+fn is_alias(providers: &KeyProviders<'_>, address: &Address) -> bool {
+    let is_alias = |id: Value| id.as_str().is_some_and(|id| id.starts_with("alias/"));
+    address.kind() == "aws_kms"
+        && providers.blocks.registered(address).is_some()
+        && plain_value(providers, address, "kms_key_id").is_some_and(is_alias)
+}
+
+/// Whether a variable is marked as secret, or has a `command` or `file`.
+pub(crate) fn is_secret(config: &Config, name: &str) -> bool {
+    config.sensitive_variables().any(|other| other == name)
+        || config.variable_source(name).is_some()
+}
+
+/// The provider that encrypts a target.
+pub(crate) fn writer(providers: &KeyProviders<'_>, target: &TargetName) -> Option<Address> {
+    let decision = providers.decide(target).ok()?;
+    decision.writer().own_provider().cloned()
+}
+
+impl KeyProviders<'_> {
+    /// Advice against the inputs through which a state can get another environment's key.
+    #[doc(hidden)]
+    pub fn selection_advice(&self) -> Vec<Message> {
+        let selection = of(self, writer(self, &TargetName::State).as_slice());
+        let names = selection.variables.into_iter();
+        let names =
+            names.filter(|name| self.config.has_default(name) && !is_secret(self.config, name));
+        let defaults = names.map(|name| {
+            message!(
+                "var.{name} selects the key, and its default applies whenever a command omits it",
+                help = "remove the default, or give each environment its key by directory or by `terraform.workspace`"
+            )
+        });
+        let aliases = selection.aliases.iter().filter_map(|address| {
+            // The provider learns the ARN when it creates a key.
+            self.new_key(address).ok()?;
+            Some(message!(
+                "{address} gets {}",
+                self.explain(address, &Purpose::Encrypt).ok()?.0,
+                help = "set `kms_key_id` to the key's ARN, because an alias names another key in each account and region"
+            ))
+        });
+        defaults.chain(aliases).collect()
     }
 }
 

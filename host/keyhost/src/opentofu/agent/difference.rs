@@ -5,13 +5,15 @@ use std::sync::Mutex;
 use std::thread;
 use std::time::Duration;
 
+use keyhost_config::module_values::declares;
 use keyhost_config::origin::Origin;
 use keyhost_config::reference::Address;
 use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::shown_text::sanitize;
 
 use crate::keys::cache::lock;
 use crate::keys::key_provider::KeyProviders;
-use crate::keys::key_provider::selection::{self, Setting};
+use crate::keys::key_provider::selection::{self, AWS_REGION, Setting, is_secret};
 use crate::opentofu::unit::command_line::CommandLine;
 use crate::opentofu::unit::environment::Environment;
 
@@ -34,6 +36,19 @@ pub(crate) struct Comparison<'a> {
 /// The module and the command, if the client is `tofu`.
 type Tofu<'a> = Option<(&'a Path, &'a CommandLine)>;
 
+/// The reasons why keyhost's key may be another environment's, each with advice.
+#[derive(Default, PartialEq)]
+pub(crate) struct Doubts {
+    /// `tofu` has other inputs.
+    pub(crate) differences: Vec<Message>,
+    /// Nothing shows which inputs `tofu` usually has.
+    pub(crate) guesses: Vec<Message>,
+    /// Whether a guess is a variable's default.
+    pub(crate) has_default: bool,
+    /// keyhost's inputs win, because the user chose them.
+    pub(crate) overrides: Vec<Message>,
+}
+
 impl<'a> Comparison<'a> {
     /// For a `tofu` that has the same environment as keyhost.
     pub(crate) fn within(providers: &'a KeyProviders<'a>, environment: &'a Environment) -> Self {
@@ -45,25 +60,74 @@ impl<'a> Comparison<'a> {
         }
     }
 
-    /// The differences that a plain `tofu apply` or `tofu plan` in `module` would have.
-    pub(crate) fn with_usual_commands(&self, module: &Path, addresses: &[Address]) -> Vec<Message> {
+    /// Compares the inputs of a `tofu` in `module`, except for aliases. Without a `command`, those
+    /// of a plain `tofu apply` or `tofu plan` count.
+    pub(crate) fn doubts(
+        &self,
+        module: &Path,
+        command: Option<&CommandLine>,
+        addresses: &[Address],
+    ) -> Doubts {
+        let (config, mut doubts) = (self.providers.config, Doubts::default());
+        let carries_variables = command.is_some_and(CommandLine::evaluates_module);
         // A `tofu` that keyhost starts does not inherit `TF_CLI_ARGS…`.
-        let both = self.theirs.iter().chain(self.own.iter()).collect();
-        let mut each = ["apply", "plan"].into_iter().map(|name| {
-            let command = CommandLine::new(vec![name.to_owned()], &both);
-            self.differences(Some((module, &command)), addresses)
-        });
-        each.find(|it| !it.is_empty()).unwrap_or_default()
+        let usual = |name: &str| {
+            let both = self.theirs.iter().chain(self.own.iter()).collect();
+            CommandLine::new(vec![name.to_owned()], &both)
+        };
+        let commands = command.map_or_else(
+            || vec![usual("apply"), usual("plan")],
+            |own| vec![own.clone()],
+        );
+        let mut each =
+            (commands.iter()).map(|command| self.differences(Some((module, command)), addresses));
+        doubts.differences = each.find(|found| !found.is_empty()).unwrap_or_default();
+
+        let (command, options) = (&commands[0], commands[0].assignments());
+        for name in shared_variables(self.providers, module, addresses) {
+            let value = self.their_value(&format!("TF_VAR_{name}"));
+            let theirs = config.tofu_origin(name, Some(module), value, &options);
+            let Some((own, (theirs, differs))) = config.variable_origin(name).zip(theirs) else {
+                continue;
+            };
+            let is_known = match theirs {
+                Origin::ModuleDefault(_) => carries_variables,
+                // The user's other commands may override `terraform.tfvars`.
+                Origin::File(_) => carries_variables || differs || command.has("var-file"),
+                _ => matches!(theirs, Origin::Named(_)),
+            };
+            match own {
+                Origin::Default if !is_known && command.stores_data() => doubts.guesses.push(message!(
+                    "keyhost has var.{name} from its default, and cannot see tofu's value",
+                    help = "remove the default from keyhost's variable, and set it with `--var {name}=VALUE` or `KEYHOST_VAR_{name}`"
+                )),
+                Origin::Given(_) if is_known && differs => {
+                    let help = if config.is_set_by_location(name) {
+                        "`var_files` apply to every workspace, so correct them, or select the key by `terraform.workspace`"
+                    } else {
+                        "give both the same value"
+                    };
+                    doubts.overrides.push(message!(
+                        "keyhost uses var.{name} from {own}, but tofu has another value from {theirs}",
+                        help = "{help}; if the values differ on purpose, rename keyhost's variable"
+                    ));
+                }
+                _ => {}
+            }
+        }
+        doubts
     }
 
     /// Describes each input of these providers that differs, with advice. No value is shown, because
-    /// a passphrase need not be marked as sensitive.
+    /// a passphrase need not be marked as sensitive. For `tofu`, which can be asked, aliases are left out.
     pub(crate) fn differences(&self, tofu: Tofu<'_>, addresses: &[Address]) -> Vec<Message> {
         let selection = selection::of(self.providers, addresses);
         let variables = (selection.variables.iter()).filter_map(|name| self.variable(tofu, name));
         let mut settings = selection.settings.iter();
         let setting = settings.find_map(|(address, setting)| self.setting(address, setting));
-        variables.chain(setting).collect()
+        let mut aliases = selection.aliases.iter().filter(|_| tofu.is_none());
+        let account = aliases.find_map(|address| self.account(address));
+        variables.chain(setting).chain(account).collect()
     }
 
     fn variable(&self, tofu: Tofu<'_>, name: &str) -> Option<Message> {
@@ -80,20 +144,21 @@ impl<'a> Comparison<'a> {
                 Origin::Unknown(format!("its command line, where {doubt}"))
             }
             Some((module, command)) => {
-                let options = command.options();
-                let options = Vec::from_iter(options.filter_map(|(name, it)| Some((name, it?))));
-                config.conflicting_origin(name, Some(module), value, &options)?
+                config.conflicting_origin(name, Some(module), value, &command.assignments())?
             }
             None if value == inherited => return None,
             None => config.conflicting_origin(name, None, value, &[])?,
         };
-        if guessing.is_some() {
-            thread::sleep(GUESS_DELAY);
-        }
         let verb = match theirs {
+            Origin::Unknown(_) if tofu.is_some_and(|(module, _)| !declares(module, name)) => {
+                return None;
+            }
             Origin::Unknown(_) => "may have",
             _ => "has",
         };
+        if guessing.is_some() {
+            thread::sleep(GUESS_DELAY);
+        }
         let theirs = match theirs == *own {
             true => format!("the {theirs} that a wrapper or Terragrunt set"),
             false => theirs.to_string(),
@@ -105,8 +170,8 @@ impl<'a> Comparison<'a> {
         };
         Some(message!(
             "keyhost has var.{name} from {own}, but tofu {verb} another value from {theirs}",
-            help = "give keyhost the value that you mean, with `{option}` or `KEYHOST_VAR_{name}`",
-            help = "that applies to every state of the command; to give each its own, use `var_files` in the `states` block"
+            help = "give keyhost the same value, with `{option}` or `KEYHOST_VAR_{name}`",
+            help = "that applies to every state of the command; to keep environments apart, use a key per directory or `terraform.workspace`"
         ))
     }
 
@@ -123,14 +188,48 @@ impl<'a> Comparison<'a> {
         })
     }
 
+    /// Names an environment variable through which an alias may name another key for the client.
+    pub(crate) fn account(&self, address: &Address) -> Option<Message> {
+        let sets = |name| self.providers.config.has_value(address, name);
+        if sets("profile") {
+            return self
+                .setting(address, &AWS_REGION)
+                .filter(|_| !sets("region"));
+        }
+        let names = self.theirs.iter().chain(self.own.iter());
+        let names = names.filter_map(|(name, _)| name.into_string().ok());
+        let name = names
+            .filter(|name| name.starts_with("AWS_") || name == "HOME")
+            .filter(|name| !(name.ends_with("_REGION") && sets("region")))
+            .filter(|name| {
+                self.their_value(name).unwrap_or("") != self.own.value(name).unwrap_or("")
+            })
+            .min()?;
+        Some(message!(
+            "{} differs between keyhost's environment and tofu's",
+            sanitize(&name),
+            help = "set `kms_key_id` in {address} to the key's ARN"
+        ))
+    }
+
     /// The client's value of an environment variable. A leased value that `exec` set is meant for
     /// the backend or the module, and not for the key.
-    fn their_value(&self, name: &str) -> Option<&str> {
+    pub(crate) fn their_value(&self, name: &str) -> Option<&str> {
         match self.theirs.is_leased(name) {
             true => self.own.value(name),
             false => self.theirs.value(name),
         }
     }
+}
+
+/// The variables that select these providers' keys, are not secret, and belong to the module too.
+pub(crate) fn shared_variables<'a>(
+    providers: &KeyProviders<'a>,
+    module: &Path,
+    addresses: &[Address],
+) -> Vec<&'a str> {
+    let names = selection::of(providers, addresses).variables.into_iter();
+    (names.filter(|name| !is_secret(providers.config, name) && declares(module, name))).collect()
 }
 
 /// The variable that a setting comes from, and its value.

@@ -4,10 +4,13 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use keyhost_config::origin::Origin;
 use keyhost_config::target::TargetName;
 
+use super::difference::shared_variables;
 use super::{Agent, Session};
 use crate::error::Result;
+use crate::keys::key_provider::selection::writer;
 use crate::opentofu::unit::command_line::CommandLine;
 use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::program;
@@ -94,21 +97,17 @@ impl Invocation {
 
     /// Whether the command is known to put data into a state or plan, unlike `init` or `test`.
     pub(crate) fn stores_data(&self) -> bool {
-        match self.command.words()[..] {
-            ["test" | "force-unlock", ..] => false,
-            ["workspace", "new", ..] => self.command.has("state"),
-            _ => self.saves_plan || !self.command.only_reads_state(),
-        }
+        self.command.stores_data()
     }
 
     /// Whether the command is `tofu`, needs all the module's variables, and has no option that sets
     /// any.
     pub(crate) fn needs_variables_from_module(&self) -> bool {
-        let evaluates = matches!(
-            self.command.words()[..],
-            ["plan" | "apply" | "destroy" | "refresh"] | ["import", ..]
-        );
-        self.is_tofu() && evaluates && !self.command.has("var") && !self.command.has("var-file")
+        let command = &self.command;
+        self.is_tofu()
+            && command.evaluates_module()
+            && !command.has("var")
+            && !command.has("var-file")
     }
 
     /// The unit that the command works on. The arguments count only if the command is `tofu`
@@ -128,6 +127,16 @@ impl Invocation {
     #[doc(hidden)]
     pub fn session(&self, agent: &Agent) -> Result<Arc<Session>> {
         Ok(agent.session(&self.unit(agent)?.loaded))
+    }
+
+    /// The module's variables that select the key, and for which keyhost has only its default.
+    #[doc(hidden)]
+    pub fn guessed_variables(&self, session: &Session) -> Vec<String> {
+        let (providers, module) = (session.providers(), self.directory.join("."));
+        let address = writer(providers, &TargetName::State);
+        let mut names = shared_variables(providers, &module, address.as_slice());
+        names.retain(|name| providers.config.variable_origin(name) == Some(&Origin::Default));
+        names.into_iter().map(str::to_owned).collect()
     }
 
     /// Like [`Agent::unlock`], for [`Invocation::session`].

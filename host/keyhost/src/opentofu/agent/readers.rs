@@ -4,6 +4,7 @@ use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::file;
 use keyhost_secrets::message::message;
+use serde_json::Value;
 
 use super::Agent;
 use super::protocol::Call;
@@ -23,6 +24,29 @@ use crate::opentofu::unit::resolver::{Unit, module_suffix};
 
 const SETTING: &str = "refuse_reader_changes";
 
+/// The fields of stored metadata that a key service's policy can depend on. Decryption takes them
+/// from there, so it succeeds whatever the configuration says.
+const CONTEXTS: [&str; 2] = ["associated_data", "encryption_context"];
+
+/// How a `new` key would change the age recipients, recovery keys or context of stored data.
+pub(crate) fn access_changes(stored: &StoredMetadata, new: &StoredMetadata) -> Vec<String> {
+    let (mut before, mut after) = (Readers::of(stored), Readers::of(new));
+    // A team key's members do not count, because it refuses a state that is newer than its key file.
+    if before.generation.and(after.generation).is_some() {
+        (before, after) = (before.split_team().1, after.split_team().1);
+    }
+    let mut changes = before.changes(&after);
+    let parse = |entry: &str| serde_json::from_str::<Value>(entry).unwrap_or_default();
+    for (name, entry) in new.iter().filter(|(name, _)| stored.contains_key(*name)) {
+        let (before, after) = (parse(&stored[name]), parse(entry));
+        let changed = CONTEXTS
+            .iter()
+            .filter(|field| before[field] != after[field]);
+        changes.extend(changed.map(|field| format!("changed the {field} of {name}")));
+    }
+    changes
+}
+
 /// Warns if the next write changes the state's readers. This is not an error: either the state
 /// or the checkout is out of date, and only the user knows which.
 pub(crate) fn warn_about_readers(
@@ -31,13 +55,7 @@ pub(crate) fn warn_about_readers(
     stored: &StoredMetadata,
     new: &StoredMetadata,
 ) {
-    let (mut stored, mut new) = (Readers::of(stored), Readers::of(new));
-    // A team key needs no warning, because it already refuses a state that is newer than the
-    // checkout's key file.
-    if stored.generation.and(new.generation).is_some() {
-        (stored, new) = (stored.split_team().1, new.split_team().1);
-    }
-    let changes = stored.changes(&new);
+    let changes = access_changes(stored, new);
     if changes.is_empty() {
         return;
     }

@@ -2,14 +2,24 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
+use std::path::Path;
 use std::process::Command;
 use std::{env, path};
 
 use keyhost_config::Config;
 use keyhost_config::inputs::{Inputs, OWN_PREFIX, Rank, TF_ENCRYPTION};
+use keyhost_config::module_values::{declares, used_variables};
+use keyhost_config::origin::Origin;
+use keyhost_config::outline::lacks_value;
+use keyhost_secrets::message::message;
 
 use super::Agent;
+use crate::error::Result;
+use crate::opentofu::paths::module_name;
+use crate::opentofu::unit::UnitError;
+use crate::opentofu::unit::command_line::CommandLine;
 use crate::opentofu::unit::enclosing::Enclosing;
+use crate::opentofu::unit::environment::Environment;
 
 /// Removes the variables that hold keyhost's secrets from a command's environment.
 pub fn remove_secrets(config: &Config, child: &mut Command) {
@@ -52,6 +62,46 @@ pub(super) fn secret_variables(agent: &Agent) -> Vec<String> {
     (agent.environment().iter())
         .filter_map(|(name, _)| Some(sensitive_variable(&configs, name.to_str()?)?.to_owned()))
         .collect()
+}
+
+/// Fails if a `tofu` in `module` would apply a default in place of a value that the agent hides.
+pub(crate) fn check_hidden(
+    agent: &Agent,
+    module: &Path,
+    command: &CommandLine,
+    theirs: &Environment,
+) -> Result<()> {
+    let (loaded, options) = (agent.resolver.loader.loaded(), command.assignments());
+    let takes_default = |name: &String| {
+        let variable = format!("TF_VAR_{name}");
+        let mut origins = (loaded.iter()).filter_map(|one| {
+            one.config
+                .tofu_origin(name, Some(module), theirs.value(&variable), &options)
+        });
+        agent.environment().get(&variable).is_some()
+            && declares(module, name)
+            && !lacks_value(module, name)
+            && matches!(
+                origins.next(),
+                Some((Origin::Default | Origin::ModuleDefault(_), _))
+            )
+    };
+    let is_applied = |kind: &str, _| !matches!(kind, "locals" | "terraform" | "variable");
+    let is_lost = |name: &String| {
+        command.evaluates_module()
+            && takes_default(name)
+            && used_variables(module, is_applied).is_some_and(|used| used.contains(name))
+    };
+    let Some(name) = agent.hidden_variables().into_iter().find(is_lost) else {
+        return Ok(());
+    };
+    Err(UnitError::DifferentInputs(message!(
+        "tofu would use the default of var.{name} in {}, although TF_VAR_{name} is set",
+        module_name(module),
+        cause = "keyhost's configuration has a sensitive variable of that name, so keyhost hides its value",
+        help = "rename one of the two variables, and set each that needs the value"
+    ))
+    .into())
 }
 
 /// Describes the inputs that this agent has and its clients lack.

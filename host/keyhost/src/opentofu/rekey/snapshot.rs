@@ -13,6 +13,7 @@ use serde_json::{Deserializer, json};
 use super::RekeyError;
 use crate::error::Result;
 use crate::keys::envelope::Contents;
+use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::migration::OtherMethod;
 use crate::keys::readers::Readers;
 use crate::keys::state::fields::Fields;
@@ -34,6 +35,8 @@ pub(crate) struct Snapshot {
     pub(crate) plaintext: Secret,
     pub(crate) fields: Fields,
     pub(crate) readers: Readers,
+    /// The metadata, if the method that encrypts new states decrypted this one.
+    pub(crate) own_metadata: Option<StoredMetadata>,
     /// Whether the backend has, or may have, the state in encrypted form.
     pub(crate) may_be_encrypted: bool,
 }
@@ -165,6 +168,7 @@ fn parse(pull: &Observed, may_be_encrypted: bool) -> Option<Snapshot> {
         fields: Fields::of(state)?,
         plaintext: state.into(),
         readers: Readers::of(&pull.stored),
+        own_metadata: matches!(pull.method, Some((_, true))).then(|| pull.stored.clone()),
         may_be_encrypted,
     })
 }

@@ -1,9 +1,10 @@
 //! Accesses the states in one backend location through `tofu`, which supports every backend.
 
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use std::{fs, mem, thread};
 
@@ -14,14 +15,14 @@ use keyhost_config::workspace;
 use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text;
 use memchr::memmem;
-use tempfile::NamedTempFile;
+use tempfile::TempDir;
 use zeroize::Zeroizing;
 
 use super::error::TofuError;
 use super::messages::{self, LISTING_DENIED, NO_PROVIDERS, NO_WORKSPACES, NOT_INITIALIZED};
 use super::process::{self, Finished, Observed};
 use super::scratch::{OVERRIDE_FILE, Scratch, make_absolute};
-use super::variables::variables_file;
+use super::variables::{VARIABLES_FILE, variables_file};
 use super::{Launch, Runner, start_quickly};
 use crate::error::{Error, Result};
 use crate::keys::cache::lock;
@@ -54,10 +55,12 @@ pub struct Module<'a> {
     pub(crate) location: Location,
     pub(crate) launch: Launch,
     pub(crate) lock_timeout: Duration,
+    /// Whether `rekey` changes the key of each workspace that it has read.
+    pub(crate) key_changes: Mutex<BTreeMap<String, bool>>,
     /// `None` if `tofu` runs in the module itself.
     scratch: Option<Scratch>,
     /// See [`variables_file`].
-    variables: Option<Arc<NamedTempFile>>,
+    variables: Option<Arc<TempDir>>,
 }
 
 impl<'a> Module<'a> {
@@ -75,6 +78,7 @@ impl<'a> Module<'a> {
         let mut module = Self {
             scratch,
             variables: None,
+            key_changes: Mutex::default(),
             lock_timeout: Duration::from_secs(60),
             runner,
             location,
@@ -105,7 +109,7 @@ impl<'a> Module<'a> {
         let mut site = self.location.site.clone();
         let scratch = match self.runs_in_place() {
             true => Scratch::mirror(&site)?,
-            false => Scratch::without_backend(&site)?,
+            false => Scratch::without_backend(&site.working)?,
         };
         site.backend = Backend::implicit(&scratch.module());
         let module = Self {
@@ -113,6 +117,7 @@ impl<'a> Module<'a> {
             location: Location::new(site),
             launch: self.launch.clone(),
             lock_timeout: self.lock_timeout,
+            key_changes: Mutex::default(),
             scratch: Some(scratch),
             variables: self.variables.clone(),
         };
@@ -371,7 +376,8 @@ impl<'a> Module<'a> {
         let words = arguments.iter().take_while(|word| !word.starts_with('-'));
         let (subcommand, rest) = arguments.split_at(words.count());
         let variables = (self.variables.iter())
-            .map(|file| OsString::from_iter(["-var-file=".as_ref(), file.path().as_os_str()]));
+            .map(|directory| directory.path().join(VARIABLES_FILE))
+            .map(|file| OsString::from_iter(["-var-file=".as_ref(), file.as_os_str()]));
         command.args(subcommand).args(variables).args(rest);
         Ok(command)
     }

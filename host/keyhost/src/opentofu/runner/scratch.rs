@@ -7,6 +7,7 @@
 use std::ffi::OsString;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
+use std::sync::Mutex;
 use std::{fs, io};
 
 use keyhost_config::module::is_module_file;
@@ -19,6 +20,7 @@ use zeroize::Zeroizing;
 use super::error::TofuError;
 use super::messages::BACKEND_FILE;
 use crate::error::Result;
+use crate::keys::cache::lock;
 use crate::opentofu::paths::canonical;
 use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::backend::{Backend, STATE_FILE};
@@ -36,6 +38,8 @@ const PLUGIN_PATH: &str = "plugin_path";
 /// The entries that `tofu` keeps in its data directory.
 const DATA_ENTRIES: [&str; 4] = ["environment", "modules", PLUGIN_PATH, "providers"];
 
+static DISPOSABLE: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
+
 pub(crate) struct Scratch {
     directory: TempDir,
     module: PathBuf,
@@ -50,20 +54,20 @@ impl Scratch {
         let settings = template::escape_value(&Value::Object(settings.clone()));
         let text =
             Zeroizing::new(json!({ "terraform": { "backend": { kind: settings } } }).to_string());
-        Self::with_code(site, &text)
+        Self::with_code(&site.working, &text)
     }
 
     /// A module that keeps its states in its own directory, and needs no `tofu init`.
-    pub(super) fn without_backend(site: &Site) -> Result<Self> {
-        Self::with_code(site, "{}")
+    pub(super) fn without_backend(real: &Path) -> Result<Self> {
+        Self::with_code(real, "{}")
     }
 
-    fn with_code(site: &Site, code: &str) -> Result<Self> {
+    fn with_code(real: &Path, code: &str) -> Result<Self> {
         let scratch = Self::create(Path::new("module"), false).map_err(TofuError::temporary)?;
         fs::write(scratch.module.join(BACKEND_FILE), code).map_err(TofuError::temporary)?;
         // Link the module's other files into the scratch module, because a backend can name files
         // in ways that keyhost does not recognize, such as in a connection string.
-        link_entries(&site.working, &scratch.module, |name| {
+        link_entries(real, &scratch.module, |name| {
             is_module_file(name) || is_written_by_tofu(name) || name.contains(".tfvars")
         })?;
         Ok(scratch)
@@ -96,7 +100,7 @@ impl Scratch {
     }
 
     fn create(module: &Path, is_mirror: bool) -> io::Result<Self> {
-        let directory = private_directory()?;
+        let directory = disposable_directory()?;
         let scratch = Self {
             module: canonical(directory.path()).join(module),
             directory,
@@ -162,6 +166,22 @@ pub(crate) fn private_directory() -> io::Result<TempDir> {
         .prefix("keyhost-")
         .permissions(fs::Permissions::from_mode(0o700))
         .tempdir()
+}
+
+/// Like [`private_directory`], for files that no recovery needs.
+pub(crate) fn disposable_directory() -> io::Result<TempDir> {
+    let mut all = lock(&DISPOSABLE);
+    all.retain(|path| path.exists());
+    private_directory().inspect(|directory| all.push(directory.path().to_owned()))
+}
+
+/// Deletes the temporary files that may hold secrets. None is created while `exit` then runs.
+pub fn clean_up_before(exit: impl FnOnce()) {
+    let all = lock(&DISPOSABLE);
+    for path in all.iter() {
+        let _ = fs::remove_dir_all(path);
+    }
+    exit();
 }
 
 fn is_written_by_tofu(name: &str) -> bool {

@@ -1,38 +1,56 @@
 //! Passes keyhost's variables on to a `tofu` that evaluates a method of the module.
 
 use std::collections::BTreeSet;
+use std::fs::File;
 
-use keyhost_config::inputs::Inputs;
-use keyhost_config::module_values::{encryption_variables, values};
+use keyhost_config::inputs::{Inputs, TF_ENCRYPTION};
+use keyhost_config::module_values::{encryption_variables, used_variables, values};
 use keyhost_config::workspace;
 use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text::sanitize;
 use serde_json::{Map, Value};
-use tempfile::NamedTempFile;
+use tempfile::TempDir;
 
 use super::error::TofuError;
 use super::module::Module;
+use super::scratch::disposable_directory;
 use crate::error::{Result, failure};
 use crate::keys::migration::Migration;
 use crate::opentofu::paths::module_name;
 use crate::opentofu::unit::command_line::CommandLine;
 use crate::opentofu::unit::site;
 
-/// A private file for `-var-file`, if there is anything to pass on. `-var` would show the
-/// values to other users, and a file that keyhost was given may have been a pipe.
-pub(super) fn variables_file(module: &Module<'_>) -> Result<Option<NamedTempFile>> {
-    let values = given_values(module)?;
+pub(super) const VARIABLES_FILE: &str = "keyhost.tfvars.json";
+
+/// A private directory with [`VARIABLES_FILE`], if there is anything to pass on. `-var` would show
+/// the values to other users, and a file that keyhost was given may have been a pipe.
+pub(super) fn variables_file(module: &Module<'_>) -> Result<Option<TempDir>> {
+    let mut values = given_values(module)?;
+    // Without planning, `tofu` evaluates only its settings, module sources and providers' `for_each`.
+    let is_static = |kind: &str, is_secret: bool| {
+        kind == "terraform" || !is_secret && matches!(kind, "module" | "provider")
+    };
+    if module
+        .runner
+        .agent()
+        .environment()
+        .get(TF_ENCRYPTION)
+        .is_none()
+        && let Some(needed) = used_variables(&module.location.site.working, is_static)
+    {
+        values.retain(|name, _| needed.contains(name));
+    }
     if matches!(module.runner.migration, Migration::To(_)) {
         check_defaults(module, &values)?;
     }
     if values.is_empty() {
         return Ok(None);
     }
-    let mut builder = tempfile::Builder::new();
-    let file = builder.prefix("keyhost-").suffix(".tfvars.json").tempfile();
-    let file = file.map_err(TofuError::temporary)?;
-    serde_json::to_writer(&file, &values).map_err(TofuError::temporary)?;
-    Ok(Some(file))
+    let directory = disposable_directory().map_err(TofuError::temporary)?;
+    let file = File::create_new(directory.path().join(VARIABLES_FILE));
+    serde_json::to_writer(file.map_err(TofuError::temporary)?, &values)
+        .map_err(TofuError::temporary)?;
+    Ok(Some(directory))
 }
 
 /// The values that `tofu` would not find itself, from the lowest precedence to the highest.

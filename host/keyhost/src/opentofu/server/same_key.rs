@@ -1,7 +1,7 @@
-//! keyhost encrypts with the key that OpenTofu would select from the same block, or refuses.
+//! keyhost encrypts with the key that OpenTofu would select from the same block, or says otherwise.
 //!
-//! If the two have different inputs, switching keys would strand the existing states. So a state
-//! that already has keyhost's key keeps it, and no other state gets it.
+//! Every doubt leads to one gate, [`obstacle`]. A state passes it if it already has keyhost's key,
+//! readers and context. If it does not, a difference is an error, and a guess is a warning.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -15,17 +15,22 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use super::Server;
+use super::doubts::{different_keys, doubts, refusal, warnings};
 use crate::error::Result;
 use crate::keys::cache::lock;
+use crate::keys::external_key_provider::metadata::unwrap;
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::key_version::CurrentVersions;
-use crate::keys::key_provider::selection::{self, BAO_NAMESPACE};
+use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::keys::key_provider::selection::{self, BAO_NAMESPACE, writer};
 use crate::keys::migration::Migration;
-use crate::opentofu::agent::difference::{Comparison, effective};
+use crate::opentofu::agent::difference::{Comparison, Doubts, effective, shared_variables};
 use crate::opentofu::agent::protocol::{Call, Role};
+use crate::opentofu::agent::readers::access_changes;
+use crate::opentofu::agent::secrets::check_hidden;
 use crate::opentofu::agent::{Agent, Options};
 use crate::opentofu::encryption::Encryption;
-use crate::opentofu::paths::{module_name, shown};
+use crate::opentofu::paths::shown;
 use crate::opentofu::runner::module::Module;
 use crate::opentofu::runner::{Launch, Runner};
 use crate::opentofu::unit::backend::Backend;
@@ -33,12 +38,9 @@ use crate::opentofu::unit::caller::Caller;
 use crate::opentofu::unit::command_line::CommandLine;
 use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::loader::Variant;
+use crate::opentofu::unit::program;
 use crate::opentofu::unit::resolver::Unit;
 use crate::opentofu::unit::site::Location;
-use crate::opentofu::unit::{UnitError, program};
-
-const KEY_IS_KEPT: &str =
-    "an existing state keeps keyhost's key; to change that, make it a fallback first";
 
 /// The parts of a state that an apply fills.
 #[derive(Default, Deserialize)]
@@ -46,6 +48,13 @@ const KEY_IS_KEPT: &str =
 struct Contents {
     resources: Vec<IgnoredAny>,
     outputs: BTreeMap<String, IgnoredAny>,
+}
+
+/// Why a state does not pass the gate.
+enum Obstacle {
+    /// keyhost's key decrypts it, but a write would change its readers or context.
+    Changes(Message),
+    Unconfirmed(Message),
 }
 
 /// Checks a call that `tofu` makes when it starts, before it has changed anything.
@@ -89,50 +98,67 @@ pub(super) fn check_inputs(
     let session = agent.session(&unit.loaded);
     let providers = session.providers();
     log_selection(agent, unit, providers, addresses);
-    let (comparison, module) = (agent.comparison(providers, theirs), &unit.site.working);
-    let mut causes = match is_own {
-        true => comparison.with_usual_commands(module, addresses),
-        false => comparison.differences(Some((module, &caller.command)), addresses),
+    check_hidden(agent, &unit.site.working, &caller.command, theirs)?;
+    let Some(backend) = written_backend(unit, caller) else {
+        return Ok(());
     };
+    let (site, command) = (&unit.site, &caller.command);
+    let typed = (!is_own).then_some(command);
+    let comparison = agent.comparison(providers, theirs);
+    let mut doubts = doubts(
+        &comparison,
+        [&site.working, site.source()],
+        typed,
+        addresses,
+    )?;
+    let refuse = |causes, obstacle: Message| Err(refusal(site.source(), causes, Some(obstacle)));
     if let Some(exported) = exported {
-        causes.extend((*exported != unit.loaded.variant).then(|| {
+        let differences = &mut doubts.differences;
+        differences.extend((*exported != unit.loaded.variant).then(|| {
             message!(
                 "tofu has the key of the module and workspace in which `keyhost exec` started",
                 help = "run `keyhost rekey --migrate-to opentofu` instead"
             )
         }));
-        causes.extend(lost_namespace(providers, addresses, theirs));
+        differences.extend(lost_namespace(providers, addresses, theirs));
+        if !differences.is_empty() {
+            return refuse(
+                doubts.differences,
+                message!("the migration could use the wrong key"),
+            );
+        }
     }
-    if causes.is_empty() {
-        return Ok(());
-    }
-    let message = different_keys(unit.site.source(), causes);
-    let obstacle = match written_backend(unit, caller) {
-        None => None,
-        Some(_) if exported.is_some() => Some(message!("the migration could use the wrong key")),
-        Some(backend) => match read_with_own_key(agent, unit, &backend, theirs) {
-            Ok(state) => obstacle(state, &unit.workspace, &caller.command),
-            Err(error) => Some(error.explain()),
-        },
-    };
-    if let Some(obstacle) = obstacle {
-        return Err(UnitError::DifferentInputs(message.cause(&obstacle)).into());
+    if !(doubts.differences.is_empty() && doubts.guesses.is_empty()) {
+        let edits = doubts.has_default
+            && !is_own
+            && matches!(command.words()[..], ["state" | "taint" | "untaint", ..]);
+        let obstacle = obstacle(agent, unit, &backend, theirs, command);
+        match obstacle.unwrap_or_else(|error| Some(Obstacle::Unconfirmed(error.explain()))) {
+            None => doubts.guesses.clear(),
+            Some(Obstacle::Changes(cause) | Obstacle::Unconfirmed(cause))
+                if !doubts.differences.is_empty() =>
+            {
+                return refuse(doubts.differences, cause);
+            }
+            Some(Obstacle::Changes(cause)) if edits => return refuse(doubts.guesses, cause),
+            Some(_) => {}
+        }
     }
     // Commands such as `init` and `output` rarely get the variables, even in a correct setup.
-    if plans_or_writes(&caller.command) {
-        agent.warn_once(&message.help(KEY_IS_KEPT).to_string());
+    if plans_or_writes(command) || command.stores_data() {
+        warnings(site.source(), doubts).for_each(|warning| agent.warn_once(&warning));
     }
     Ok(())
 }
 
-/// The state, if the method that encrypts also decrypts it. It is read with the `environment` of
-/// the calling `tofu`, which has the backend's credentials.
+/// The state and its metadata, if the method that encrypts also decrypts it. It is read with the
+/// `environment` of the calling `tofu`, which has the backend's credentials.
 fn read_with_own_key(
     agent: &Agent,
     unit: &Unit,
     backend: &Backend,
     environment: &Environment,
-) -> Result<Option<Contents>> {
+) -> Result<Option<(Contents, StoredMetadata)>> {
     if backend.is_local() && !backend.has_local_state(&unit.workspace) {
         return Ok(None);
     }
@@ -162,7 +188,9 @@ fn read_with_own_key(
     )?;
     let is_answered = read.process.succeeded || read.reached_agent();
     match read.method {
-        Some((_, true)) => Ok(serde_json::from_slice(&read.process.stdout).ok()),
+        Some((_, true)) => Ok(serde_json::from_slice(&read.process.stdout)
+            .ok()
+            .zip(Some(read.stored))),
         _ if is_answered || read.has_no_state() || read.has_unencrypted_state() => Ok(None),
         _ => Err(read.error("tofu failed to read the state").into()),
     }
@@ -195,18 +223,54 @@ fn log_selection(agent: &Agent, unit: &Unit, providers: &KeyProviders<'_>, addre
     }
 }
 
-/// Warns if the user's own commands in this module would select another key.
-pub(crate) fn warn_about_inputs(module: &Module<'_>, providers: &KeyProviders<'_>) {
-    let (agent, site) = (module.runner.agent(), &module.location.site);
-    let comparison = agent.comparison(providers, &module.launch.environment);
+/// Warns if the user's own commands in this module would select another key. Guesses count only if
+/// `changes_key`.
+pub(crate) fn warn_about_inputs(
+    module: &Module<'_>,
+    providers: &KeyProviders<'_>,
+    changes_key: bool,
+) {
+    let (agent, site, launch) = (module.runner.agent(), &module.location.site, &module.launch);
+    let tofu = [(program::VARIABLE.into(), launch.program.clone())];
+    let environment = tofu.into_iter().chain(launch.environment.iter()).collect();
+    let comparison = agent.comparison(providers, &environment);
     let address = writer(providers, &TargetName::State);
-    let causes = comparison.with_usual_commands(&site.working, address.as_slice());
-    if !causes.is_empty() {
-        agent.warn_once(
-            &different_keys(site.source(), causes)
-                .help(KEY_IS_KEPT)
-                .to_string(),
+    let doubts = doubts(
+        &comparison,
+        [&site.working, site.source()],
+        None,
+        address.as_slice(),
+    );
+    let mut doubts = doubts.unwrap_or_default();
+    doubts.guesses.retain(|_| changes_key);
+    warnings(site.source(), doubts).for_each(|warning| agent.warn_once(&warning));
+}
+
+/// Records that `rekey` has read a workspace's state. Warns if one value of a variable serves
+/// several workspaces, and changes the key of any.
+pub(crate) fn warn_about_workspaces(
+    module: &Module<'_>,
+    providers: &KeyProviders<'_>,
+    workspace: &str,
+    changes_key: bool,
+) {
+    let (config, mut read) = (providers.config, lock(&module.key_changes));
+    read.insert(workspace.to_owned(), changes_key);
+    if read.len() < 2 || !read.values().any(|changes| *changes) || config.depends_on_workspace() {
+        return;
+    }
+    let Location {
+        site, workspaces, ..
+    } = &module.location;
+    let is_declared = workspaces.is_empty() || read.keys().all(|name| workspaces.contains(name));
+    let address = writer(providers, &TargetName::State);
+    let mut shared = shared_variables(providers, &site.working, address.as_slice()).into_iter();
+    if let Some(name) = shared.find(|name| !(is_declared && config.is_set_by_location(name))) {
+        let cause = message!(
+            "one value of var.{name} selects the new key of every workspace",
+            help = "select the key by `terraform.workspace`; if they share it on purpose, rename keyhost's variable"
         );
+        (module.runner.agent()).warn_once(&different_keys(site.source(), [cause]).to_string());
     }
 }
 
@@ -214,22 +278,39 @@ impl KeyProviders<'_> {
     /// Checks that these providers may encrypt a state file of `module`.
     ///
     /// # Errors
-    /// [`UnitError::DifferentInputs`] if `tofu` would select another key there.
+    /// If `tofu` would select another key there.
     #[doc(hidden)]
     pub fn check_inputs_in(&self, module: &Path) -> Result<()> {
+        self.check_rotation_in(module, None)
+    }
+
+    /// Like [`Self::check_inputs_in`]. If the method that encrypts has decrypted the file,
+    /// `metadata` is that of the old envelope and of the new one.
+    #[doc(hidden)]
+    pub fn check_rotation_in(
+        &self,
+        module: &Path,
+        metadata: Option<(&StoredMetadata, &StoredMetadata)>,
+    ) -> Result<()> {
         let (address, environment) = (writer(self, &TargetName::State), Environment::current());
-        match Comparison::within(self, &environment).with_usual_commands(module, address.as_slice())
-        {
-            causes if causes.is_empty() => Ok(()),
-            causes => Err(UnitError::DifferentInputs(different_keys(module, causes)).into()),
+        let comparison = Comparison::within(self, &environment);
+        let mut doubts = doubts(&comparison, [module; 2], None, address.as_slice())?;
+        let own = |metadata: &StoredMetadata| unwrap(metadata.clone()).0;
+        if metadata.is_some_and(|(old, new)| access_changes(&own(old), &own(new)).is_empty()) {
+            doubts.guesses.clear();
+        } else if !doubts.differences.is_empty() {
+            return Err(refusal(module, doubts.differences, None));
         }
+        let new = warnings(module, doubts).filter(|text| self.user.is_new_warning(text.clone()));
+        new.for_each(|warning| self.user.callbacks.warn(&warning));
+        Ok(())
     }
 
     /// Applies the agent's comparison of inputs to the `tofu` that started this process. `options`
     /// describe this configuration.
     ///
     /// # Errors
-    /// [`UnitError::DifferentInputs`] if `tofu` would select another key.
+    /// If `tofu` would select another key.
     #[doc(hidden)]
     pub fn check_inputs_for_tofu(
         &self,
@@ -238,10 +319,8 @@ impl KeyProviders<'_> {
     ) -> Result<()> {
         let (addresses, environment) = (slice::from_ref(address), Environment::current());
         let caller = Caller::started_by_tofu(&environment).with_environment(&environment);
-        let tofu = Some((caller.directory(), &caller.command));
-        if Comparison::within(self, &environment)
-            .differences(tofu, addresses)
-            .is_empty()
+        let (comparison, module) = (Comparison::within(self, &environment), caller.directory());
+        if doubts(&comparison, [module; 2], Some(&caller.command), addresses)? == Doubts::default()
         {
             return Ok(());
         }
@@ -250,45 +329,48 @@ impl KeyProviders<'_> {
     }
 }
 
-fn writer(providers: &KeyProviders<'_>, target: &TargetName) -> Option<Address> {
-    providers
-        .decide(target)
-        .ok()?
-        .writer()
-        .own_provider()
-        .cloned()
-}
-
-fn different_keys(module: &Path, causes: Vec<Message>) -> Message {
-    let module = module_name(module);
-    message!(
-        "keyhost and tofu may select different keys in {module}",
-        causes = causes
-    )
-}
-
 fn plans_or_writes(command: &CommandLine) -> bool {
     !command.only_reads_state() || command.words() == ["plan"]
 }
 
-/// Why a command must not go on with keyhost's key. `state` is what that key decrypts.
-fn obstacle(state: Option<Contents>, workspace: &str, command: &CommandLine) -> Option<Message> {
-    let Some(state) = state else {
-        return Some(message!(
+/// Why the state in `backend` does not confirm keyhost's key for a command.
+fn obstacle(
+    agent: &Agent,
+    unit: &Unit,
+    backend: &Backend,
+    environment: &Environment,
+    command: &CommandLine,
+) -> Result<Option<Obstacle>> {
+    let (workspace, session) = (&unit.workspace, agent.session(&unit.loaded));
+    let Some((state, stored)) = read_with_own_key(agent, unit, backend, environment)? else {
+        return Ok(Some(Obstacle::Unconfirmed(message!(
             "the state of the workspace {workspace} does not have keyhost's key yet"
-        ));
+        ))));
     };
+    if let Some(address) =
+        writer(session.providers(), &TargetName::State).filter(|_| command.stores_data())
+        && let changes =
+            access_changes(&stored, &agent.encryption_key(&session, &address)?.metadata)
+        && !changes.is_empty()
+    {
+        let cause = message!(
+            "the command would change who can read the state of the workspace {workspace}",
+            causes = changes
+        );
+        return Ok(Some(Obstacle::Changes(cause.nested())));
+    }
     // `init` and `workspace new` can create an empty state, and rarely get the variables.
     let adds_nothing = matches!(
         command.words()[..],
         ["destroy" | "force-unlock", ..] | ["state", "rm", ..]
     ) || !plans_or_writes(command);
-    (state.resources.is_empty() && state.outputs.is_empty() && !adds_nothing).then(|| {
-        message!(
+    let is_empty = state.resources.is_empty() && state.outputs.is_empty();
+    Ok((is_empty && !adds_nothing).then(|| {
+        Obstacle::Unconfirmed(message!(
             "the state of the workspace {workspace} is empty, but already has keyhost's key",
             help = "before you select another key, delete that state, for example with `tofu workspace delete`"
-        )
-    })
+        ))
+    }))
 }
 
 /// The backend whose state a command may encrypt, or plans to. `None` if it encrypts nothing.

@@ -19,7 +19,7 @@ use crate::keys::envelope;
 use crate::opentofu::agent::protocol::MAXIMUM_SIZE;
 use crate::opentofu::runner::error::TofuError;
 use crate::opentofu::runner::module::Module;
-use crate::opentofu::runner::scratch::private_directory;
+use crate::opentofu::runner::scratch::disposable_directory;
 use crate::opentofu::runner::{process, terragrunt};
 use crate::opentofu::unit::UnitError;
 
@@ -49,7 +49,7 @@ fn has_plain_outputs(module: &Module<'_>, bucket: &Value) -> Result<bool> {
     let config = template::escape_value(bucket);
     let unit = json!({ "remote_state": { "backend": "s3", "config": config } });
     let unit = Zeroizing::new(unit.to_string());
-    let directory = private_directory().map_err(TofuError::temporary)?;
+    let directory = disposable_directory().map_err(TofuError::temporary)?;
     let path = directory.path();
     fs::create_dir(path.join("unit"))
         .and_then(|()| fs::write(path.join("unit/terragrunt.hcl.json"), unit.as_bytes()))

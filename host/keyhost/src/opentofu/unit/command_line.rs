@@ -138,6 +138,23 @@ impl CommandLine {
         }
     }
 
+    /// Whether the command puts data into a state or plan, unlike `init` or `test`.
+    pub(crate) fn stores_data(&self) -> bool {
+        match self.words()[..] {
+            ["test" | "force-unlock", ..] => false,
+            ["workspace", "new", ..] => self.has("state"),
+            _ => self.has("out") || !self.only_reads_state(),
+        }
+    }
+
+    /// Whether the command needs all the module's variables. Users rarely give them to any other.
+    pub(crate) fn evaluates_module(&self) -> bool {
+        matches!(
+            self.words()[..],
+            ["plan" | "apply" | "destroy" | "refresh"] | ["import", ..]
+        )
+    }
+
     /// Whether the command prints data from a state or plan, and so needs no key to encrypt.
     pub(crate) fn only_prints_state(&self) -> bool {
         matches!(
@@ -165,6 +182,14 @@ impl CommandLine {
     /// Every option with its value, from the lowest precedence to the highest.
     pub(crate) fn options(&self) -> impl DoubleEndedIterator<Item = (&str, Option<&str>)> {
         self.parsed().options.into_iter()
+    }
+
+    /// The [options](Self::options) that have a value.
+    pub(crate) fn assignments(&self) -> Vec<(&str, &str)> {
+        let options = self.options();
+        options
+            .filter_map(|(name, value)| Some((name, value?)))
+            .collect()
     }
 
     pub(crate) fn has(&self, name: &str) -> bool {

@@ -25,10 +25,12 @@ pub fn set_leased(command: &mut Command, name: &str, value: &str) {
 }
 
 /// A wrapper may replace a leased identity with another, so its mark identifies the value. Other
-/// values may be secrets that a digest would help to guess.
+/// values may be weak secrets that a digest would help to guess.
 fn mark(name: &str, value: &str) -> String {
     match name {
-        "AWS_ACCESS_KEY_ID" => Digest::of(value.as_bytes()).to_string(),
+        "AWS_ACCESS_KEY_ID" | "AWS_SECRET_ACCESS_KEY" | "AWS_SESSION_TOKEN" => {
+            Digest::of(value.as_bytes()).to_string()
+        }
         _ => String::new(),
     }
 }

@@ -1,0 +1,58 @@
+//! Handles the signals that would end the process.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use anyhow::Context;
+use keyhost_secrets::terminal;
+use signal_hook::consts::{SIGALRM, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2};
+use signal_hook::flag;
+use signal_hook::iterator::Signals;
+use signal_hook::low_level::emulate_default_handler;
+
+use crate::background;
+
+pub(crate) const FATAL: [i32; 7] = [SIGALRM, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2];
+
+const INTERRUPTS: [i32; 2] = [SIGINT, SIGTERM];
+
+static DEFERS_INTERRUPT: AtomicBool = AtomicBool::new(false);
+
+/// Deletes temporary secrets before a signal ends the process. Call this once.
+pub(crate) fn clean_up_on_exit() -> anyhow::Result<()> {
+    let mut signals = intercept()?;
+    background::start(move || {
+        for signal in signals.forever() {
+            if !(INTERRUPTS.contains(&signal) && DEFERS_INTERRUPT.swap(false, Ordering::SeqCst)) {
+                keyhost::tofu::clean_up_before(|| drop(emulate_default_handler(signal)));
+            }
+        }
+    })
+}
+
+/// After [`clean_up_on_exit`], lets the states in progress finish on the first SIGINT or SIGTERM.
+pub(crate) fn defer_interrupts() -> anyhow::Result<()> {
+    for signal in INTERRUPTS {
+        flag::register(signal, Arc::clone(&terminal::INTERRUPTED))?;
+    }
+    DEFERS_INTERRUPT.store(true, Ordering::SeqCst);
+    Ok(())
+}
+
+/// Intercepts the [`FATAL`] signals, replacing their default actions. A signal that is already
+/// ignored is left alone, so that the command also ignores it, as `nohup` requires.
+pub(crate) fn intercept() -> anyhow::Result<Signals> {
+    let handled = FATAL.into_iter().filter(|signal| !is_ignored(*signal));
+    Signals::new(handled).context("failed to install signal handlers")
+}
+
+#[allow(unsafe_code)]
+fn is_ignored(signal: i32) -> bool {
+    // SAFETY: all zeroes is a valid `sigaction`. With a null pointer as the new action, the call
+    // only writes the current action into `action`.
+    unsafe {
+        let mut action: libc::sigaction = std::mem::zeroed();
+        libc::sigaction(signal, std::ptr::null(), &raw mut action) == 0
+            && action.sa_sigaction == libc::SIG_IGN
+    }
+}

@@ -1,0 +1,98 @@
+//! Asks `tofu` which key an alias of AWS KMS names. The AWS SDKs of the two programs can choose
+//! different accounts even in one environment.
+
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+
+use keyhost_config::inputs::TF_ENCRYPTION;
+use keyhost_config::reference::Address;
+use keyhost_config::template;
+use keyhost_native::Error::AccessDenied;
+use keyhost_secrets::file;
+use serde_json::json;
+
+use super::scratch::{Scratch, make_absolute};
+use super::{process, start_quickly};
+use crate::error::Error;
+use crate::keys::envelope::Contents;
+use crate::keys::key_provider::KeyProviders;
+use crate::keys::key_provider::selection::is_secret;
+use crate::opentofu::agent::difference::Comparison;
+use crate::opentofu::unit::backend::MAXIMUM_STATE_SIZE;
+use crate::opentofu::unit::program;
+
+const TIMEOUT: Duration = Duration::from_secs(15);
+
+/// The attributes whose paths start in the configuration's directory, where `tofu` does not run.
+const FILES: [&str; 3] = [
+    "custom_ca_bundle",
+    "shared_config_files",
+    "shared_credentials_files",
+];
+
+/// Has the client's `tofu` encrypt an empty plan with the block at `address`, and returns whether
+/// keyhost can decrypt its data key. Returns `None` if that shows nothing.
+pub(crate) fn is_same_key(
+    comparison: &Comparison<'_>,
+    module: &Path,
+    address: &Address,
+) -> Option<bool> {
+    let (providers, scratch) = (comparison.providers, Scratch::without_backend(module).ok()?);
+    let environment = comparison.theirs.iter().filter_map(|(name, _)| {
+        let name = name.into_string().ok()?;
+        let value = make_absolute(comparison.their_value(&name)?.into(), module);
+        let is_for_module = name.starts_with("TF_") && name != "TF_CLI_CONFIG_FILE";
+        (!is_for_module && !name.starts_with("KEYHOST_")).then_some((name, value))
+    });
+    let plan = scratch.empty_directory().join("plan");
+    let mut command = Command::new(program::chosen(None, comparison.theirs));
+    command.current_dir(module).env_clear().envs(environment);
+    command.env(TF_ENCRYPTION, encryption(providers, address)?);
+    command.arg(scratch.chdir_option());
+    start_quickly(command.args(["plan", "-out"]).arg(&plan));
+    (process::start(&mut command, Stdio::null()).ok()?).finish_by(Instant::now() + TIMEOUT)?;
+
+    let Ok(Contents::Encrypted(plan)) = Contents::of(file::read(&plan, MAXIMUM_STATE_SIZE).ok()?)
+    else {
+        return None;
+    };
+    match providers.shared_provider_key(address, &plan.metadata) {
+        Ok(_) => Some(true),
+        // A policy may require the context, which the plan lacks.
+        Err(Error::Native {
+            cause: AccessDenied(_),
+            ..
+        }) if providers.config.has_value(address, "encryption_context") => None,
+        Err(_) => providers.new_key(address).is_ok().then_some(false),
+    }
+}
+
+/// The block as a `TF_ENCRYPTION`. `None` if it names a file, or may hold a secret, which a program
+/// that a client chose must not get.
+fn encryption(providers: &KeyProviders<'_>, address: &Address) -> Option<String> {
+    let config = providers.config;
+    let variables = config.variables_of(address, |_| true);
+    if variables.iter().any(|name| is_secret(config, name))
+        || FILES.iter().any(|name| config.has_value(address, name))
+    {
+        return None;
+    }
+    let mut block = providers.blocks.plain_attributes(address).ok()?;
+    // OpenTofu 1.11 lacks the first, and inverts the second.
+    let omitted = ["encryption_context", "skip_metadata_api_check"];
+    block.retain(|name, value| !value.is_null() && !omitted.contains(&name.as_str()));
+    let settings = json!({
+        "encrypted_metadata_alias": config.metadata_key(address).ok()?,
+        "skip_credentials_validation": true,
+        "skip_requesting_account_id": true,
+    });
+    block.extend(settings.as_object()?.clone());
+    let attribute = |(name, value)| Some(hcl::Attribute::new(name, hcl::to_value(value).ok()?));
+    let block = template::format(block.into_iter().map(attribute).collect::<Option<_>>()?).ok()?;
+    Some(format!(
+        "key_provider \"aws_kms\" \"probe\" {{\n{block}}}\n\
+         method \"aes_gcm\" \"probe\" {{ keys = key_provider.aws_kms.probe }}\n\
+         plan {{ method = method.aes_gcm.probe }}"
+    ))
+}

@@ -1,0 +1,129 @@
+//! Collects the doubts about a key, and turns them into errors and warnings.
+
+use std::path::Path;
+use std::slice;
+
+use keyhost_config::reference::Address;
+use keyhost_config::target::TargetName;
+use keyhost_secrets::file;
+use keyhost_secrets::message::{Message, message};
+
+use crate::error::{Error, Result};
+use crate::keys::envelope::Contents;
+use crate::keys::external_key_provider::metadata::unwrap;
+use crate::keys::key_provider::KeyProviders;
+use crate::keys::key_provider::selection::{self, writer};
+use crate::keys::method;
+use crate::opentofu::agent::difference::{Comparison, Doubts, shared_variables};
+use crate::opentofu::agent::readers::access_changes;
+use crate::opentofu::paths::module_name;
+use crate::opentofu::runner::alias::is_same_key;
+use crate::opentofu::unit::UnitError;
+use crate::opentofu::unit::backend::MAXIMUM_STATE_SIZE;
+use crate::opentofu::unit::command_line::CommandLine;
+
+/// Completes [`Comparison::doubts`] with what a saved plan and `tofu` itself show. `tofu` runs in
+/// `working`, which may be a copy of `source`.
+///
+/// # Errors
+/// If the saved plan contradicts a guess.
+pub(super) fn doubts(
+    comparison: &Comparison<'_>,
+    [working, source]: [&Path; 2],
+    command: Option<&CommandLine>,
+    addresses: &[Address],
+) -> Result<Doubts> {
+    let providers = comparison.providers;
+    let mut doubts = comparison.doubts(working, command, addresses);
+    match command.and_then(|command| plan_changes(providers, working, command, addresses)) {
+        None => {}
+        Some((_, changes)) if changes.is_empty() => doubts.guesses.clear(),
+        Some((_, changes)) if !doubts.guesses.is_empty() => {
+            let cause = message!("the state would not get the saved plan's readers", causes = changes);
+            return Err(refusal(source, doubts.guesses, Some(cause.nested())));
+        }
+        Some((name, _)) => doubts.overrides.push(message!(
+            "the saved plan has other readers or another context than var.{name} selects now",
+            help = "give keyhost the plan's value, with `--var {name}=VALUE` or `KEYHOST_VAR_{name}`, or create the plan again"
+        )),
+    }
+    doubts.has_default = !doubts.guesses.is_empty();
+    let writes = command.is_none_or(CommandLine::stores_data);
+    for address in selection::of(providers, addresses).aliases {
+        let variable = comparison.account(&address);
+        if !writes && variable.is_none() {
+            continue;
+        }
+        let help = format!("set `kms_key_id` in {address} to the ARN of the right key");
+        match (is_same_key(comparison, working, &address), variable) {
+            (Some(true), _) => {}
+            (Some(false), _) => doubts.differences.push(message!(
+                "tofu finds the alias in another AWS account or region than keyhost does",
+                help = "{help}, and start keyhost with credentials for it"
+            )),
+            (None, Some(variable)) => doubts.differences.push(variable),
+            (None, None) if providers.config.has_value(&address, "profile") => {}
+            (None, None) => doubts.guesses.push(message!(
+                "tofu could not confirm the AWS account of the alias",
+                help = "{help}"
+            )),
+        }
+    }
+    if providers.config.has_other_cwd(source) {
+        doubts.overrides.push(message!(
+            "`path.cwd` is the directory of keyhost's configuration, not the one in which tofu starts",
+            help = "write `abspath(path.module)` to keep this key, or give the module its own keyhost.hcl"
+        ));
+    }
+    Ok(doubts)
+}
+
+/// The first shared variable, and how keyhost's key differs from that of the saved plan that the
+/// command applies. `None` unless that key decrypts the plan, and depends on every shared variable.
+fn plan_changes<'a>(
+    providers: &KeyProviders<'a>,
+    module: &Path,
+    command: &CommandLine,
+    addresses: &[Address],
+) -> Option<(&'a str, Vec<String>)> {
+    let address =
+        writer(providers, &TargetName::Plan).filter(|_| command.applies_saved_plan(module))?;
+    let shared = shared_variables(providers, module, addresses);
+    let used = selection::of(providers, slice::from_ref(&address)).variables;
+    let first = (shared.first()).filter(|_| shared.iter().all(|name| used.contains(name)))?;
+    let bytes = file::read(&module.join(command.words().last()?), MAXIMUM_STATE_SIZE).ok()?;
+    let Ok(Contents::Encrypted(mut plan)) = Contents::of(bytes) else {
+        return None;
+    };
+    let (stored, _) = unwrap(plan.metadata);
+    let own = &providers.config.target(&TargetName::Plan).ok()?.methods[0].method;
+    let find = |address: &Address| providers.shared_provider_key(address, &stored);
+    method::open(own, &mut plan.encrypted_data, &find).ok()?;
+    Some((
+        first,
+        access_changes(&stored, &providers.session_key(&address).ok()?.metadata),
+    ))
+}
+
+pub(super) fn refusal(module: &Path, causes: Vec<Message>, obstacle: Option<Message>) -> Error {
+    UnitError::DifferentInputs(different_keys(module, causes).causes(obstacle)).into()
+}
+
+/// A warning of three lines for each doubt.
+pub(super) fn warnings(module: &Path, doubts: Doubts) -> impl Iterator<Item = String> {
+    let differences = doubts.differences.into_iter().map(|cause| {
+        let help = cause.advice().first().cloned().unwrap_or_default();
+        (cause.without_help())
+            .help(help + "; if that changes the state's key, add the old one as a fallback")
+    });
+    let all = differences.chain(doubts.guesses).chain(doubts.overrides);
+    all.map(|cause| different_keys(module, [cause]).to_string())
+}
+
+pub(super) fn different_keys(module: &Path, causes: impl IntoIterator<Item = Message>) -> Message {
+    let module = module_name(module);
+    message!(
+        "keyhost and tofu may select different keys in {module}",
+        causes = causes
+    )
+}
