@@ -1,7 +1,10 @@
 //! Messages to the user, on standard error.
 
 use std::fmt::Display;
+use std::fs::{self, File};
 use std::io::{IsTerminal, Write};
+use std::os::unix::fs::{FileTypeExt, OpenOptionsExt};
+use std::os::unix::process::parent_id;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 
@@ -15,6 +18,29 @@ use crate::cli::LogLevel;
 static COLOURED: AtomicBool = AtomicBool::new(false);
 
 static COPIES_WARNINGS: AtomicBool = AtomicBool::new(false);
+
+static IS_URGENT: AtomicBool = AtomicBool::new(false);
+
+/// Has the warnings of `action` reach a CI job's log too, although `tofu` hides standard error.
+pub(crate) fn urgently<T>(action: impl FnOnce() -> T) -> T {
+    IS_URGENT.store(true, Ordering::Relaxed);
+    let result = action();
+    IS_URGENT.store(false, Ordering::Relaxed);
+    result
+}
+
+/// Writes to the parent's standard error, if it is a pipe. In a file, the parent would overwrite it.
+fn copy_to_parent(line: &str) -> std::io::Result<()> {
+    let path = format!("/proc/{}/fd/2", parent_id());
+    if fs::metadata(&path)?.file_type().is_fifo() && File::open("/dev/tty").is_err() {
+        let mut pipe = File::options()
+            .write(true)
+            .custom_flags(libc::O_NONBLOCK)
+            .open(path)?;
+        pipe.write_all(shown_text::lines(&format!("keyhost: {line}\n")).as_bytes())?;
+    }
+    Ok(())
+}
 
 /// Makes later warnings also appear on the terminal, for a command whose parent process hides
 /// standard error.
@@ -56,6 +82,9 @@ pub(crate) fn warning(message: &(impl Display + ?Sized)) {
     let text = advice::current().complete_help(&message.to_string());
     print_labelled("warning", "33", &text);
     copy_to_terminal(&format!("warning: {text}"));
+    if IS_URGENT.load(Ordering::Relaxed) {
+        let _ = copy_to_parent(&format!("warning: {text}"));
+    }
 }
 
 /// Prints advice after a command that succeeded.

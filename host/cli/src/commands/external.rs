@@ -91,8 +91,8 @@ fn provide(
     let providers = global.key_providers(&config);
     if is_first {
         let inputs = global.inputs()?;
-        providers
-            .check_inputs_for_tofu(address, || global.agent_options_with("".as_ref(), inputs))?;
+        let options = || global.agent_options_with("".as_ref(), inputs);
+        stderr::urgently(|| providers.check_inputs_for_tofu(address, options))?;
     }
     let output = providers.confirmed(address, |address| {
         providers.provide_recoverable(address, purpose)

@@ -44,7 +44,7 @@ use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::checks::confirm::given_secrets;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::output::{DecryptionKey, Output};
-use difference::Comparison;
+use difference::{Comparison, VariableUse};
 use invocation::Invocation;
 use journal::{Event, Journal};
 use secrets::{enclosing, secret_variables};
@@ -73,6 +73,8 @@ pub struct Agent {
     pub(super) outdated: Mutex<BTreeSet<PathBuf>>,
     /// The backends for which `tofu` has reported that they have no workspaces.
     pub(crate) without_workspaces: Mutex<BTreeSet<BackendType>>,
+    /// The variables that have selected keys for `rekey`.
+    pub(crate) rekeyed: Mutex<Vec<VariableUse>>,
     warnings: Mutex<BTreeSet<String>>,
 }
 
@@ -106,6 +108,7 @@ impl Agent {
             was_used: AtomicBool::new(false),
             outdated: Mutex::default(),
             without_workspaces: Mutex::default(),
+            rekeyed: Mutex::default(),
             warnings: Mutex::default(),
         })
     }

@@ -22,12 +22,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use keyhost_config::method::Method;
+use keyhost_config::origin::Origin;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::crypto::random;
 use keyhost_secrets::message::{Message, message};
 
 use super::agent::Session;
+use super::agent::difference::{VariableUse, shared_variables};
 use super::agent::journal::Watch;
 use super::agent::readers::access_changes;
 use super::encryption::{Access, Encryption};
@@ -37,11 +39,14 @@ use super::runner::error::TofuError;
 use super::runner::messages::NO_MATCH;
 use super::runner::module::Module;
 use super::server::checks::check_own_block;
-use super::server::same_key::{warn_about_inputs, warn_about_workspaces};
+use super::server::doubts::different_keys;
+use super::server::same_key::warn_about_inputs;
 use crate::error::{Error, Result, failure};
+use crate::keys::cache::lock;
 use crate::keys::decision::{Circumstances, Key, decide};
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::output::Output;
+use crate::keys::key_provider::selection::writer;
 use crate::keys::migration::{Migration, OtherMethod};
 use crate::keys::readers::Readers;
 use crate::keys::state::fallbacks;
@@ -210,14 +215,43 @@ impl Module<'_> {
         (self.result(workspace, &goal, Before::of(&snapshot))).map(Some)
     }
 
-    /// Whether the state gets a first or another key from keyhost, which may call for a warning.
+    /// Whether the state gets a first or another key from keyhost. Warns if one value of a variable
+    /// selects the key for several environments.
     fn compare_keys(&self, workspace: &str, goal: &Goal, snapshot: &Snapshot) -> Result<bool> {
         let changes_key = match (goal, &snapshot.own_metadata) {
             (Goal::Key(new), Some(old)) => !access_changes(old, &new.metadata).is_empty(),
             _ => matches!(goal, Goal::Key(_)),
         };
         let session = self.session(workspace)?;
-        warn_about_workspaces(self, session.providers(), workspace, changes_key);
+        let (agent, providers) = (self.runner.agent(), session.providers());
+        let (site, listed) = (&self.location.site, &self.location.workspaces);
+        let (config, address) = (session.config(), writer(providers, &TargetName::State));
+        for name in shared_variables(providers, &site.working, address.as_slice()) {
+            let own = VariableUse {
+                name: name.to_owned(),
+                location: format!("{} {workspace}", self.location(workspace)),
+                scope: (
+                    site.source().into(),
+                    config.depends_on_workspace().then(|| workspace.to_owned()),
+                ),
+                has_other_default: match config.tofu_origin(name, Some(&site.working), None, &[]) {
+                    Some((Origin::ModuleDefault(_), differs)) => Some(differs),
+                    _ => None,
+                },
+                is_declared: config.is_set_by_location(name)
+                    && (listed.is_empty() || listed.iter().any(|one| one == workspace)),
+                changes_key,
+            };
+            let mut earlier = lock(&agent.rekeyed);
+            if earlier.iter().any(|other| own.conflicts_with(other)) {
+                let cause = message!(
+                    "one value of var.{name} selects the new key of several states",
+                    help = "select the key by `terraform.workspace`, or give each location its `var_files`; if they share it on purpose, rename keyhost's variable"
+                );
+                agent.warn_once(&different_keys(site.source(), [cause]).to_string());
+            }
+            earlier.push(own);
+        }
         Ok(changes_key)
     }
 

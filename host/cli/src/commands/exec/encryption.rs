@@ -76,6 +76,10 @@ impl Setup {
         }
         guard::refuse_terraform(&invocation, &command.command[0])?;
         let module = invocation.session(&agent)?;
+        let encrypts = module.has_targets() && command.migrate_to.is_none();
+        if invocation.is_tofu() && !encrypts && command.env.is_empty() {
+            invocation.check_hidden(&agent)?;
+        }
         if invocation.mode != Mode::Stateless {
             advice::add_guesses(invocation.guessed_variables(&module));
         }

@@ -42,7 +42,7 @@ const OPENBAO: &[Setting] = &[
 ];
 
 /// All that the environment adds to an alias of AWS KMS if the block has its own identity.
-pub(crate) const AWS_REGION: Setting = Setting {
+const AWS_REGION: Setting = Setting {
     variables: &["AWS_REGION", "AWS_DEFAULT_REGION", "AWS_PROFILE"],
     attributes: &["region"],
     advice: "`region`",
@@ -150,6 +150,15 @@ pub(crate) fn is_secret(config: &Config, name: &str) -> bool {
         || config.variable_source(name).is_some()
 }
 
+/// The variables that select these providers' keys, and are not secret.
+pub(crate) fn plain_variables<'a>(
+    providers: &KeyProviders<'a>,
+    addresses: &[Address],
+) -> Vec<&'a str> {
+    let names = of(providers, addresses).variables.into_iter();
+    (names.filter(|name| !is_secret(providers.config, name))).collect()
+}
+
 /// The provider that encrypts a target.
 pub(crate) fn writer(providers: &KeyProviders<'_>, target: &TargetName) -> Option<Address> {
     let decision = providers.decide(target).ok()?;
@@ -160,11 +169,10 @@ impl KeyProviders<'_> {
     /// Advice against the inputs through which a state can get another environment's key.
     #[doc(hidden)]
     pub fn selection_advice(&self) -> Vec<Message> {
-        let selection = of(self, writer(self, &TargetName::State).as_slice());
-        let names = selection.variables.into_iter();
-        let names =
-            names.filter(|name| self.config.has_default(name) && !is_secret(self.config, name));
-        let defaults = names.map(|name| {
+        let address = writer(self, &TargetName::State);
+        let selection = of(self, address.as_slice());
+        let names = plain_variables(self, address.as_slice()).into_iter();
+        let defaults = names.filter(|name| self.config.has_default(name)).map(|name| {
             message!(
                 "var.{name} selects the key, and its default applies whenever a command omits it",
                 help = "remove the default, or give each environment its key by directory or by `terraform.workspace`"

@@ -1,6 +1,6 @@
 //! Compares the inputs that select keyhost's key with those of a client.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::thread;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use keyhost_secrets::shown_text::sanitize;
 
 use crate::keys::cache::lock;
 use crate::keys::key_provider::KeyProviders;
-use crate::keys::key_provider::selection::{self, AWS_REGION, Setting, is_secret};
+use crate::keys::key_provider::selection::{self, Setting};
 use crate::opentofu::unit::command_line::CommandLine;
 use crate::opentofu::unit::environment::Environment;
 
@@ -93,21 +93,33 @@ impl<'a> Comparison<'a> {
             let is_known = match theirs {
                 Origin::ModuleDefault(_) => carries_variables,
                 // The user's other commands may override `terraform.tfvars`.
-                Origin::File(_) => carries_variables || differs || command.has("var-file"),
+                Origin::File(_) => carries_variables || command.has("var-file"),
                 _ => matches!(theirs, Origin::Named(_)),
             };
             match own {
-                Origin::Default if !is_known && command.stores_data() => doubts.guesses.push(message!(
-                    "keyhost has var.{name} from its default, and cannot see tofu's value",
-                    help = "remove the default from keyhost's variable, and set it with `--var {name}=VALUE` or `KEYHOST_VAR_{name}`"
-                )),
-                Origin::Given(_) if is_known && differs => {
+                Origin::Default if !is_known && command.stores_data() => {
+                    doubts.has_default = true;
+                    doubts.guesses.push(message!(
+                        "keyhost has var.{name} from its default, and cannot see tofu's value",
+                        help = "remove the default from keyhost's variable, and set it with `--var {name}=VALUE` or `KEYHOST_VAR_{name}`"
+                    ));
+                }
+                Origin::Given(_)
+                    if differs
+                        && (is_known
+                            || matches!(theirs, Origin::File(_)) && command.stores_data()) =>
+                {
                     let help = if config.is_set_by_location(name) {
                         "`var_files` apply to every workspace, so correct them, or select the key by `terraform.workspace`"
                     } else {
                         "give both the same value"
                     };
-                    doubts.overrides.push(message!(
+                    let list = if is_known {
+                        &mut doubts.overrides
+                    } else {
+                        &mut doubts.guesses
+                    };
+                    list.push(message!(
                         "keyhost uses var.{name} from {own}, but tofu has another value from {theirs}",
                         help = "{help}; if the values differ on purpose, rename keyhost's variable"
                     ));
@@ -191,16 +203,19 @@ impl<'a> Comparison<'a> {
     /// Names an environment variable through which an alias may name another key for the client.
     pub(crate) fn account(&self, address: &Address) -> Option<Message> {
         let sets = |name| self.providers.config.has_value(address, name);
-        if sets("profile") {
-            return self
-                .setting(address, &AWS_REGION)
-                .filter(|_| !sets("region"));
+        let mut endings = vec!["_FILE", "_URL", "_URL_KMS"];
+        if !sets("region") {
+            endings.push("_REGION");
         }
+        if !sets("profile") {
+            endings.extend(["_ARN", "_KEY", "_KEY_ID", "_PROFILE", "_URI"]);
+        }
+        let selects =
+            |name: &str| name.starts_with("AWS_") && endings.iter().any(|end| name.ends_with(end));
         let names = self.theirs.iter().chain(self.own.iter());
         let names = names.filter_map(|(name, _)| name.into_string().ok());
         let name = names
-            .filter(|name| name.starts_with("AWS_") || name == "HOME")
-            .filter(|name| !(name.ends_with("_REGION") && sets("region")))
+            .filter(|name| selects(name) || name == "HOME")
             .filter(|name| {
                 self.their_value(name).unwrap_or("") != self.own.value(name).unwrap_or("")
             })
@@ -214,11 +229,36 @@ impl<'a> Comparison<'a> {
 
     /// The client's value of an environment variable. A leased value that `exec` set is meant for
     /// the backend or the module, and not for the key.
-    pub(crate) fn their_value(&self, name: &str) -> Option<&str> {
+    fn their_value(&self, name: &str) -> Option<&str> {
         match self.theirs.is_leased(name) {
             true => self.own.value(name),
             false => self.theirs.value(name),
         }
+    }
+}
+
+/// A shared variable that selects the key of one state.
+pub(crate) struct VariableUse {
+    pub(crate) name: String,
+    pub(crate) location: String,
+    /// The module, and the workspace if that selects the key too.
+    pub(crate) scope: (PathBuf, Option<String>),
+    /// Whether the module's default, if it has one, differs from keyhost's value.
+    pub(crate) has_other_default: Option<bool>,
+    /// Whether `var_files` that are meant for this workspace set it.
+    pub(crate) is_declared: bool,
+    pub(crate) changes_key: bool,
+}
+
+impl VariableUse {
+    /// Whether one value may serve two environments, and changes the key of either.
+    pub(crate) fn conflicts_with(&self, other: &Self) -> bool {
+        let defaults = self.has_other_default.zip(other.has_other_default);
+        self.name == other.name
+            && self.location != other.location
+            && (self.scope == other.scope || defaults.is_some_and(|(own, other)| own != other))
+            && (self.changes_key || other.changes_key)
+            && !(self.is_declared && other.is_declared)
     }
 }
 
@@ -228,8 +268,9 @@ pub(crate) fn shared_variables<'a>(
     module: &Path,
     addresses: &[Address],
 ) -> Vec<&'a str> {
-    let names = selection::of(providers, addresses).variables.into_iter();
-    (names.filter(|name| !is_secret(providers.config, name) && declares(module, name))).collect()
+    let mut names = selection::plain_variables(providers, addresses);
+    names.retain(|name| declares(module, name));
+    names
 }
 
 /// The variable that a setting comes from, and its value.

@@ -4,13 +4,14 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use keyhost_config::module_values::declares;
 use keyhost_config::origin::Origin;
 use keyhost_config::target::TargetName;
 
-use super::difference::shared_variables;
+use super::secrets::check_hidden;
 use super::{Agent, Session};
 use crate::error::Result;
-use crate::keys::key_provider::selection::writer;
+use crate::keys::key_provider::selection::{plain_variables, writer};
 use crate::opentofu::unit::command_line::CommandLine;
 use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::program;
@@ -129,12 +130,25 @@ impl Invocation {
         Ok(agent.session(&self.unit(agent)?.loaded))
     }
 
+    /// The agent's check of hidden `TF_VAR_…` values, for a `tofu` that will request no new key.
+    #[doc(hidden)]
+    pub fn check_hidden(&self, agent: &Agent) -> Result<()> {
+        check_hidden(
+            agent,
+            &self.directory.join("."),
+            &self.command,
+            &Environment::default(),
+        )
+    }
+
     /// The module's variables that select the key, and for which keyhost has only its default.
     #[doc(hidden)]
     pub fn guessed_variables(&self, session: &Session) -> Vec<String> {
         let (providers, module) = (session.providers(), self.directory.join("."));
         let address = writer(providers, &TargetName::State);
-        let mut names = shared_variables(providers, &module, address.as_slice());
+        let mut names = plain_variables(providers, address.as_slice());
+        // A wrapper can start `tofu` in any module.
+        names.retain(|name| !self.is_tofu() || declares(&module, name));
         names.retain(|name| providers.config.variable_origin(name) == Some(&Origin::Default));
         names.into_iter().map(str::to_owned).collect()
     }

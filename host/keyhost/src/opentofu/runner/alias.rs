@@ -38,15 +38,22 @@ pub(crate) fn is_same_key(
     module: &Path,
     address: &Address,
 ) -> Option<bool> {
-    let (providers, scratch) = (comparison.providers, Scratch::without_backend(module).ok()?);
-    let environment = comparison.theirs.iter().filter_map(|(name, _)| {
-        let name = name.into_string().ok()?;
-        let value = make_absolute(comparison.their_value(&name)?.into(), module);
-        let is_for_module = name.starts_with("TF_") && name != "TF_CLI_CONFIG_FILE";
-        (!is_for_module && !name.starts_with("KEYHOST_")).then_some((name, value))
-    });
+    let (providers, theirs) = (comparison.providers, comparison.theirs);
+    let mut environment = Vec::new();
+    for (name, value) in theirs.iter() {
+        let text = name.to_string_lossy();
+        // A leased identity is not meant for the key.
+        if text.starts_with("AWS_") && theirs.is_leased(&text) {
+            return None;
+        }
+        if text == "TF_CLI_CONFIG_FILE" || !text.starts_with("TF_") && !text.starts_with("KEYHOST_")
+        {
+            environment.push((name, make_absolute(value, module)));
+        }
+    }
+    let scratch = Scratch::without_backend(module).ok()?;
     let plan = scratch.empty_directory().join("plan");
-    let mut command = Command::new(program::chosen(None, comparison.theirs));
+    let mut command = Command::new(program::chosen(None, theirs));
     command.current_dir(module).env_clear().envs(environment);
     command.env(TF_ENCRYPTION, encryption(providers, address)?);
     command.arg(scratch.chdir_option());

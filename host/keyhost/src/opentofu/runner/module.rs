@@ -1,10 +1,9 @@
 //! Accesses the states in one backend location through `tofu`, which supports every backend.
 
-use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use std::{fs, mem, thread};
 
@@ -55,8 +54,6 @@ pub struct Module<'a> {
     pub(crate) location: Location,
     pub(crate) launch: Launch,
     pub(crate) lock_timeout: Duration,
-    /// Whether `rekey` changes the key of each workspace that it has read.
-    pub(crate) key_changes: Mutex<BTreeMap<String, bool>>,
     /// `None` if `tofu` runs in the module itself.
     scratch: Option<Scratch>,
     /// See [`variables_file`].
@@ -78,7 +75,6 @@ impl<'a> Module<'a> {
         let mut module = Self {
             scratch,
             variables: None,
-            key_changes: Mutex::default(),
             lock_timeout: Duration::from_secs(60),
             runner,
             location,
@@ -117,7 +113,6 @@ impl<'a> Module<'a> {
             location: Location::new(site),
             launch: self.launch.clone(),
             lock_timeout: self.lock_timeout,
-            key_changes: Mutex::default(),
             scratch: Some(scratch),
             variables: self.variables.clone(),
         };

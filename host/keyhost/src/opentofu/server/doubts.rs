@@ -12,9 +12,9 @@ use crate::error::{Error, Result};
 use crate::keys::envelope::Contents;
 use crate::keys::external_key_provider::metadata::unwrap;
 use crate::keys::key_provider::KeyProviders;
-use crate::keys::key_provider::selection::{self, writer};
+use crate::keys::key_provider::selection::{self, plain_variables, writer};
 use crate::keys::method;
-use crate::opentofu::agent::difference::{Comparison, Doubts, shared_variables};
+use crate::opentofu::agent::difference::{Comparison, Doubts};
 use crate::opentofu::agent::readers::access_changes;
 use crate::opentofu::paths::module_name;
 use crate::opentofu::runner::alias::is_same_key;
@@ -38,7 +38,7 @@ pub(super) fn doubts(
     match command.and_then(|command| plan_changes(providers, working, command, addresses)) {
         None => {}
         Some((_, changes)) if changes.is_empty() => doubts.guesses.clear(),
-        Some((_, changes)) if !doubts.guesses.is_empty() => {
+        Some((_, changes)) if doubts.has_default => {
             let cause = message!("the state would not get the saved plan's readers", causes = changes);
             return Err(refusal(source, doubts.guesses, Some(cause.nested())));
         }
@@ -47,7 +47,6 @@ pub(super) fn doubts(
             help = "give keyhost the plan's value, with `--var {name}=VALUE` or `KEYHOST_VAR_{name}`, or create the plan again"
         )),
     }
-    doubts.has_default = !doubts.guesses.is_empty();
     let writes = command.is_none_or(CommandLine::stores_data);
     for address in selection::of(providers, addresses).aliases {
         let variable = comparison.account(&address);
@@ -62,7 +61,6 @@ pub(super) fn doubts(
                 help = "{help}, and start keyhost with credentials for it"
             )),
             (None, Some(variable)) => doubts.differences.push(variable),
-            (None, None) if providers.config.has_value(&address, "profile") => {}
             (None, None) => doubts.guesses.push(message!(
                 "tofu could not confirm the AWS account of the alias",
                 help = "{help}"
@@ -78,8 +76,8 @@ pub(super) fn doubts(
     Ok(doubts)
 }
 
-/// The first shared variable, and how keyhost's key differs from that of the saved plan that the
-/// command applies. `None` unless that key decrypts the plan, and depends on every shared variable.
+/// A variable that selects the key, and how that key differs from that of the saved plan that the
+/// command applies. `None` unless it decrypts the plan, and depends on the same variables.
 fn plan_changes<'a>(
     providers: &KeyProviders<'a>,
     module: &Path,
@@ -88,9 +86,10 @@ fn plan_changes<'a>(
 ) -> Option<(&'a str, Vec<String>)> {
     let address =
         writer(providers, &TargetName::Plan).filter(|_| command.applies_saved_plan(module))?;
-    let shared = shared_variables(providers, module, addresses);
-    let used = selection::of(providers, slice::from_ref(&address)).variables;
-    let first = (shared.first()).filter(|_| shared.iter().all(|name| used.contains(name)))?;
+    let mut names = plain_variables(providers, addresses);
+    names.retain(|name| !providers.config.is_set_by_location(name));
+    let used = plain_variables(providers, slice::from_ref(&address));
+    let first = (names.first()).filter(|_| names.iter().all(|name| used.contains(name)))?;
     let bytes = file::read(&module.join(command.words().last()?), MAXIMUM_STATE_SIZE).ok()?;
     let Ok(Contents::Encrypted(mut plan)) = Contents::of(bytes) else {
         return None;
@@ -120,7 +119,7 @@ pub(super) fn warnings(module: &Path, doubts: Doubts) -> impl Iterator<Item = St
     all.map(|cause| different_keys(module, [cause]).to_string())
 }
 
-pub(super) fn different_keys(module: &Path, causes: impl IntoIterator<Item = Message>) -> Message {
+pub(crate) fn different_keys(module: &Path, causes: impl IntoIterator<Item = Message>) -> Message {
     let module = module_name(module);
     message!(
         "keyhost and tofu may select different keys in {module}",

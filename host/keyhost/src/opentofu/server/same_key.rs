@@ -15,7 +15,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use super::Server;
-use super::doubts::{different_keys, doubts, refusal, warnings};
+use super::doubts::{doubts, refusal, warnings};
 use crate::error::Result;
 use crate::keys::cache::lock;
 use crate::keys::external_key_provider::metadata::unwrap;
@@ -24,7 +24,7 @@ use crate::keys::key_provider::key_version::CurrentVersions;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::selection::{self, BAO_NAMESPACE, writer};
 use crate::keys::migration::Migration;
-use crate::opentofu::agent::difference::{Comparison, Doubts, effective, shared_variables};
+use crate::opentofu::agent::difference::{Comparison, Doubts, effective};
 use crate::opentofu::agent::protocol::{Call, Role};
 use crate::opentofu::agent::readers::access_changes;
 use crate::opentofu::agent::secrets::check_hidden;
@@ -244,34 +244,6 @@ pub(crate) fn warn_about_inputs(
     let mut doubts = doubts.unwrap_or_default();
     doubts.guesses.retain(|_| changes_key);
     warnings(site.source(), doubts).for_each(|warning| agent.warn_once(&warning));
-}
-
-/// Records that `rekey` has read a workspace's state. Warns if one value of a variable serves
-/// several workspaces, and changes the key of any.
-pub(crate) fn warn_about_workspaces(
-    module: &Module<'_>,
-    providers: &KeyProviders<'_>,
-    workspace: &str,
-    changes_key: bool,
-) {
-    let (config, mut read) = (providers.config, lock(&module.key_changes));
-    read.insert(workspace.to_owned(), changes_key);
-    if read.len() < 2 || !read.values().any(|changes| *changes) || config.depends_on_workspace() {
-        return;
-    }
-    let Location {
-        site, workspaces, ..
-    } = &module.location;
-    let is_declared = workspaces.is_empty() || read.keys().all(|name| workspaces.contains(name));
-    let address = writer(providers, &TargetName::State);
-    let mut shared = shared_variables(providers, &site.working, address.as_slice()).into_iter();
-    if let Some(name) = shared.find(|name| !(is_declared && config.is_set_by_location(name))) {
-        let cause = message!(
-            "one value of var.{name} selects the new key of every workspace",
-            help = "select the key by `terraform.workspace`; if they share it on purpose, rename keyhost's variable"
-        );
-        (module.runner.agent()).warn_once(&different_keys(site.source(), [cause]).to_string());
-    }
 }
 
 impl KeyProviders<'_> {
