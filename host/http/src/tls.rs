@@ -68,6 +68,7 @@ impl Tls {
         builder
             .with_client_auth_cert(certificates(chain, "client certificate")?, key)
             .map_err(|error| {
+                let error = unsupported(&error).map_or(error.to_string(), String::from);
                 Error::configuration(format!("invalid client certificate or key: {error}"))
             })
     }
@@ -146,7 +147,7 @@ impl ServerCertVerifier for Verifier {
         ) {
             // `openssl req -x509` marks a self-signed certificate as a CA. Like Go, accept it if
             // exactly that certificate is trusted. webpki has already checked its dates.
-            Err(error) if is_ca_used_as_leaf(&error) => {
+            Err(error) if webpki_error(&error) == Some(&webpki::Error::CaUsedAsEndEntity) => {
                 if !roots.certificates.iter().any(|root| root == end_entity) {
                     return Err(CertificateError::UnknownIssuer.into());
                 }
@@ -180,12 +181,23 @@ impl ServerCertVerifier for Verifier {
     }
 }
 
-fn is_ca_used_as_leaf(error: &rustls::Error) -> bool {
-    let rustls::Error::InvalidCertificate(CertificateError::Other(other)) = error else {
-        return false;
-    };
-    matches!(
-        other.0.downcast_ref(),
-        Some(webpki::Error::CaUsedAsEndEntity)
-    )
+/// Says what a valid certificate has that rustls does not support. Its own text is a debug dump.
+pub(crate) fn unsupported(error: &rustls::Error) -> Option<&'static str> {
+    match error {
+        rustls::Error::InvalidCertificate(
+            CertificateError::UnsupportedSignatureAlgorithmContext { .. }
+            | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. },
+        ) => Some(
+            "a certificate uses an unsupported algorithm, such as P-521, ECDSA with SHA-512, or SHA-1",
+        ),
+        _ => (*webpki_error(error)? == webpki::Error::UnsupportedCertVersion)
+            .then_some("X.509 version 1 is not supported; reissue the certificate as version 3"),
+    }
+}
+
+fn webpki_error(error: &rustls::Error) -> Option<&webpki::Error> {
+    match error {
+        rustls::Error::InvalidCertificate(CertificateError::Other(other)) => other.0.downcast_ref(),
+        _ => None,
+    }
 }

@@ -26,7 +26,7 @@ use crate::host::host_and_port;
 use crate::proxy::Proxies;
 use crate::request::Request;
 use crate::response::Response;
-use crate::tls::Tls;
+use crate::tls::{Tls, unsupported};
 
 /// Shorter than the default request timeout, so that an unreachable address leaves time for a
 /// retry.
@@ -196,7 +196,8 @@ fn explain(error: &io::Error, peer: &str, secrets: &Redactions) -> Error {
         None if error.kind() == io::ErrorKind::FileTooLarge => ErrorKind::TooLarge,
         None => ErrorKind::Connection,
     };
-    let root = causes().last().unwrap_or(error);
+    let root = causes().last().unwrap_or(error).to_string();
+    let root = tls.and_then(unsupported).unwrap_or(&root);
     let message = secrets.sanitize(&match kind {
         ErrorKind::Timeout => format!("request to {peer} timed out"),
         _ => format!("request to {peer} failed: {root}"),

@@ -145,15 +145,18 @@ impl Config {
     pub fn written_attributes(&self, address: &Address) -> Vec<(String, bool)> {
         let blocks = self.block(address).into_iter();
         let attributes = blocks.flat_map(|block| &block.block.body.attributes);
-        let is_constant = |value: &Expression| {
-            let is_literal = match &value.expression {
+        fn is_literal(value: &expr::Expression) -> bool {
+            match value {
                 expr::Expression::String(text) => !text.contains("${") && !text.contains("%{"),
-                other => matches!(
-                    other,
-                    expr::Expression::Number(_) | expr::Expression::Bool(_)
-                ),
-            };
-            is_literal && self.sources.of(&value.span).name() != TF_ENCRYPTION
+                expr::Expression::Object(fields) => {
+                    fields.iter().all(|(_, field)| is_literal(field.expr()))
+                }
+                expr::Expression::Number(_) | expr::Expression::Bool(_) => true,
+                _ => false,
+            }
+        }
+        let is_constant = |value: &Expression| {
+            is_literal(&value.expression) && self.sources.of(&value.span).name() != TF_ENCRYPTION
         };
         attributes
             .map(|attribute| (attribute.name.clone(), is_constant(&attribute.value)))

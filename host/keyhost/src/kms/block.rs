@@ -55,13 +55,13 @@ impl BlockAttributes {
     ) -> Result<Protocol, Error> {
         let protocol = component.configure(values);
         match component.is_described_by_block() {
-            true => http_kms::check_final_slash(protocol.map_err(http_kms::for_operator)?, self),
+            true => http_kms::check_key_name(protocol.map_err(http_kms::for_operator)?, self),
             false => protocol,
         }
     }
 
-    pub(super) fn is_constant(&self, name: &str) -> bool {
-        self.attributes.contains(&(name.to_owned(), true))
+    pub(super) fn is_variable(&self, name: &str) -> bool {
+        self.attributes.contains(&(name.to_owned(), false))
     }
 
     /// The grant that approves exactly these requests for this block. It records only the

@@ -6,22 +6,33 @@ use serde_json::{Map, Value};
 
 use super::block::BlockAttributes;
 use super::description::HEADERS;
+use super::description::fixed::{keys_in_body, selects_key};
 use super::error::{Error, Rule};
 use super::protocol::Protocol;
 
 pub(super) const ID: &str = "http_kms";
 
-/// Refuses `/encrypt/${var.name}` with an empty name, which a service might take for its default key.
-pub(super) fn check_final_slash(
+/// Refuses a key name from an empty variable, which a service might take for its default key.
+pub(super) fn check_key_name(
     protocol: Protocol,
     block: &BlockAttributes,
 ) -> Result<Protocol, Error> {
-    if !protocol.endpoints.wrap.path().ends_with('/') || block.is_constant("wrap_url") {
+    let (url, keys) = (&protocol.endpoints.wrap, keys_in_body(&protocol.service));
+    let in_url = url.path().ends_with('/')
+        || (url.query_pairs()).any(|(name, value)| selects_key(&name) && value.is_empty());
+    let in_body = !keys.is_empty() && keys.iter().all(|key| key == "");
+    let places = [
+        ("wrap_url", in_url),
+        ("fields", in_body),
+        ("wrap_fields", in_body),
+    ];
+    let mut empty = places.into_iter().filter(|(_, is_empty)| *is_empty);
+    let Some((name, _)) = empty.find(|(name, _)| block.is_variable(name)) else {
         return Ok(protocol);
-    }
+    };
     let message = message!(
-        "`wrap_url` ends in a slash, which may come from an empty variable",
-        help = "set the variable; if the service needs the slash, write the URL as a literal string in the file"
+        "the key's name in `{name}` is empty, which may select the service's default key",
+        help = "set the variable; if the value is correct, write it with only literal strings in the file"
     );
     Err(Error::Configuration(message.to_string()))
 }

@@ -250,7 +250,7 @@ impl<'de> Visitor<'de> for Members {
 
 /// Whether a field of this name selects the KMS key. Unlike [`names_key`], this also matches the
 /// name `key`, so use it only for fields that cannot hold a ciphertext.
-fn selects_key(name: &str) -> bool {
+pub(crate) fn selects_key(name: &str) -> bool {
     names_key(name) || normalize(name) == "key"
 }
 

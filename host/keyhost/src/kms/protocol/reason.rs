@@ -11,7 +11,7 @@ use serde_json::Value;
 use crate::keys::key_provider::graph::weakness::MINIMUM_LENGTH;
 
 /// JSON pointers to the fields in which services put the reason for an error.
-const REASONS: [&str; 11] = [
+const REASONS: [&str; 13] = [
     "/error/message",
     "/error/error_msg",
     "/errors/0",
@@ -23,6 +23,8 @@ const REASONS: [&str; 11] = [
     "/error",
     "/detail",
     "/reason",
+    "/summary",
+    "/header/resultMessage",
 ];
 
 /// The number of bytes outside ordinary words from which a text could hold a key. The shortest key has
