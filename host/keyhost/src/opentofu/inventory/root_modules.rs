@@ -72,15 +72,14 @@ pub fn find_unused_modules(directory: &Path) -> Vec<PathBuf> {
         it.listing.is_module()
             && !it.listing.is_unit()
             && !it.is_root_module(&lookup.environment)
-            && !sources.iter().any(|source| it.source.ends_with(source))
+            && !sources.contains(&it.source)
     };
     let mut found = search(&lookup, directory);
     found.retain(|_, found| found.candidate().is_some_and(is_unused));
     found.into_keys().collect()
 }
 
-/// The absolute paths in a directory's `source` arguments. Of a path with an interpolation, which
-/// only Terragrunt could evaluate, this returns the constant end.
+/// The absolute paths in a directory's `source` arguments. Interpolations are not evaluated.
 fn local_sources(listing: &Listing) -> Vec<PathBuf> {
     let mut sources = Vec::new();
     let names = (listing.files.iter()).filter(|it| is_module_file(it) || it.ends_with(".hcl"));
@@ -90,14 +89,9 @@ fn local_sources(listing: &Listing) -> Vec<PathBuf> {
             !line.trim_start().starts_with(['#', '/'])
                 && line.split([' ', '\t', '"', '=']).any(|it| it == "source")
         });
-        for string in lines.flat_map(|line| line.split('"')) {
-            if let Some((_, end)) = string.rsplit_once("}/") {
-                let end = end.trim_start_matches(['.', '/']);
-                sources.extend((!end.is_empty()).then(|| PathBuf::from(end)));
-            } else if string.starts_with('.') {
-                sources.push(canonical(&listing.path.join(string)));
-            }
-        }
+        let strings = lines.flat_map(|line| line.split('"'));
+        let paths = strings.filter(|string| string.starts_with('.'));
+        sources.extend(paths.map(|path| canonical(&listing.path.join(path))));
     }
     sources
 }
