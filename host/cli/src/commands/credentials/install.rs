@@ -7,8 +7,8 @@ use std::{env, fs};
 use anyhow::{Context, bail};
 use keyhost_config::template::quote_literal;
 use keyhost_policy::kind::PluginKind;
-use keyhost_secrets::env_path;
 use keyhost_secrets::message::message;
+use keyhost_secrets::{env_path, file};
 
 use crate::cli::{Global, Install};
 use crate::invocation::HELPER_PROGRAM;
@@ -46,6 +46,13 @@ pub(crate) fn run(global: &Global, helper: Option<&str>, command: &Install) -> a
         cli_configuration(),
         arguments.join(", "),
     ))?;
+    if let Some(file) = file_with_tokens() {
+        stderr::warning(&message!(
+            "{} has tokens in plain text, which take precedence over the helper",
+            files::shown(&file),
+            help = "run `tofu logout HOST` for each of its hosts, and log in again once the helper is configured"
+        ));
+    }
     // Report configuration problems now, because the client would later show a different error, or
     // none at all.
     match global.load_config() {
@@ -66,6 +73,14 @@ pub(crate) fn run(global: &Global, helper: Option<&str>, command: &Install) -> a
         Ok(_) => {}
     }
     Ok(())
+}
+
+/// The file in which `tofu login` has saved tokens without a helper.
+fn file_with_tokens() -> Option<PathBuf> {
+    let shared = Some(home().ok()?.join(HOME_DIRECTORY)).filter(|path| path.exists());
+    let path = (shared.or(xdg_directory("XDG_CONFIG_HOME"))?).join("credentials.tfrc.json");
+    let bytes = file::read(&path, 1 << 20).ok()?;
+    (str::from_utf8(&bytes).ok()?.contains("\"token\"")).then_some(path)
 }
 
 fn install(directory: &Path, link: &Path, program: &Path) -> anyhow::Result<&'static str> {
