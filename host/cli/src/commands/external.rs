@@ -93,6 +93,8 @@ fn provide(
         let inputs = global.inputs()?;
         let options = || global.agent_options_with("".as_ref(), inputs);
         stderr::urgently(|| providers.check_inputs_for_tofu(address, options))?;
+    } else {
+        providers.skip_branch_check();
     }
     let output = providers.confirmed(address, |address| {
         providers.provide_recoverable(address, purpose)

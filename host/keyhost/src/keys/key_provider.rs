@@ -17,6 +17,7 @@ pub(super) mod chain;
 mod key_cache;
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use keyhost_config::Config;
 use keyhost_config::reference::Address;
@@ -331,6 +332,12 @@ impl<'a> KeyProviders<'a> {
         self.keys.disclosed = Arc::clone(&other.keys.disclosed);
         self.teams.unlocked = other.teams.unlocked.clone();
         self
+    }
+
+    /// Leaves the warning about an outdated branch to the first process that `tofu` started.
+    #[doc(hidden)]
+    pub fn skip_branch_check(&self) {
+        self.teams.skips_branch_check.store(true, Ordering::Relaxed);
     }
 
     /// Providers with the same settings for another configuration, without an agent or a compile

@@ -19,6 +19,7 @@ mod provider;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use keyhost_config::reference::Address;
@@ -30,12 +31,13 @@ use keyhost_secrets::shown_text;
 use serde_json::Value;
 
 use super::cache::{Cache, lock};
+use super::git;
 use super::key_provider::KeyProviders;
 use super::key_provider::registry::ProviderType;
 use super::key_provider::resolve::ProviderBlocks;
 use crate::error::Result;
 use error::TeamError;
-use file::KeyFile;
+use file::{HEADER, KeyFile};
 use keys::PrivateKeys;
 use member::{Holder, Member, ProviderKey, describe_services};
 use metadata::Id;
@@ -79,6 +81,7 @@ pub(crate) struct Teams {
     pub(crate) unlocked: Unlocked,
     attempts: Mutex<Attempts>,
     pub(crate) allows_retired: bool,
+    pub(super) skips_branch_check: AtomicBool,
 }
 
 impl Teams {
@@ -91,7 +94,11 @@ impl Teams {
 /// The team secrets that one user has unlocked. Clones share them. The mutex is held during an
 /// unlock, so that concurrent requests cause one prompt.
 #[derive(Clone, Default)]
-pub struct Unlocked(Arc<Mutex<BTreeMap<Id, Secret>>>);
+pub struct Unlocked {
+    secrets: Arc<Mutex<BTreeMap<Id, Secret>>>,
+    /// The key files and generations that [`Team::check_branch`] has seen.
+    checked: Arc<Mutex<BTreeSet<(PathBuf, Id)>>>,
+}
 
 /// The unlocks that one configuration has tried with its own credentials. Another configuration, or
 /// the same one in another workspace, may have other credentials.
@@ -132,6 +139,37 @@ impl Team {
         }
         let secrets = self.block.unlock(providers, &self.file, Effort::Any)?;
         Ok(Arc::clone(cached.insert(Arc::new(secrets))))
+    }
+
+    /// Warns once if a remote's default branch has a removal that this file lacks. That version is
+    /// not authenticated, so it must not cause a refusal.
+    fn check_branch(&self, providers: &KeyProviders<'_>) -> Option<()> {
+        let (path, own) = (self.block.path.canonicalize().ok()?, &self.file.contents);
+        let version = (path.clone(), own.current().reference.id);
+        if providers.teams.skips_branch_check.load(Ordering::Relaxed)
+            || !lock(&providers.teams.unlocked.checked).insert(version)
+        {
+            return None;
+        }
+        let versions = git::on_default_branches(&path)?;
+        let mut versions = BTreeSet::from_iter(versions.split(HEADER)).into_iter();
+        let names = versions.find_map(|rest| {
+            let text = format!("{HEADER}{rest}");
+            let theirs = KeyFile::parse(text.as_bytes(), "").ok()?.contents;
+            let (mut missing, done) = (theirs.removals_since(own), own.removals_since(&theirs));
+            missing.retain(|(_, removal)| done.iter().all(|(_, other)| other.id != removal.id));
+            let names = BTreeSet::from_iter(missing.iter().map(|(_, removal)| &*removal.name));
+            let names = shown_text::sanitize(&Vec::from_iter(names).join(", "));
+            (theirs.is_related_to(own) && !missing.is_empty()).then_some(names)
+        })?;
+        let warning = message!(
+            "{} lacks the removal of {names} on the remote's default branch",
+            self.block.name(),
+            cause = "the removed keys can decrypt what this checkout encrypts",
+            help = "merge that branch before you write a state; if you have already written one, run `keyhost rekey` after the merge"
+        );
+        providers.user.callbacks.warn(&warning.to_string());
+        Some(())
     }
 
     /// Reports each member that is an `age` block whose recipients were edited. Such an edit has no
@@ -200,7 +238,7 @@ impl TeamBlock {
         max_effort: Effort,
     ) -> Result<Secrets> {
         let id = file.contents.current().reference.id;
-        let mut unlocked = lock(&providers.teams.unlocked.0);
+        let mut unlocked = lock(&providers.teams.unlocked.secrets);
         if let Some(secret) = unlocked.get(&id) {
             return file.open(secret);
         }
@@ -245,7 +283,7 @@ impl TeamBlock {
             (providers.config.addresses(key.address.plugin())).any(|it| *it == key.address)
         };
         let id = file.contents.current().reference.id;
-        let _one_prompt = lock(&providers.teams.unlocked.0);
+        let _one_prompt = lock(&providers.teams.unlocked.secrets);
         let has_succeeded = lock(&providers.teams.attempts).succeeded.contains(&id);
         if !has_succeeded && file.contents.providers().any(is_declared) {
             self.attempt(providers, file, Effort::Any)?;

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 
 use keyhost_config::module::is_module_file;
+use keyhost_secrets::env_path;
 use keyhost_secrets::message::{Message, message};
-use keyhost_secrets::{env_path, shown_text};
 
 use super::paths::{canonical, directory_of, repository, resolved};
+use crate::keys::git::output;
 
 /// Reads one side of a file's conflict from the index: stage 2 is ours, and 3 is theirs. Returns
 /// `None` if the file has no conflict.
@@ -116,24 +116,4 @@ pub(super) fn omitted(directory: &Path, patterns: &[&str]) -> Result<Vec<PathBuf
 
 fn run(directory: &Path, arguments: &[impl AsRef<OsStr>]) -> Option<Vec<u8>> {
     output(directory, arguments).ok()
-}
-
-/// Git's standard output, or the first line of its error.
-fn output(directory: &Path, arguments: &[impl AsRef<OsStr>]) -> Result<Vec<u8>, Message> {
-    let mut git = Command::new("git");
-    // Disable fsmonitor and fetching, which both run programs that the repository configures.
-    git.args(["-c", "core.fsmonitor=false"]).args(arguments);
-    git.envs([("GIT_ALLOW_PROTOCOL", "none"), ("GIT_NO_LAZY_FETCH", "1")]);
-    let output = git
-        .current_dir(directory)
-        .stdin(Stdio::null())
-        .output()
-        .map_err(|error| message!("cannot run git: {error}"))?;
-    let error = String::from_utf8_lossy(&output.stderr);
-    match output.status.success() {
-        true => Ok(output.stdout),
-        false => Err(Message::new(shown_text::sanitize(
-            error.lines().next().unwrap_or("git failed"),
-        ))),
-    }
 }

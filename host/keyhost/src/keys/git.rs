@@ -1,0 +1,46 @@
+//! Runs Git, without contacting a server.
+
+use std::ffi::OsStr;
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::shown_text;
+
+/// The concatenated versions of a file on the usual remotes' default branches, as last fetched.
+/// Every plan waits for this, so it starts only one process.
+pub(super) fn on_default_branches(file: &Path) -> Option<String> {
+    let (directory, name) = (file.parent()?, file.file_name()?.to_str()?);
+    file.ancestors().find(|path| path.join(".git").exists())?;
+    let show = "show --ignore-missing --no-patch --no-show-signature --format=";
+    let mut arguments = Vec::from_iter(show.split(' ').map(String::from));
+    for remote in ["refs/remotes/origin", "refs/remotes/upstream"] {
+        // Only a clone is sure to have recorded the remote's `HEAD`.
+        let branches = ["HEAD", "main", "master"];
+        arguments.extend(branches.map(|branch| format!("{remote}/{branch}:./{name}")));
+    }
+    String::from_utf8(output(directory, &arguments).ok()?).ok()
+}
+
+/// Git's standard output, or the first line of its error.
+pub(crate) fn output(
+    directory: &Path,
+    arguments: &[impl AsRef<OsStr>],
+) -> Result<Vec<u8>, Message> {
+    let mut git = Command::new("git");
+    // Disable fsmonitor and fetching, which both run programs that the repository configures.
+    git.args(["-c", "core.fsmonitor=false"]).args(arguments);
+    git.envs([("GIT_ALLOW_PROTOCOL", "none"), ("GIT_NO_LAZY_FETCH", "1")]);
+    let output = git
+        .current_dir(directory)
+        .stdin(Stdio::null())
+        .output()
+        .map_err(|error| message!("cannot run git: {error}"))?;
+    let error = String::from_utf8_lossy(&output.stderr);
+    match output.status.success() {
+        true => Ok(output.stdout),
+        false => Err(Message::new(shown_text::sanitize(
+            error.lines().next().unwrap_or("git failed"),
+        ))),
+    }
+}
