@@ -86,18 +86,12 @@ impl Global {
         }
         found.ok_or_else(|| {
             let json = directory.join(defaults::CONFIG).with_extension("json");
-            let example = if json.exists() {
-                &json
+            let help = if json.exists() {
+                format!("pass --config {} or set KEYHOST_CONFIG", json.display())
             } else {
-                Path::new("PATH")
+                "run `keyhost team init` with the members' public keys; if this directory already has a configuration elsewhere, pass --config PATH".to_owned()
             };
-            ConfigError::from(message!(
-                "cannot find {}",
-                defaults::CONFIG,
-                help = "run `keyhost init`, pass --config {} or set KEYHOST_CONFIG",
-                example.display()
-            ))
-            .into()
+            ConfigError::from(message!("cannot find {}", defaults::CONFIG).help(help)).into()
         })
     }
 

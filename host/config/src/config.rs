@@ -343,7 +343,7 @@ impl Config {
                         }
                         _ => message!(
                             "the {name} target is enforced, so it cannot use {address}",
-                            help = "remove `enforced` or the unencrypted method"
+                            help = "remove the unencrypted method"
                         ),
                     }));
                 }

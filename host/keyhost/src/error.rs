@@ -366,7 +366,7 @@ impl Explain for Error {
             Self::Envelope(error) => error.explain(),
             Self::Plain => message!(
                 "the file is not encrypted, and the configuration has no unencrypted method",
-                help = "encrypt it with `keyhost state encrypt`, or add an `unencrypted` fallback"
+                help = "encrypt it with `keyhost state encrypt`"
             ),
             Self::Method(text) => Message::parse(text),
             Self::Closed {

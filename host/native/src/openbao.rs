@@ -197,7 +197,7 @@ impl KeyProvider for OpenBao {
                 message!(
                     "{} does not support associated_data for data keys",
                     self.server,
-                    help = "remove associated_data, or use OpenBao 2.5 or later"
+                    help = "use OpenBao 2.5 or later; with Vault, remove associated_data"
                 )
                 .to_string(),
             ));

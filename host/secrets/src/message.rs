@@ -21,7 +21,7 @@ const INDENT: &str = "  ";
 const HELP: &str = "help: ";
 
 /// What failed, why, and what the user can do about it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Message {
     summary: String,
     causes: Vec<String>,
@@ -118,6 +118,14 @@ impl Message {
         let summary = mem::take(&mut self.summary);
         let rest = summary.strip_prefix(&format!("{subject}: "));
         self.summary = rest.unwrap_or(&summary).to_owned();
+        self
+    }
+
+    /// Removes `suffix` from the end of the summary.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn without_suffix(mut self, suffix: &str) -> Self {
+        self.summary = self.summary.trim_end_matches(suffix).to_owned();
         self
     }
 

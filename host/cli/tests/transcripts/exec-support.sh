@@ -21,9 +21,9 @@ END
 # block: wraps standard input in a block that both a module and keyhost.hcl accept.
 block() { printf 'terraform {\nencryption {\n%s\n}\n}\n' "$(cat)"; }
 
-# advice COMMAND...: prints only keyhost's own warnings.
+# advice COMMAND...: prints only keyhost's own warnings and errors.
 advice() {
-    "$@" 2>&1 >/dev/null | awk '/^warning: / { shown = 1 } /^(Error|$)/ { shown = 0 } shown'
+    "$@" 2>&1 >/dev/null | awk '/^(warning|error): / && !/message below$/ { shown = 1 } /^(Error|$)/ { shown = 0 } shown'
 }
 
 # on_terminal COMMAND: runs a shell command on a pseudo-terminal.

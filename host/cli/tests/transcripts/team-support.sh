@@ -47,8 +47,8 @@ short() {
     return "${PIPESTATUS[0]}"
 }
 
-# refusal COMMAND...: prints the first line of keyhost's error, which tofu wraps and quotes.
-refusal() { "$@" 2>&1 | sed -n '/^error: /,$p' | sed -E '/^(  |help: |$)/,$d' | paste -sd ' '; }
+# refusal COMMAND...: prints the first line of keyhost's error, which tofu may wrap and quote.
+refusal() { "$@" 2>&1 | own_error | sed -E '/^(  |help: |$)/,$d' | paste -sd ' '; }
 
 # as NAME COMMAND...: runs a command with this person's private key.
 as() { KEYHOST_AGE_IDENTITY_FILE=$PEOPLE/$1 "${@:2}"; }

@@ -39,7 +39,7 @@ pub(crate) enum ProgramError {
     FailedWithoutTerminal(String, ExitStatus),
     Timeout(String, u64),
     TooLong(String, usize),
-    Invalid(String, &'static str, &'static str),
+    Invalid(String, &'static str, &'static str, &'static str),
 }
 
 impl Explain for ProgramError {
@@ -49,10 +49,9 @@ impl Explain for ProgramError {
                 "failed to run the program {program}\n  {error}",
                 help = "check the command"
             ),
-            Self::Pipe(program, error) => message!(
-                "cannot communicate with the program {program}\n  {error}",
-                help = "check the command"
-            ),
+            Self::Pipe(program, error) => {
+                message!("cannot communicate with the program {program}\n  {error}")
+            }
             Self::Failed(program, status) => message!(
                 "the program {program} failed with {status}",
                 help = "run this command in a terminal to see the program's messages"
@@ -69,9 +68,9 @@ impl Explain for ProgramError {
                 "the response of the program {program} exceeds {limit} bytes",
                 help = "check the command"
             ),
-            Self::Invalid(program, protocol, cause) => message!(
+            Self::Invalid(program, protocol, magic, cause) => message!(
                 "the program {program} does not follow OpenTofu's external {protocol} protocol\n  {cause}",
-                help = "check the command; it must print nothing else on standard output"
+                help = "it must print the line {{\"magic\":\"{magic}\",\"version\":{VERSION}}}, then only its JSON response"
             ),
         }
     }
@@ -95,7 +94,7 @@ impl<T> Protocol<T> {
         maximum: usize,
     ) -> Result<T, ProgramError> {
         let name = shown_text::path(command.get_program().as_ref());
-        let invalid = |reason| ProgramError::Invalid(name.clone(), self.name, reason);
+        let invalid = |reason| ProgramError::Invalid(name.clone(), self.name, self.magic, reason);
         let mut output = Zeroizing::new(Vec::new());
         let receive = |bytes: &[u8]| {
             if output.len() + bytes.len() > maximum {

@@ -251,7 +251,9 @@ impl Encryption {
             writer.probe()?;
         }
         for target in targets {
-            check_enforced(&target)?;
+            if target.name != TargetName::Plan || !invocation.is_state_command() {
+                check_enforced(&target)?;
+            }
             match (&target.name, &self.migration) {
                 (name, _) if self.scope == Scope::State && *name != TargetName::State => {}
                 (TargetName::Plan, Migration::To(_)) => {}
@@ -269,14 +271,16 @@ impl Encryption {
 }
 
 fn check_enforced(target: &Target) -> Result<()> {
-    match target.enforced && target.accepts_plaintext() {
-        true => Err(failure(message!(
-            "the {} target is enforced, so it cannot be unencrypted",
-            target.name,
-            help = "remove `enforced` first"
-        ))),
-        false => Ok(()),
+    if !(target.enforced && target.accepts_plaintext()) {
+        return Ok(());
     }
+    let help = match target.name {
+        TargetName::Plan => "pass --migrate-to to `rekey` instead, which writes no plan",
+        _ => "remove `enforced` first",
+    };
+    let name = &target.name;
+    let message = message!("the {name} target is enforced, so it cannot be unencrypted");
+    Err(failure(message.help(help)))
 }
 
 /// The metadata keys under which keyhost may have written this module's data.

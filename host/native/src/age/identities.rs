@@ -365,6 +365,8 @@ impl<'p, T, F: Fn(&PrivateKey) -> Attempt<T>> Search<'p, F> {
     /// a recipient. `is_default` says that the user named no key.
     fn into_error(mut self, advice: Option<&str>, is_default: bool) -> Error {
         if !self.unmatched.is_empty() && !self.is_cancelled {
+            // A key that could not be read may be a recipient.
+            let advice = advice.filter(|_| self.problems.is_empty());
             let names = self.unmatched.join(", ");
             self.problems.insert(
                 0,
@@ -373,7 +375,7 @@ impl<'p, T, F: Fn(&PrivateKey) -> Attempt<T>> Search<'p, F> {
         }
         let mut problems = self.problems.into_iter();
         let removed = (is_default && env::var_os(EXEC_VARIABLE).is_some()).then(|| {
-format!("`keyhost exec` hides {VARIABLE} from its command; pass it --keep-env, or set {FILE_VARIABLE}")
+format!("`keyhost exec` hides {VARIABLE} from its command; set {FILE_VARIABLE} or {COMMAND_VARIABLE} instead")
 });
         let first = match (problems.next(), removed) {
             (Some(problem), removed) => removed.into_iter().fold(problem, Message::help),
@@ -408,7 +410,9 @@ impl Source {
             Self::Value(_, bytes) => Ok(bytes.clone()),
             Self::File(path) => read(path).map_err(|error| Message::new(one_line(error))),
             Self::Command(line) => OUTPUTS.once(Digest::of(line.as_bytes()), || {
-                run_secret_command(line).map_err(|problem| message!("it ", then = problem))
+                let help = Some("unlock the password manager, or correct the command");
+                run_secret_command(line)
+                    .map_err(|cause| message!("it ", then = cause).or_help(help))
             }),
         }
     }

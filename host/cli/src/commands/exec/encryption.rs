@@ -12,7 +12,6 @@ use keyhost_config::source::ConfigError;
 use keyhost_config::target::TargetName;
 use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::message::message;
-use keyhost_secrets::terminal;
 use keyhost_secrets::threads::side_by_side;
 use zeroize::Zeroizing;
 
@@ -63,6 +62,7 @@ impl Setup {
                 .agent_options_with(&invocation.directory, inputs)
                 .map_err(unwrap_config_error)?;
             let options = options.shares_environment(keeps_environment);
+            let options = options.reports_after(&invocation);
             anyhow::Ok(Agent::new(options.releases_terminal())?)
         };
         let mut agent = load(inputs.clone())?;
@@ -246,12 +246,15 @@ pub(super) fn warn_after(command: &Exec, setup: &Setup, exit_code: u8) {
         show(setup, hidden);
     }
     let mut findings = diagnosis::after_command(&setup.agent, &setup.migration, succeeded);
-    // Do not repeat decryption failures after an interactive shell. Its user saw each one when it
-    // happened, perhaps hours ago.
-    if setup.invocation.mode == Mode::Wrapper && terminal::is_released() {
-        findings.retain(|finding| !matches!(finding, Finding::Unreadable(_)));
-    }
+    findings.retain(|finding| !matches!(finding, Finding::Unreadable(_)));
     show(setup, findings);
+    for failure in diagnosis::failures(&setup.agent) {
+        if succeeded {
+            stderr::warning(&failure);
+        } else {
+            stderr::error(&failure.into());
+        }
+    }
 }
 
 fn show(setup: &Setup, findings: impl IntoIterator<Item = Finding>) {

@@ -180,7 +180,7 @@ fn signer_policy(
         Some(_) if command.allow_unsigned => {
             let message = message!(
                 "--allow-unsigned cannot override the signer in the configuration",
-                help = "remove the `signer` block to stop verifying this component"
+                help = "leave out --allow-unsigned"
             );
             Err(UsageError::new(message).into())
         }

@@ -80,7 +80,10 @@ impl Explain for MetadataError {
     fn explain(&self) -> Message {
         match self {
             Self::Missing { key, found } => {
-                message!("missing metadata \"{key}\"; ", then = describe_found(found))
+                message!(
+                    "missing metadata \"{key}\"; ",
+                    then = describe_found(key, found)
+                )
             }
             Self::Malformed { key, reason } => message!("the metadata {key} is {reason}"),
             Self::Limit { key, exceeded } => message!("the metadata {key}: ", then = exceeded),
@@ -104,20 +107,15 @@ impl Explain for MetadataError {
 /// The maximum number of metadata keys that an error lists.
 const MAXIMUM_LISTED_KEYS: usize = 5;
 
-fn describe_found(found: &[String]) -> Message {
+fn describe_found(wanted: &str, found: &[String]) -> Message {
     if found.is_empty() {
         return message!("no metadata is stored");
     }
-    let help = match found
-        .iter()
-        .any(|key| key.starts_with("key_provider.team."))
-    {
-        true => {
-            "the data has a team key; if this configuration should too, update your checkout, or repeat a `keyhost team convert` that was never committed"
-        }
-        false => {
-            "add that key provider's method as a fallback or, after a rename, set encrypted_metadata_alias"
-        }
+    let is_team = |key: &str| key.starts_with("key_provider.team.");
+    let help = if !is_team(wanted) && found.iter().any(|key| is_team(key)) {
+        "the data has a team key; if this configuration should too, update your checkout, or repeat a `keyhost team convert` that was never committed"
+    } else {
+        "add that key provider's method as a fallback or, after a rename, set encrypted_metadata_alias"
     };
     message!("found only {}", listed(found), help = "{help}")
 }

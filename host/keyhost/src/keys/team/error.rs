@@ -231,12 +231,9 @@ fn locked(file: &str, causes: &[Message], is_member: bool) -> Message {
         "cannot unlock {file} as any of its members",
         causes = causes
     );
-    // A user who could not be prompted may still be a member, so the help on becoming one is left
-    // out.
-    match is_member || terminal::was_needed(&message) {
-        true => message,
-        false => {
-            message.help("to become a member, have one run `keyhost team add` with your public key")
-        }
+    // A user who could not be prompted, or whose key could not be read, may still be a member.
+    if is_member || terminal::was_needed(&message) || message.to_string().contains(" cannot use ") {
+        return message;
     }
+    message.help("to become a member, have one run `keyhost team add` with your public key")
 }

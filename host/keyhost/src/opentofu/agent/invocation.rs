@@ -46,6 +46,7 @@ pub struct Invocation {
     /// Whether the subcommand usually writes the state.
     pub(super) changes_state: bool,
     is_plan: bool,
+    pub(super) is_terragrunt: bool,
     command: CommandLine,
 }
 
@@ -82,6 +83,7 @@ impl Invocation {
             directory: directory.unwrap_or_default().into(),
             saves_plan: line.has("out"),
             is_plan: line.words().first() == Some(&"plan"),
+            is_terragrunt: program == Some("terragrunt"),
             changes_state: matches!(
                 line.words()[..],
                 ["apply" | "destroy" | "import" | "taint" | "untaint", ..]
@@ -94,6 +96,11 @@ impl Invocation {
     /// Whether the command is `terraform` with a subcommand that may write a state or plan.
     pub(crate) fn writes_with_terraform(&self) -> bool {
         self.mode == Mode::Terraform && tofu_mode(&self.command) == Mode::ReadWrite
+    }
+
+    /// Whether the command is `tofu state`, which neither reads nor writes a plan.
+    pub(crate) fn is_state_command(&self) -> bool {
+        self.is_tofu() && self.command.words().first() == Some(&"state")
     }
 
     /// Whether the command is known to put data into a state or plan, unlike `init` or `test`.

@@ -1,6 +1,6 @@
 //! A record of `tofu`'s requests to the agent.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
@@ -128,6 +128,10 @@ pub(crate) struct Activity {
     pub(crate) state_size: Option<u64>,
     /// Why decryption last failed.
     pub(crate) failure: Option<Message>,
+    /// The errors of all failed requests.
+    pub(crate) errors: BTreeSet<Message>,
+    /// The module's own directory. Terragrunt runs `tofu` in a copy.
+    pub(crate) source: Option<PathBuf>,
     /// Whether the agent refused `tofu` a key, with an error that says how to fix the problem.
     pub(crate) was_refused: bool,
     /// Whether `tofu` was given other variables than those in the agent's environment.

@@ -8,6 +8,7 @@ use keyhost_config::{Config, Context};
 use keyhost_policy::log::NoLog;
 use keyhost_sandbox::component::cache::Cache;
 
+use super::invocation::Invocation;
 use crate::keys::callbacks::{Callbacks, Unattended};
 use crate::keys::key_provider::KeyProviders;
 
@@ -24,6 +25,7 @@ pub struct Options {
     pub(super) context: Context,
     pub(super) uses_enclosing_agent: bool,
     pub(crate) releases_terminal: bool,
+    pub(crate) defers_errors: bool,
     factory: Arc<Factory>,
 }
 
@@ -40,6 +42,7 @@ impl Options {
             shares_environment: true,
             uses_enclosing_agent: false,
             releases_terminal: false,
+            defers_errors: false,
             factory: Arc::new(|config| KeyProviders::new(config, Cache::none(), Arc::new(NoLog))),
         }
     }
@@ -100,6 +103,15 @@ impl Options {
     #[must_use]
     pub fn releases_terminal(mut self) -> Self {
         self.releases_terminal = true;
+        self
+    }
+
+    /// Promises to show [`failures`](crate::tofu::diagnosis::failures) after the command, so that
+    /// `tofu` need not quote them. It still does under an unknown program, which may run for hours.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn reports_after(mut self, invocation: &Invocation) -> Self {
+        self.defers_errors = invocation.is_tofu() || invocation.is_terragrunt;
         self
     }
 

@@ -189,7 +189,8 @@ pub(super) fn plaintext(
     let sources = own_sources.chain(other_sources.iter().map(|name| (name, default)));
     Plaintext {
         states: state.is_none_or(Target::accepts_plaintext),
-        plans: plan.is_none_or(Target::accepts_plaintext),
+        plans: plan.is_none_or(Target::accepts_plaintext)
+            && !(is_leaving && invocation.is_state_command()),
         remote_states: match default {
             Some(default) if default.accepts_plaintext() => RemoteDefault::Unencrypted,
             None if invocation.mode == Mode::Wrapper => RemoteDefault::Absent,

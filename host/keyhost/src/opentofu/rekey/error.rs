@@ -48,7 +48,7 @@ impl Explain for RekeyError {
         match self {
             Self::NoLocking(setting) => message!(
                 "the backend does not lock, so rekeying could overwrite a concurrent apply",
-                help = "set `{setting}`{} in the backend block, or stop all other runs and pass --allow-unlocked",
+                help = "set `{setting}`{} in the backend block; if the backend cannot lock, stop all other runs and pass --allow-unlocked",
                 if *setting == "lock_address" { " and `unlock_address`" } else { "" }
             ),
             Self::NoKeyProvider(method) => message!(

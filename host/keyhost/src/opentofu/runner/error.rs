@@ -81,7 +81,7 @@ impl Explain for TofuError {
             ),
             Self::Unencrypted(summary) => message!(
                 "{summary}\n  found an unencrypted state",
-                help = "to accept it, add `--migrate-from unencrypted`"
+                help = "if it has never been encrypted, add `--migrate-from unencrypted`"
             ),
             Self::Undecryptable(text) => Message::parse(text),
             Self::NotInitialized => message!(
@@ -94,7 +94,7 @@ impl Explain for TofuError {
             ),
             Self::Terraform(guard) => message!(
                 "Terraform cannot encrypt states, and {guard} requires that",
-                help = "run tofu instead, or delete the file to accept an unencrypted state"
+                help = "run tofu instead"
             ),
             Self::LeftUnencrypted(modules) => message!(
                 "the command left an unencrypted state in {modules}\n  it ran a program that ignores TF_ENCRYPTION, such as Terraform, or did not pass that variable on",

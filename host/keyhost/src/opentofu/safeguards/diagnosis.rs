@@ -1,6 +1,6 @@
 //! Explains why `tofu` cannot use a module's state. `keyhost exec` and `keyhost doctor` share it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -10,8 +10,8 @@ use keyhost_config::lookup;
 use keyhost_config::method::Method;
 use keyhost_config::outline::{Outline, lacks_value};
 use keyhost_config::target::TargetName;
-use keyhost_secrets::message::message;
-use keyhost_secrets::{file, shown_text};
+use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::{file, shown_text, terminal};
 
 use super::{guard, plaintext};
 use crate::keys::cache::lock;
@@ -19,6 +19,7 @@ use crate::keys::envelope::Contents;
 use crate::keys::migration::{Migration, OtherMethod};
 use crate::opentofu::agent::Agent;
 use crate::opentofu::agent::invocation::Invocation;
+use crate::opentofu::paths::shown;
 use crate::opentofu::runner::messages;
 use crate::opentofu::server::decrypt::decrypt_local;
 use crate::opentofu::unit::UnitError;
@@ -247,6 +248,34 @@ pub fn after_command(agent: &Agent, migration: &Migration, succeeded: bool) -> V
         );
     }
     findings
+}
+
+/// Why `tofu`'s requests failed, with one message for all modules that share a reason. It includes
+/// each [`Finding::Unreadable`] of [`after_command`].
+#[doc(hidden)]
+pub fn failures(agent: &Agent) -> Vec<Message> {
+    // The user of an interactive shell saw each failure when it happened, perhaps hours ago.
+    if !agent.options.defers_errors && terminal::is_released() {
+        return Vec::new();
+    }
+    let mut reasons = BTreeMap::<_, BTreeMap<_, _>>::new();
+    for ((directory, _), activity) in lock(&agent.journal.activity).iter() {
+        let module = shown(activity.source.as_ref().unwrap_or(directory));
+        // `tofu` quotes a refusal well, but buries a failed decryption in an error about locking.
+        let is_needed = agent.options.defers_errors || activity.failure.is_some();
+        for error in &activity.errors {
+            let reason = error.clone().without_suffix(&format!(" of {module}"));
+            let modules = reasons.entry(reason).or_default();
+            modules.insert(module.clone(), is_needed.then(|| error.clone()));
+        }
+    }
+    Vec::from_iter(reasons.into_iter().filter_map(|(reason, mut modules)| {
+        if modules.len() == 1 {
+            return modules.pop_first()?.1;
+        }
+        let names = Vec::from_iter(modules.into_keys()).join(", ");
+        Some(reason.cause(&format!("in the modules {names}")))
+    }))
 }
 
 /// Reports the variables for which `tofu` has no value because `exec` hides their `TF_VAR_…`.

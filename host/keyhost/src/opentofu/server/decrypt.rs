@@ -277,6 +277,10 @@ impl Undecryptable<'_> {
             _ if call.keys == Keys::Recovery => {
                 message.or_help(Some("use the private key of one of its recovery keys"))
             }
+            // `tofu` never shows keyhost the metadata of its built-in key providers.
+            TargetName::Remote(_) if self.causes.is_empty() => message
+                .help("if the other module has moved from OpenTofu's own encryption to keyhost, run `keyhost rekey --migrate-from opentofu DIRECTORY` on it")
+                .help("if it does not use keyhost, put its key provider, its method and a `remote_state_data_source` block in the reading module's `encryption` block"),
             TargetName::Remote(name) if name.is_empty() => self.for_unnamed_source(message),
             TargetName::Remote(_) => self.for_named_source(message),
             TargetName::Plan => message.or_help(Some("create the plan again")),
@@ -308,9 +312,9 @@ impl Undecryptable<'_> {
         let help = if self.session.config().targets().any(is_named) {
             "no `remote_state_data_source` applied; give the block the data source's exact name, such as `NAME[0]` or `MODULE.NAME`, and if it has that name, start `keyhost exec` in the module's directory"
         } else if has_team_key {
-            "if the other module has another key, declare that here, and give the data source its method in `remote_state_data_sources`; otherwise update your checkout"
+            "if the other module has another key, declare that here with its address there as `encrypted_metadata_alias`, and give the data source its method in `remote_state_data_sources`; otherwise update your checkout"
         } else {
-            "add the method of the other module to `remote_state_data_sources`"
+            "declare the other module's key provider here with its address there as `encrypted_metadata_alias`, and give the data source its method in `remote_state_data_sources`"
         };
         match self.has_other_key() {
             true => message.without_help().help(help),
@@ -320,11 +324,14 @@ impl Undecryptable<'_> {
 
     /// For a `terraform_remote_state` whose `remote_state_data_source` block applied.
     fn for_named_source(&self, message: Message) -> Message {
-        // `tofu` never shows keyhost the metadata of its built-in key providers.
-        message.or_help(Some(match self.causes.is_empty() {
-            true => "if OpenTofu's own key provider encrypted it, move that provider, its method and the `remote_state_data_source` block to the reading module's `encryption` block; otherwise set `encrypted_metadata_alias` to the address of the other module's provider",
-            false => "check the passphrase or key of the method in its `remote_state_data_source` block",
-        }))
+        if let [(_, Error::Metadata { .. })] = self.causes[..]
+            && self.has_other_key()
+        {
+            return message.without_help().help("in that method's key provider, set `encrypted_metadata_alias` to the name that was found");
+        }
+        message.or_help(Some(
+            "check the passphrase or key of the method in its `remote_state_data_source` block",
+        ))
     }
 
     fn for_state(&self, message: Message) -> Message {
@@ -334,9 +341,12 @@ impl Undecryptable<'_> {
         if let Some(advice) = self.lost_conversion() {
             return message.without_help().help(advice);
         }
-        let message = message.or_help(Some(match self.causes.is_empty() {
-            true => "run `keyhost rekey --migrate-from opentofu` if OpenTofu encrypted it with the same settings, or `keyhost rekey --migrate-from method.TYPE.NAME` for a method of the module",
-            false => "check the passphrase or key; if it was changed, add the old method as a fallback, or run `keyhost rekey --migrate-from method.TYPE.NAME` for a method of the module",
+        let is_migration = self.resolved.call.plaintext.is_migration;
+        let message = message.or_help(Some(match (self.causes.is_empty(), is_migration) {
+            (true, true) => "the migration's method failed too; `--migrate-from method.TYPE.NAME` must name the module's method that encrypted the state, and that method needs its original secret",
+            (true, false) => "run `keyhost rekey --migrate-from opentofu` if OpenTofu encrypted it with the same settings, or `keyhost rekey --migrate-from method.TYPE.NAME` for a method of the module",
+            (false, true) => "check the passphrase or key; if it was changed, add the old method as a fallback",
+            (false, false) => "check the passphrase or key; if it was changed, add the old method as a fallback, or run `keyhost rekey --migrate-from method.TYPE.NAME` for a method of the module",
         }));
         let lacks_own_key = (self.causes.iter())
             .any(|(_, error)| matches!(error, Error::Team(TeamError::Locked { .. })));

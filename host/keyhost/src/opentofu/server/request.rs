@@ -56,7 +56,27 @@ pub(super) struct Resolved<'a> {
     pub(super) unit: Unit,
 }
 
+/// Responds to a request, and keeps the errors of `tofu`'s calls for the end of the command.
 pub(super) fn handle(agent: &Agent, request: Request, payload: &mut Payload) -> Result<Response> {
+    let caller = match &request.operation {
+        Operation::Tofu(call, _) if !matches!(call.role, Role::Encrypt) => request.caller.clone(),
+        _ => return respond(agent, request, payload),
+    };
+    respond(agent, request, payload).map_err(|error| {
+        let message = error.explain().or_help(error.help());
+        agent.journal.record(&caller, |activity| {
+            activity.was_refused |= matches!(error, Error::Unit(_));
+            activity.errors.insert(message);
+        });
+        if agent.options.defers_errors {
+            failure("see keyhost's message below")
+        } else {
+            error
+        }
+    })
+}
+
+fn respond(agent: &Agent, request: Request, payload: &mut Payload) -> Result<Response> {
     if let Operation::Warning(text) = &request.operation {
         agent.warn_once(text);
         return Ok(Response::Text(Zeroizing::default()));
@@ -112,15 +132,13 @@ pub(super) fn handle(agent: &Agent, request: Request, payload: &mut Payload) -> 
                 unit,
             };
             let response = respond_to_tofu(agent, &resolved, stored, payload);
-            if let Err(Error::Unit(_)) = response {
-                agent
-                    .journal
-                    .record(caller, |activity| activity.was_refused = true);
-            }
-            if let (Err(error), true) = (&response, call.is_rekey) {
+            if let Err(error) = &response {
                 agent.journal.record(caller, |activity| {
-                    let message = || error.explain().or_help(error.help());
-                    activity.refusals.rekey.get_or_insert_with(message);
+                    activity.source = Some(resolved.unit.site.source().to_owned());
+                    if call.is_rekey {
+                        let message = || error.explain().or_help(error.help());
+                        activity.refusals.rekey.get_or_insert_with(message);
+                    }
                 });
             }
             return response;
@@ -344,6 +362,10 @@ pub(super) fn call_directly(
         lookup: &agent.resolver.lookup,
         unit: agent.resolve(&caller)?,
     };
+    if !(call.is_first(stored.as_ref()) && call.target == TargetName::State) {
+        let session = agent.session(&resolved.unit.loaded);
+        session.providers().skip_branch_check();
+    }
     respond_to_tofu(agent, &resolved, stored, payload)
 }
 

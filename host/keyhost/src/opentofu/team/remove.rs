@@ -84,7 +84,7 @@ impl TeamKey<'_> {
                 return Err(refused(message!(
                     "you cannot remove your own key, because you would learn the new secret",
                     help = "{ASK_ANOTHER}",
-                    help = "to replace your key, add the new one, and set KEYHOST_AGE_IDENTITY_FILE to it"
+                    help = "to replace your key, add the new one under another name, and set KEYHOST_AGE_IDENTITY_FILE to it"
                 )));
             }
             // The owner of a key that stays learns the secret anyway. Without a provider, nobody

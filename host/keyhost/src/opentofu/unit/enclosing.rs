@@ -19,7 +19,7 @@ pub(crate) const INPUTS_VARIABLE: &str = "KEYHOST_RUN_INPUTS";
 fn withheld() -> Message {
     message!(
         "it was given to `keyhost exec`, whose agent has stopped, or does not serve this configuration as it is now",
-        help = "start the command again, or set the variable here too; with --keep-env, `keyhost exec` passes on its environment"
+        help = "start the command again, or set the variable here too"
     )
 }
 

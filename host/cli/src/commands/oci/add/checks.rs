@@ -38,7 +38,7 @@ pub(super) fn run_suite(
         let cases = artifact.cases()?.ok_or_else(|| {
             message!(
                 "the component was published without a compliance case file",
-                help = "pass --cases FILE, or --skip-compliance to add it untested"
+                help = "pass --cases FILE"
             )
         })?;
         staged.save_cases(&cases)?;
@@ -53,7 +53,7 @@ pub(super) fn run_suite(
     options.grant = relevant.map(ToString::to_string).collect();
     let mut help = match command.cases {
         Some(_) => "check your case file, or report this to the publisher",
-        None => "report this to the publisher; --skip-compliance adds it untested",
+        None => "report this to the publisher",
     };
     let interface = &component.contents.interface;
     if interface.may_choose_keys(component.contents.kind)
@@ -71,7 +71,7 @@ pub(super) fn run_suite(
             files::print(format!("Key for {whose} test block: {recipe}\n"))?;
         }
         if tested.needs_mock {
-            help = "pass --mock URL to test it against a local server, or --skip-compliance to add it untested";
+            help = "pass --mock URL to test it against a local server";
         }
         ensure!(
             tested.verdict.passed(false),
