@@ -148,9 +148,9 @@ impl Config {
         fn is_literal(value: &expr::Expression) -> bool {
             match value {
                 expr::Expression::String(text) => !text.contains("${") && !text.contains("%{"),
-                expr::Expression::Object(fields) => {
-                    fields.iter().all(|(_, field)| is_literal(field.expr()))
-                }
+                expr::Expression::Object(fields) => fields.iter().all(|(key, field)| {
+                    key.as_expr().is_none_or(is_literal) && is_literal(field.expr())
+                }),
                 expr::Expression::Number(_) | expr::Expression::Bool(_) => true,
                 _ => false,
             }

@@ -265,6 +265,7 @@ pub fn failures(agent: &Agent) -> Vec<Message> {
         let is_needed = agent.options.defers_errors || activity.failure.is_some();
         for error in &activity.errors {
             let reason = error.clone().without_suffix(&format!(" of {module}"));
+            let reason = reason.without_suffix(&format!(" in {module}"));
             let modules = reasons.entry(reason).or_default();
             modules.insert(module.clone(), is_needed.then(|| error.clone()));
         }

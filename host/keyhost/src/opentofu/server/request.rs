@@ -291,7 +291,7 @@ fn selects_other_keys(agent: &Agent, loaded: &Arc<Loaded>, caller: &Caller) -> b
         if differs && needs_agent_inputs(agent, loaded, false) {
             agent.warn_once(&message!(
                 "an inner keyhost command selects another key, so it does not get the variables of this `exec`",
-                help = "give it those variables too, or run the outer `exec` with --keep-env"
+                help = "give it those variables too"
             ).to_string());
         }
         differs
