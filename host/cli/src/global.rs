@@ -89,7 +89,7 @@ impl Global {
             let help = if json.exists() {
                 format!("pass --config {} or set KEYHOST_CONFIG", json.display())
             } else {
-                "run `keyhost team init` with the members' public keys; if this directory already has a configuration elsewhere, pass --config PATH".to_owned()
+                "pass --config PATH or, to encrypt new states, run `keyhost team init` with the members' public keys".to_owned()
             };
             ConfigError::from(message!("cannot find {}", defaults::CONFIG).help(help)).into()
         })

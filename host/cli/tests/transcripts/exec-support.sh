@@ -23,7 +23,7 @@ block() { printf 'terraform {\nencryption {\n%s\n}\n}\n' "$(cat)"; }
 
 # advice COMMAND...: prints only keyhost's own warnings and errors.
 advice() {
-    "$@" 2>&1 >/dev/null | awk '/^(warning|error): / && !/message below$/ { shown = 1 } /^(Error|$)/ { shown = 0 } shown'
+    "$@" 2>&1 >/dev/null | awk '/^(warning|error): / && !/message below/ { shown = 1 } /^(Error|$)/ { shown = 0 } shown'
 }
 
 # on_terminal COMMAND: runs a shell command on a pseudo-terminal.

@@ -314,7 +314,7 @@ END
 }
 
 # own_error: prints keyhost's first explanation in its input, even if tofu quotes it.
-own_error() { awk '/^error: / && !/message below$/ { shown = !count++ } /^$/ { shown = 0 } shown'; }
+own_error() { awk '/^error: / && !/message below/ { shown = !count++ } /^$/ { shown = 0 } shown'; }
 
 # refused_key COMMAND...: prints keyhost's error, without tofu's wrapping.
 refused_key() { "$@" 2>&1 | own_error | paste -sd ' ' | sed -E 's/ +$//; s/   | (help: )/\n\1/g'; }

@@ -23,6 +23,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use keyhost_config::reference::Address;
+use keyhost_config::target::TargetName;
 use keyhost_native::Error::Metadata;
 use keyhost_policy::descriptor::{Attribute, AttributeType};
 use keyhost_secrets::message::{Explain, Message, message};
@@ -146,7 +147,12 @@ impl Team {
     fn check_branch(&self, providers: &KeyProviders<'_>) -> Option<()> {
         let (path, own) = (self.block.path.canonicalize().ok()?, &self.file.contents);
         let version = (path.clone(), own.current().reference.id);
-        if providers.teams.skips_branch_check.load(Ordering::Relaxed)
+        let writers =
+            [TargetName::State, TargetName::Plan].map(|name| providers.blocks.team_of(&name));
+        let only_reads = providers.config.has_target(&TargetName::State)
+            && !writers.contains(&Some(self.block.address.clone()));
+        if only_reads
+            || providers.teams.skips_branch_check.load(Ordering::Relaxed)
             || !lock(&providers.teams.unlocked.checked).insert(version)
         {
             return None;
@@ -163,7 +169,7 @@ impl Team {
             (theirs.is_related_to(own) && !missing.is_empty()).then_some(names)
         })?;
         let warning = message!(
-            "{} lacks the removal of {names} on the remote's default branch",
+            "the remote's default branch has removed {names}, but this checkout's {} has not",
             self.block.name(),
             cause = "the removed keys can decrypt what this checkout encrypts",
             help = "merge that branch before you write a state; if you have already written one, run `keyhost rekey` after the merge"

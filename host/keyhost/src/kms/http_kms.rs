@@ -20,14 +20,19 @@ pub(super) fn check_key_name(
     let (url, keys) = (&protocol.endpoints.wrap, keys_in_body(&protocol.service));
     let in_url = url.path().ends_with('/')
         || (url.query_pairs()).any(|(name, value)| selects_key(&name) && value.is_empty());
-    let in_body = !keys.is_empty() && keys.iter().all(|key| key == "");
-    let places = [
-        ("wrap_url", in_url),
-        ("fields", in_body),
-        ("wrap_fields", in_body),
-    ];
-    let mut empty = places.into_iter().filter(|(_, is_empty)| *is_empty);
-    let Some((name, _)) = empty.find(|(name, _)| block.is_variable(name)) else {
+    let in_body = |name: &str| {
+        let fields = protocol
+            .given
+            .attributes
+            .get(name)
+            .and_then(Value::as_object);
+        keys.iter().all(|key| key == "")
+            && (fields.into_iter().flatten()).any(|(name, value)| selects_key(name) && value == "")
+    };
+    let mut names = ["wrap_url", "fields", "wrap_fields"].into_iter();
+    let Some(name) = names
+        .find(|name| block.is_variable(name) && (*name == "wrap_url" && in_url || in_body(name)))
+    else {
         return Ok(protocol);
     };
     let message = message!(

@@ -312,9 +312,9 @@ impl Undecryptable<'_> {
         let help = if self.session.config().targets().any(is_named) {
             "no `remote_state_data_source` applied; give the block the data source's exact name, such as `NAME[0]` or `MODULE.NAME`, and if it has that name, start `keyhost exec` in the module's directory"
         } else if has_team_key {
-            "if the other module has another key, declare that here with its address there as `encrypted_metadata_alias`, and give the data source its method in `remote_state_data_sources`; otherwise update your checkout"
+            "if the other module has another key, declare it here, set its `encrypted_metadata_alias` to the other provider's address, and give the data source its method in `remote_state_data_sources`; otherwise update your checkout"
         } else {
-            "declare the other module's key provider here with its address there as `encrypted_metadata_alias`, and give the data source its method in `remote_state_data_sources`"
+            "check the passphrase or key; if the other module has another key, declare it here, set its `encrypted_metadata_alias` to the other provider's address, and give the data source its method in `remote_state_data_sources`"
         };
         match self.has_other_key() {
             true => message.without_help().help(help),

@@ -66,10 +66,17 @@ pub(super) fn handle(agent: &Agent, request: Request, payload: &mut Payload) -> 
         let message = error.explain().or_help(error.help());
         agent.journal.record(&caller, |activity| {
             activity.was_refused |= matches!(error, Error::Unit(_));
-            activity.errors.insert(message);
+            // `tofu show` tries one file as a plan, and then as a state.
+            if caller.command.words().first() == Some(&"show") {
+                activity.errors.clear();
+            }
+            activity.errors.insert(message.clone());
         });
-        if agent.options.defers_errors {
-            failure("see keyhost's message below")
+        if agent.options.defers_errors && !caller.command.has("json") {
+            failure(format!(
+                "see keyhost's message below: {}",
+                message.summary()
+            ))
         } else {
             error
         }
