@@ -152,7 +152,7 @@ pub(crate) fn add_config(config: &Config, options: &[String]) {
         {
             if config.is_public(name, value) {
                 advice.environment.insert(key.into(), value.into());
-            } else if config.has_default(name) && !value.is_empty() {
+            } else if config.has_key_default(name) && !value.is_empty() {
                 advice.required.insert(key.into());
             }
         }

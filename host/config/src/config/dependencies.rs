@@ -157,10 +157,11 @@ impl Config {
         Some(origin::of_tofu(own, name, module, environment, options))
     }
 
-    /// Whether the variable `name` has a `default`.
+    /// Whether the variable `name` has a `default`, and is not just for members of a team key.
     #[doc(hidden)]
-    pub fn has_default(&self, name: &str) -> bool {
+    pub fn has_key_default(&self, name: &str) -> bool {
         (self.scope.variable(name)).is_some_and(|variable| variable.default.is_some())
+            && !self.member_only_variables().contains(name)
     }
 
     /// Whether the configuration uses `path.cwd`, which is its own directory and not `module`.

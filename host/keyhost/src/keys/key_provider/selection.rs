@@ -172,7 +172,7 @@ impl KeyProviders<'_> {
         let address = writer(self, &TargetName::State);
         let selection = of(self, address.as_slice());
         let names = plain_variables(self, address.as_slice()).into_iter();
-        let defaults = names.filter(|name| self.config.has_default(name)).map(|name| {
+        let defaults = names.filter(|name| self.config.has_key_default(name)).map(|name| {
             message!(
                 "var.{name} selects the key, and its default applies whenever a command omits it",
                 help = "remove the default, or give each environment its key by directory or by `terraform.workspace`"

@@ -99,7 +99,7 @@ pub(crate) fn check_hidden(
         "tofu would use the default of var.{name} in {}, although TF_VAR_{name} is set",
         module_name(module),
         cause = "keyhost's configuration has a sensitive variable of that name, so keyhost hides its value",
-        help = "rename one of the two variables, and set each that needs the value"
+        help = "if the value is only for keyhost, set KEYHOST_VAR_{name} instead; otherwise rename one of the two variables"
     ))
     .into())
 }
