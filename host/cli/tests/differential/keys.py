@@ -88,6 +88,8 @@ class Trial:
         require(key == expected, f"wrong key: OpenTofu selects {expected}, and keyhost {key}")
         require(checkout.stored() != before, "nothing was written")
         in_doubt = self.row.source.unreadable and before and not (checkout.options or checkout.exports)
+        # environments.py checks the advice of this warning.
+        in_doubt = in_doubt or self.launcher.rekey and "cannot see tofu's value" in run.text
         require(in_doubt or DIFFERENCE not in run.text, "keyhost warns although it selects OpenTofu's key")
         if self.launcher.migrate_to:
             checkout.configure_tofu()
