@@ -201,16 +201,16 @@ compat: setup
 BENCH = "$(TOOLS)/bin/python3" -B host/cli/benches/suite/main.py
 PEERS = target/bench-peers
 
-bench: bench-programs bench-install
+bench: bench-install dist bench-programs
 
 bench-install: setup
 	python3 -B host/cli/benches/suite/install.py
 
-bench-programs: bench-peers dist
-	$(BENCH) target/archive/$(ARCHIVE)/bin $(GUESTS) $(PEERS)
+bench-programs: bench-peers
+	$(BENCH) target/bench-install/installed/bin target/archive/$(ARCHIVE)/bin $(GUESTS) $(PEERS)
 
 bench-smoke: bench-peers
-	$(BENCH) target/debug $(GUESTS) $(PEERS) --smoke
+	$(BENCH) target/debug target/debug $(GUESTS) $(PEERS) --smoke
 
 # Runs each Rust benchmark once.
 check-benches: guests

@@ -2,7 +2,7 @@
 
 PREFIX = /usr/local
 # The tests use PROFILE=dev to avoid a second build.
-PROFILE = local
+PROFILE = release
 # A target triple to build for with Zig. The programs must be able to run on this machine.
 CROSS =
 BUILT = $(CURDIR)/target/$(CROSS)/$(patsubst dev,debug,$(PROFILE))

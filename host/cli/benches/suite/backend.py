@@ -1,4 +1,4 @@
-"""A server for OpenTofu's http backend, on loopback."""
+"""The loopback servers: OpenTofu's http backend, and OpenBao."""
 
 import socket
 import subprocess
@@ -10,6 +10,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from context import REPOSITORY, Context
+from measure import Command
+
+BAO_TOKEN = "root-token-for-benchmarks"
 
 
 @dataclass(frozen=True)
@@ -26,12 +29,12 @@ class Backend:
 
 
 @contextmanager
-def serve(context: Context, latency_ms: int = 0) -> Iterator[Backend]:
+def listening(words: list[str]) -> Iterator[str]:
+    """Run a server on {port}, and return its URL."""
     with socket.create_server(("127.0.0.1", 0)) as unused:
         port = unused.getsockname()[1]
-    script, states = REPOSITORY / "host/test-support/http_backend.py", context.directory({})
-    words = [sys.executable, str(script), str(port), str(states), str(latency_ms / 1000)]
-    with subprocess.Popen(words, stderr=subprocess.DEVNULL) as server:
+    words = [word.replace("{port}", str(port)) for word in words]
+    with subprocess.Popen(words, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as server:
         try:
             while server.poll() is None:
                 with socket.socket() as probe:
@@ -39,7 +42,27 @@ def serve(context: Context, latency_ms: int = 0) -> Iterator[Backend]:
                         break
                 time.sleep(0.05)
             else:
-                raise SystemExit("error: the http backend failed to start")
-            yield Backend(f"http://127.0.0.1:{port}", states)
+                raise SystemExit(f"error: `{' '.join(words)}` failed to start")
+            yield f"http://127.0.0.1:{port}"
         finally:
             server.kill()
+
+
+@contextmanager
+def serve(context: Context, latency_ms: int = 0) -> Iterator[Backend]:
+    script, states = REPOSITORY / "host/test-support/http_backend.py", context.directory({})
+    words = [sys.executable, str(script), "{port}", str(states), str(latency_ms / 1000)]
+    with listening(words) as url:
+        yield Backend(url, states)
+
+
+@contextmanager
+def openbao(context: Context) -> Iterator[str]:
+    """Serve the transit key `state` to `BAO_TOKEN`."""
+    options = [f"-dev-root-token-id={BAO_TOKEN}", "-dev-listen-address=127.0.0.1:{port}"]
+    with listening(["bao", "server", "-dev", "-dev-no-store-token", *options]) as url:
+        # The server listens before it is unsealed.
+        script = "for _ in $(seq 60); do bao secrets enable transit && break; sleep 1; done"
+        words = ["sh", "-c", f"{script}; bao write -f transit/keys/state"]
+        Command(context.home, words, {"BAO_ADDR": url, "BAO_TOKEN": BAO_TOKEN}).run()
+        yield url

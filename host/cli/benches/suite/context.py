@@ -2,6 +2,7 @@
 
 import os
 import tempfile
+from dataclasses import replace
 from pathlib import Path
 
 from measure import HEADLINE_ROUNDS, MINIMUM_ROUNDS, Command, Results, interleave
@@ -31,8 +32,8 @@ def encryption(provider: str, attributes: str) -> str:
 class Context:
     """One run. Creating it replaces the environment, so the user's settings have no effect."""
 
-    def __init__(self, home: Path, programs: Path, smoke: bool) -> None:
-        self.home, self.programs, self.smoke = home, programs, smoke
+    def __init__(self, home: Path, programs: Path, dist: Path, smoke: bool) -> None:
+        self.home, self.programs, self.dist, self.smoke = home, programs, dist, smoke
         self.iterations = 200_000 if smoke else 600_000
         self.report = Report()
         path = f"{programs}{os.pathsep}{os.environ['PATH']}"
@@ -54,21 +55,25 @@ class Context:
             (directory / name).write_text(text)
         return directory
 
+    def with_dist(self, command: Command) -> Command:
+        """Return a keyhost command with the program of `make dist`."""
+        return replace(command, words=[self.dist / "keyhost", *command.words[1:]])
+
     def configured(self, config: str) -> Path:
         return self.directory({"keyhost.hcl": config})
 
-    def pbkdf2(self, hash_function: str = "sha512") -> str:
+    def pbkdf2(self) -> str:
         return encryption(
             "pbkdf2",
             f'passphrase = "{PASSPHRASE}"\n'
-            f'hash_function = "{hash_function}"\n'
+            'hash_function = "sha512"\n'
             f"iterations = {self.iterations}",
         )
 
-    def openssl(self, hash_function: str = "sha512") -> list[str]:
+    def openssl(self) -> list[str]:
         """Return OpenSSL's command for the same derivation as `pbkdf2`."""
         return (
-            f"openssl kdf -keylen 32 -kdfopt digest:{hash_function} -kdfopt pass:{PASSPHRASE} "
+            f"openssl kdf -keylen 32 -kdfopt digest:sha512 -kdfopt pass:{PASSPHRASE} "
             f"-kdfopt salt:{'s' * 32} -kdfopt iter:{self.iterations} PBKDF2"
         ).split()
 

@@ -14,7 +14,7 @@ def provide(context: Context, provider: str, config: str) -> Command:
     return Command(context.configured(config), words)
 
 
-def in_guest(context: Context, component: Path, function: str) -> Command:
+def in_guest(context: Context, component: Path) -> Command:
     """Return a command for the component that runs PBKDF2 itself, and fill its compile cache."""
     config = f"""component "in-guest" {{
   path   = "{component}"
@@ -25,36 +25,35 @@ def in_guest(context: Context, component: Path, function: str) -> Command:
   }}
 }}
 """
-    attributes = f'{STATIC_KEY}\nhash_function = "{function}"\niterations = "{context.iterations}"'
+    attributes = f'{STATIC_KEY}\nhash_function = "sha512"\niterations = "{context.iterations}"'
     command = provide(context, "in-guest", config + encryption("in-guest", attributes))
     Command(command.directory, ["keyhost", "precompile"]).run()
     return command
 
 
 def pbkdf2(context: Context, peers: Path) -> None:
-    for function, seconds in [("sha512", 30), ("sha256", 12)]:
-        program = peers / "release/plain-pbkdf2"
-        same_key = {
-            "The `pbkdf2` crate": Command(context.home, [program, function, str(context.iterations)]),
-            "The crate in a component": in_guest(context, peers / "in-guest.wasm", function),
-        }
-        commands = same_key | {
-            "`openssl kdf`": Command(context.home, context.openssl(function)),
-            PROVIDE: provide(context, "pbkdf2", context.pbkdf2(function)),
-        }
-        results = context.measure(commands, seconds, is_headline=True)
-        key = hashlib.pbkdf2_hmac(function, PASSPHRASE.encode(), b"s" * 32, context.iterations, 32)
-        for name in same_key:
-            if key.hex() not in results[name][0].output:
-                raise SystemExit(f"error: {name} derived the wrong key")
-        caption = (
-            f"Each command runs {context.iterations:,} iterations. The first row is a native "
-            "program that calls Rust's `pbkdf2` crate, built with `opt-level = 3` and LTO. In the "
-            "second row, `keyhost provide` runs the same crate inside a precompiled component, "
-            "whose `fuel` and `deadline` limits are raised. In the last row, keyhost computes the "
-            "key itself."
-        )
-        context.report.comparison(f"One PBKDF2-{function.upper()} key", caption, results)
+    program = peers / "release/plain-pbkdf2"
+    same_key = {
+        "The `pbkdf2` crate": Command(context.home, [program, "sha512", str(context.iterations)]),
+        "The crate in a component": in_guest(context, peers / "in-guest.wasm"),
+    }
+    commands = same_key | {
+        "`openssl kdf`": Command(context.home, context.openssl()),
+        PROVIDE: provide(context, "pbkdf2", context.pbkdf2()),
+    }
+    results = context.measure(commands, seconds=20, is_headline=True)
+    key = hashlib.pbkdf2_hmac("sha512", PASSPHRASE.encode(), b"s" * 32, context.iterations, 32)
+    for name in same_key:
+        if key.hex() not in results[name][0].output:
+            raise SystemExit(f"error: {name} derived the wrong key")
+    caption = (
+        f"Each command runs {context.iterations:,} iterations. The first row is a native "
+        "program that calls Rust's `pbkdf2` crate, built with `opt-level = 3` and LTO. In the "
+        "second row, `keyhost provide` runs the same crate inside a precompiled component, "
+        "whose `fuel` and `deadline` limits are raised. In the last row, keyhost computes the "
+        "key itself."
+    )
+    context.report.comparison("One PBKDF2 key", caption, results)
 
 
 def argon2id(context: Context) -> None:

@@ -21,28 +21,33 @@ from measure import Command
 from report import processor, with_section
 
 PROGRAMS = ["keyhost", "terraform-provider-keyhost"]
-TOOLS = ["age", "age-keygen", "argon2", "openssl", "ssh-keygen", "terragrunt", "tofu"]
+TOOLS = ["age", "age-keygen", "argon2", "bao", "openssl", "ssh-keygen", "terragrunt", "tofu"]
 FEATURES = ["avx2", "avx512f", "bmi2", "sha_ni", "sha2", "sha512"]
 
 
-def check_inputs(programs: Path, guests: Path, peers: Path) -> None:
+def check_inputs(programs: Path, dist: Path, guests: Path, peers: Path) -> None:
     """Fail now rather than minutes into the run."""
     if platform.system() != "Linux":
         raise SystemExit("error: the benchmarks run only on Linux")
-    files = [programs / name for name in PROGRAMS]
+    files = [directory / name for directory in (programs, dist) for name in PROGRAMS]
     files += [guests / name for name in languages.COMPONENTS.values()]
     files += [peers / "in-guest.wasm", peers / "release/plain-pbkdf2"]
     missing = [str(file) for file in files if not file.exists()]
-    missing += [tool for tool in TOOLS if not shutil.which(tool)]
+    missing += [tool for tool in [*TOOLS, plans.RANDOM] if not shutil.which(tool)]
     if missing:
         raise SystemExit(f"error: missing {', '.join(missing)}\nhelp: run `make bench`")
 
 
 def describe(context: Context) -> str:
     flags = Path("/proc/cpuinfo").read_text().split()
-    lines = ["keyhost --version", "tofu version", "terragrunt --version", "openssl version"]
+    lines = ["keyhost --version", "tofu version", "bao version", "openssl version"]
     outputs = [Command(context.home, line.split()).run().output for line in lines]
     versions = [re.split(r"\n| \(", output)[0] for output in outputs]
+    # conda-forge's Terragrunt calls its version "latest", but `make tools` names its directory.
+    terragrunt = Command(context.home, ["terragrunt", "--version"]).run().output
+    path = Path(shutil.which("terragrunt") or "").resolve()
+    found = re.search(r"terragrunt(?: version v|-)([\d.]+)", f"{terragrunt} {path}")
+    versions.append(f"Terragrunt {found[1] if found else 'of an unknown version'}")
     versions.append(f"age {Command(context.home, ['age', '--version']).run().output.strip()}")
     return (
         f"- Processor: {processor()} ({', '.join(name for name in FEATURES if name in flags)})\n"
@@ -58,8 +63,8 @@ def run(context: Context, guests: Path, peers: Path) -> tuple[str, str]:
     start, report, setting = time.monotonic(), context.report, describe(context)
     ways = setups.create(context)
     groups = {"Local state": plans.local(context, ways), "HTTP backend": plans.remote(context, ways)}
-    plans.apply(context, ways)
-    plans.second_plan(context, ways)
+    plans.with_plugin(context, ways)
+    plans.with_openbao(context)
     plans.many_plans(context, ways)
     plans.terragrunt(context, ways)
     modules.compare(context, ways[setups.TEAM_SSH])
@@ -70,12 +75,15 @@ def run(context: Context, guests: Path, peers: Path) -> tuple[str, str]:
     states.large(context)
     keys.startup(context)
     languages.compare(context, guests)
-    sizes = {name: (context.programs / name).stat().st_size / MB for name in PROGRAMS}
-    rows = [[f"`{name}`", f"{size:.1f}"] for name, size in sizes.items()]
+    builds = context.programs, context.dist
+    rows = [
+        [f"`{name}`", *(f"{(build / name).stat().st_size / MB:.1f}" for build in builds)]
+        for name in PROGRAMS
+    ]
     caption = "The programs have the default Cargo features."
-    report.section("Installed size", caption, ["", "Size (MB)"], rows)
+    report.section("Installed size", caption, ["", "Size (MB)", "From `make dist` (MB)"], rows)
 
-    build = "debug, for a smoke test that measures nothing" if context.smoke else "`make dist`"
+    build = "debug, for a smoke test that measures nothing" if context.smoke else "`make install`, unless stated"
     setting += (
         f"- Build: {build}\n"
         f"- Date: {time.strftime('%Y-%m-%d')}\n"
@@ -89,7 +97,8 @@ def run(context: Context, guests: Path, peers: Path) -> tuple[str, str]:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("programs", type=Path, help="the directory of the two programs")
+    parser.add_argument("programs", type=Path, help="the programs of `make install`")
+    parser.add_argument("dist", type=Path, help="the programs of `make dist`")
     parser.add_argument("guests", type=Path, help="the directory that `make guests` fills")
     parser.add_argument("peers", type=Path, help="the output of plain-pbkdf2/build.sh")
     parser.add_argument(
@@ -99,13 +108,13 @@ def main() -> None:
     )
     arguments = parser.parse_args()
     programs, guests = arguments.programs.resolve(), arguments.guests.resolve()
-    peers = arguments.peers.resolve()
-    check_inputs(programs, guests, peers)
+    dist, peers = arguments.dist.resolve(), arguments.peers.resolve()
+    check_inputs(programs, dist, guests, peers)
     page = REPOSITORY / "docs/benchmarks.md"
     # A page without the markers fails now rather than after the run.
     with_section(page, "figures", "")
     with tempfile.TemporaryDirectory(prefix="keyhost-bench-") as home:
-        figures, image = run(Context(Path(home), programs, arguments.smoke), guests, peers)
+        figures, image = run(Context(Path(home), programs, dist, arguments.smoke), guests, peers)
     output = REPOSITORY / ("target/bench-smoke" if arguments.smoke else "docs")
     output.mkdir(parents=True, exist_ok=True)
     (output / "benchmarks.md").write_text(with_section(page, "figures", figures))

@@ -13,7 +13,7 @@ from setups import MODULE, Setup, encrypt, plain_state, units
 LATENCY_MS = 100
 # keyhost's default for `--jobs`.
 JOBS = 8
-STATUS = "`keyhost status --check`"
+STATUS, REKEY = "`keyhost status --check`", "`keyhost rekey`"
 # Without a backend, Terragrunt copies the state into its cache, and keyhost examines both files.
 UNIT = """remote_state {
   backend  = "local"
@@ -45,7 +45,7 @@ def commands(root: Path, setup: Setup) -> dict[str, Command]:
     status = Command(root, ["keyhost", "status", "--check"], setup.environment, watch_memory=True)
     return {
         STATUS: status,
-        "`keyhost rekey`": replace(status, words=["keyhost", "rekey"]),
+        REKEY: replace(status, words=["keyhost", "rekey"]),
     }
 
 
@@ -65,7 +65,8 @@ def with_backend(context: Context, setup: Setup) -> list[list[str]]:
         in_each_module(plain, "init").run()
         baseline = {f"`tofu state pull`, {JOBS} at a time": in_each_module(plain, "state pull")}
         small = commands(repository(context, server, setup, few), setup)
-        results = context.measure(baseline | small, seconds=80, is_headline=True)
+        dist = {f"{REKEY}, from `make dist`": context.with_dist(small[REKEY])}
+        results = context.measure(baseline | small | dist, seconds=80, is_headline=True)
         large = commands(repository(context, server, setup, many), setup)
         large_results = {name: [command.run()] for name, command in large.items()}
     caption = (

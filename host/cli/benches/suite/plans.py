@@ -1,15 +1,13 @@
 """`tofu` and Terragrunt: unencrypted, with OpenTofu's provider, and under keyhost."""
 
+import json
 import shutil
-import subprocess
-from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 from functools import partial
-from os import environ
+from pathlib import Path
 
 import backend
-from context import Context
+from context import Context, encryption
 from measure import Command, Results
 from setups import (
     AGE,
@@ -29,17 +27,16 @@ Setups = dict[str, Setup]
 COMPARED = [PLAIN, OPENTOFU, TEAM_SSH, TEAM_PASSPHRASE, PBKDF2]
 # This fails unless tofu has read the state and found no changes.
 PLAN = ["plan", "-detailed-exitcode"]
-# This writes the state every time.
-APPLY = ["apply", "-auto-approve", "-replace=terraform_data.example"]
+RANDOM = "terraform-provider-random"
 
 
-def applied(context: Context, setup: Setup, arguments: list[str], block: str = "") -> Command:
-    """Create and apply a module with a backend `block`, and return a command for it."""
+def applied(context: Context, setup: Setup, block: str = "") -> Command:
+    """Create and apply a module that also has `block`, and return the command that plans it."""
     directory = context.directory(setup.files | {"main.tf": MODULE + block})
     tofu = [*setup.prefix, "tofu"]
-    for step in (["init"], APPLY):
+    for step in (["init"], ["apply", "-auto-approve"]):
         Command(directory, tofu + step, setup.environment).run()
-    return Command(directory, tofu + arguments, setup.environment)
+    return Command(directory, tofu + PLAN, setup.environment)
 
 
 def with_empty_cache(context: Context, command: Command) -> Command:
@@ -52,20 +49,20 @@ def with_empty_cache(context: Context, command: Command) -> Command:
 
 
 def local(context: Context, setups: Setups) -> Results:
-    commands = {name: applied(context, setups[name], PLAN) for name in [*COMPARED, AGE, SHELL]}
+    commands = {name: applied(context, setups[name]) for name in [*COMPARED, AGE, SHELL]}
     results = context.measure(commands, seconds=90, is_headline=True)
     caption = (
         "The module has one resource. In the last row, OpenTofu's external key provider is a shell "
         "script that prints a fixed key."
     )
-    context.report.comparison("`tofu plan`, local state", caption, results, OPENTOFU)
+    context.report.comparison("`tofu plan`, local state", caption, results)
     return {name: results[name] for name in COMPARED}
 
 
 def remote(context: Context, setups: Setups) -> Results:
     with backend.serve(context) as server:
         plans = {
-            name: applied(context, setups[name], PLAN, server.block(str(number)))
+            name: applied(context, setups[name], server.block(str(number)))
             for number, name in enumerate(COMPARED)
         }
         commands = {name: with_empty_cache(context, plan) for name, plan in plans.items()}
@@ -75,64 +72,61 @@ def remote(context: Context, setups: Setups) -> Results:
         "The server is on loopback. In the last row, keyhost has cached the state's salt from an "
         "earlier run. In the other rows, its cache is empty."
     )
-    context.report.comparison("`tofu plan`, http backend", caption, results, OPENTOFU)
+    context.report.comparison("`tofu plan`, http backend", caption, results)
     return results
 
 
-def apply(context: Context, setups: Setups) -> None:
-    commands = {name: applied(context, setups[name], APPLY) for name in COMPARED}
-    results = context.measure(commands, seconds=22)
-    caption = "Each apply replaces the module's one resource."
-    context.report.comparison("`tofu apply`, local state", caption, results, OPENTOFU)
+def with_plugin(context: Context, setups: Setups) -> None:
+    program, mirror = Path(shutil.which(RANDOM) or RANDOM).resolve(), context.directory({})
+    system = json.loads(Command(mirror, ["tofu", "version", "-json"]).run().output)["platform"]
+    # The module accepts any version.
+    package = mirror / "registry.opentofu.org/hashicorp/random/3.0.0" / system
+    package.mkdir(parents=True)
+    (package / RANDOM).symlink_to(program)
+    block = 'resource "random_id" "example" {\ncount = 50\nbyte_length = 8\n}\n'
+    local_only = {"TF_CLI_ARGS_init": f"-plugin-dir={mirror}"}
+    commands = {
+        name: applied(context, Setup(setup.files, setup.environment | local_only), block)
+        for name, setup in setups.items()
+        if name in (PLAIN, OPENTOFU, TEAM_SSH, SHELL)
+    }
+    caption = "The state is local, and the module also has 50 `random_id` resources."
+    results = context.measure(commands, seconds=45, is_headline=True)
+    context.report.comparison("`tofu plan` with a provider plugin", caption, results)
 
 
-@contextmanager
-def in_shell(plan: Command, setup: Setup) -> Iterator[Command]:
-    """Keep a `keyhost exec` running, and return the plan as a shell below it would run it."""
-    words = [*setup.prefix, "sh", "-c", "env -0; printf '\\0'; read -r end"]
-    with subprocess.Popen(
-        words,
-        cwd=plan.directory,
-        env=environ | setup.environment,
-        stdin=subprocess.PIPE,
-        stdout=subprocess.PIPE,
-    ) as shell:
-        output = b""
-        while not output.endswith(b"\0\0"):
-            byte = shell.stdout.read(1) if shell.stdout else b""
-            if not byte:
-                raise SystemExit("error: the shell under `keyhost exec` exited")
-            output += byte
-        variables = (entry.split("=", 1) for entry in output[:-2].decode().split("\0"))
-        command = Command(plan.directory, ["tofu", *PLAN], dict(variables))
-        command.run()
-        yield command
-        shell.communicate(b"\n")
-
-
-def second_plan(context: Context, setups: Setups) -> None:
-    with ExitStack() as shells:
-        commands = {
-            name: shells.enter_context(in_shell(applied(context, setups[name], PLAN), setups[name]))
-            for name in COMPARED
+def with_openbao(context: Context) -> None:
+    with backend.openbao(context) as url:
+        token = f'token = "{backend.BAO_TOKEN}"\n'
+        native = encryption("openbao", f'{token}address = "{url}"\nkey_name = "state"')
+        described = encryption(
+            "http_kms",
+            f'{token}wrap_url = "{url}/v1/transit/encrypt/state"\n'
+            f'unwrap_url = "{url}/v1/transit/decrypt/state"\n'
+            'stored_fields = { ciphertext = "data.ciphertext" }\nresponse_object = "data"',
+        )
+        setups = {
+            PLAIN: Setup(),
+            "OpenTofu `openbao`": Setup({"encryption.tf": native}),
+            "keyhost `openbao`": Setup({"keyhost.hcl": native}),
+            "keyhost `http_kms`": Setup({"keyhost.hcl": described}),
         }
-        results = context.measure(commands, seconds=16)
-    caption = (
-        "The state is local. A shell under `keyhost exec` has already run one plan, so keyhost has "
-        "derived the keys. This times the next plan."
-    )
-    context.report.comparison("A second `tofu plan` in one `exec`", caption, results, OPENTOFU)
+        commands = {name: applied(context, setup) for name, setup in setups.items()}
+        results = context.measure(commands, seconds=15)
+    caption = "The state is local. All rows use one OpenBao server on loopback, without TLS."
+    context.report.comparison("`tofu plan` with a key service", caption, results)
 
 
 def many_plans(context: Context, setups: Setups) -> None:
     count = 2 if context.smoke else 20
     script = ["sh", "-ec", "; ".join([" ".join(["tofu", *PLAN])] * count)]
     commands = {
-        name: replace(applied(context, setups[name], PLAN), words=setups[name].prefix + script)
+        name: replace(applied(context, setups[name]), words=setups[name].prefix + script)
         for name in [PLAIN, SHELL, TEAM_SSH]
     }
-    caption = "The state is local. In the keyhost row, one `keyhost exec` runs the whole script."
-    results = context.measure(commands, seconds=35)
+    commands[f"{TEAM_SSH}, from `make dist`"] = context.with_dist(commands[TEAM_SSH])
+    caption = "The state is local. In the keyhost rows, one `keyhost exec` runs the whole script."
+    results = context.measure(commands, seconds=60)
     context.report.comparison(f"{count} plans from a script", caption, results)
 
 

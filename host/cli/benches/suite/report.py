@@ -48,8 +48,8 @@ class Report:
         self.sections.append(f"### {title}\n\n{caption}\n\n{table(header, rows)}")
         print(self.sections[-1], flush=True)
 
-    def comparison(self, title: str, caption: str, results: Results, peer: str = "") -> None:
-        """Add a table whose first row is the baseline. Overheads are relative to that of `peer`."""
+    def comparison(self, title: str, caption: str, results: Results) -> None:
+        """Add a table whose first row is the baseline."""
         baseline = next(iter(results.values()))
         digits = 1 if median(sample.ms for sample in baseline) < 10 else 0
         rows = [
@@ -62,10 +62,4 @@ class Report:
             for name, samples in results.items()
         ]
         header = ["", "Time (ms)", "CPU time (ms)", "Ratio"]
-        if peer:
-            header.append("Relative overhead")
-            for row, samples in zip(rows, results.values(), strict=True):
-                rounds = zip(baseline, results[peer], samples, strict=True)
-                shares = [(own.ms - base.ms) / (other.ms - base.ms) for base, other, own in rounds]
-                row.append(spread(shares, 2))
         self.section(title, f"{caption} Rounds: {len(baseline)}.", header, rows)

@@ -72,7 +72,7 @@ def beside_age(context: Context) -> None:
 
 
 def large(context: Context) -> None:
-    small, big = (1, 10) if context.smoke else (10, 100)
+    size = 1 if context.smoke else 100
     operations = {
         "encrypt": ["plain", "--output", "encrypted.out"],
         "decrypt": ["encrypted", "--output", "plain.out"],
@@ -80,14 +80,13 @@ def large(context: Context) -> None:
         "rotate": ["encrypted"],
     }
     commands, limits = {}, {}
-    for size in (small, big):
-        directory = context.configured(encryption("static", STATIC_KEY))
-        write_state(directory / "plain", size * MB)
-        Command(directory, [*STATE, "encrypt", "plain", "--output", "encrypted"]).run()
-        for operation, arguments in operations.items():
-            name = f"`{operation}`, {size} MB"
-            commands[name] = Command(directory, [*STATE, operation, *arguments])
-            limits[name] = 2 * (directory / arguments[0]).stat().st_size + 32 * MB
+    directory = context.configured(encryption("static", STATIC_KEY))
+    write_state(directory / "plain", size * MB)
+    Command(directory, [*STATE, "encrypt", "plain", "--output", "encrypted"]).run()
+    for operation, arguments in operations.items():
+        name = f"`{operation}`, {size} MB"
+        commands[name] = Command(directory, [*STATE, operation, *arguments])
+        limits[name] = 2 * (directory / arguments[0]).stat().st_size + 32 * MB
     results = context.measure(commands, seconds=15)
     peaks = {name: max(sample.peak_bytes for sample in results[name]) for name in results}
     rows = [
