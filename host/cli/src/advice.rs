@@ -21,11 +21,10 @@ use keyhost_secrets::message::help_line;
 use serde::{Deserialize, Serialize};
 
 use crate::cli::help::affects;
-use crate::cli::team::TeamCommand;
-use crate::cli::values::method_name;
+use crate::cli::team::{PROVIDER, TeamCommand};
+use crate::cli::values::{method_name, variable};
 use crate::cli::{Cli, Command, Exec, Modules, Rekey, Status};
-use crate::files::{self, in_shell, is_standard_stream};
-use crate::global;
+use crate::operands::{in_shell, is_standard_stream, parent};
 
 /// The environment variable in which `exec` passes on its [`Advice`], as JSON.
 const VARIABLE: &str = "KEYHOST_RUN_ADVICE";
@@ -114,7 +113,7 @@ pub(crate) fn start(Cli { global, command }: &Cli) {
         let value = env::var(name).ok().filter(|it| !it.is_empty());
         advice.environment.extend(value.map(|it| (name.into(), it)));
     }
-    let given = global.var.iter().flat_map(|text| global::variable(text));
+    let given = global.var.iter().flat_map(|text| variable(text));
     advice.variables.extend(given.map(|(name, _)| (name, None)));
     let files = global.var_file.iter();
     advice
@@ -141,7 +140,7 @@ pub(crate) fn start(Cli { global, command }: &Cli) {
 /// `options` are the arguments of `--var`.
 pub(crate) fn add_config(config: &Config, options: &[String]) {
     let mut advice = lock();
-    for (name, value) in BTreeMap::from_iter(options.iter().flat_map(|it| global::variable(it))) {
+    for (name, value) in BTreeMap::from_iter(options.iter().flat_map(|it| variable(it))) {
         if config.is_public(&name, &value) {
             advice.variables.insert(name, Some(value));
         }
@@ -187,11 +186,11 @@ impl Advice {
 
     /// For a team key file, which may belong to another configuration.
     pub(crate) fn select(mut self, key: &Selector) -> Self {
-        let found = unit::find_state_config(Path::new(""), Some(crate::commands::team::PROVIDER));
+        let found = unit::find_state_config(Path::new(""), Some(PROVIDER));
         let found = found.ok().flatten().map(|path| resolve(&path));
         // `--config` would apply the configuration to the modules of every other one too.
         if self.config.is_none() && found != Some(resolve(&key.config)) {
-            self = self.enter(files::parent(&key.config));
+            self = self.enter(parent(&key.config));
         }
         self.key = key.key.as_ref().map(ToString::to_string);
         if let Some(name) = &key.workspace {
@@ -211,13 +210,10 @@ impl Advice {
 
     /// For all states that have a key of `config`.
     pub(crate) fn covering(mut self, config: &Path, key: Option<&TeamKey<'_>>) -> Self {
-        let (directory, is_found) = (files::parent(config), self.config.is_none());
+        let (directory, is_found) = (parent(config), self.config.is_none());
         if is_found {
             let top = resolve(directory);
-            let users = key
-                .into_iter()
-                .flat_map(TeamKey::other_users)
-                .map(files::parent);
+            let users = key.into_iter().flat_map(TeamKey::other_users).map(parent);
             let outside = users.filter(|it| !it.starts_with(&top));
             self.directories = vec![directory.to_owned()];
             self.directories
@@ -239,7 +235,7 @@ impl Advice {
     /// For the module beside `config`, where `tofu` has to run.
     pub(crate) fn beside(mut self, config: &Path) -> Self {
         self.config = self.config.and(Some(config.to_owned()));
-        self.enter(files::parent(config))
+        self.enter(parent(config))
     }
 
     /// For a message about one of several modules, or about its state in `workspace`.
@@ -277,8 +273,8 @@ impl Advice {
             {
                 self = self.enter(module);
             }
-            Finding::UnencryptedBackup(path) if self.has_other_config(files::parent(path)) => {
-                self = self.enter(files::parent(path));
+            Finding::UnencryptedBackup(path) if self.has_other_config(parent(path)) => {
+                self = self.enter(parent(path));
             }
             _ => {}
         }
@@ -625,7 +621,7 @@ fn resolve(path: &Path) -> PathBuf {
 /// Like [`resolve`], but keeps a final link, which is a configuration or program of its own.
 fn locate(path: &Path) -> PathBuf {
     match path.file_name().filter(|_| !path.is_dir()) {
-        Some(name) => resolve(files::parent(path)).join(name),
+        Some(name) => resolve(parent(path)).join(name),
         None => resolve(path),
     }
 }

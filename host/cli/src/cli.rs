@@ -16,6 +16,7 @@ use std::time::Duration;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
+use keyhost::defaults;
 use keyhost::recovery::RecoveryIdentity;
 use keyhost::tofu::{Callback, Migration, OtherMethod};
 use keyhost_compliance::mock::Mock;
@@ -64,7 +65,7 @@ pub(crate) struct Global {
     #[arg(skip)]
     pub(crate) found_config: Option<PathBuf>,
     #[arg(skip)]
-    pub(crate) search: crate::global::Search,
+    pub(crate) search: Search,
     /// Set a variable. Other users can see command-line arguments, so use KEYHOST_VAR_NAME or
     /// --var-file for secrets
     #[arg(long, global = true, value_name = "NAME=VALUE")]
@@ -88,6 +89,25 @@ pub(crate) struct Global {
     /// When to use color in messages
     #[arg(long, global = true, value_name = "WHEN", default_value = "auto")]
     pub(crate) color: clap::ColorChoice,
+}
+
+impl Global {
+    /// The configuration that `--config` or `KEYHOST_CONFIG` names. If there is one, keyhost does
+    /// not search for the nearest `keyhost.hcl`.
+    pub(crate) fn named_config(&self) -> Option<PathBuf> {
+        self.config.clone().or_else(defaults::named_config)
+    }
+}
+
+/// Which of the configurations in and above the working directory a command uses.
+#[derive(Clone, Debug, Default)]
+pub(crate) enum Search {
+    #[default]
+    Nearest,
+    /// The one that has the key of the directory's states.
+    States,
+    /// Like `States`, unless a nearer one declares this key provider, or one of this type.
+    Provider(String),
 }
 
 /// The lowest level of component log messages to show.

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Context, ensure};
 use keyhost::file::{Content, Warning};
-use keyhost_secrets::message::{message, shell_word};
+use keyhost_secrets::message::message;
 use keyhost_secrets::process::is_output_closed;
 use keyhost_secrets::{file, shown_text, terminal};
 use serde::Serialize;
@@ -17,6 +17,7 @@ use zeroize::Zeroizing;
 use crate::error::UsageError;
 use crate::stderr;
 
+pub(crate) use crate::operands::{in_shell, is_standard_stream, parent};
 pub(crate) use keyhost::file::Access;
 pub(crate) use keyhost_secrets::shown_text::path as shown;
 
@@ -161,24 +162,12 @@ pub(crate) fn print_json(value: &impl Serialize) -> anyhow::Result<()> {
     print(&*shown)
 }
 
-/// Whether a path is `-`, which means standard input or output.
-pub(crate) fn is_standard_stream(path: &Path) -> bool {
-    path == Path::new("-")
-}
-
 /// The name of an input file in messages.
 pub(crate) fn name(path: &Path) -> String {
     match is_standard_stream(path) {
         true => "standard input".to_owned(),
         false => shown(path),
     }
-}
-
-/// The directory that a path is in.
-pub(crate) fn parent(path: &Path) -> &Path {
-    let parent = path.parent();
-    let parent = parent.filter(|parent| !parent.as_os_str().is_empty());
-    parent.unwrap_or(Path::new("."))
 }
 
 /// Whether both paths refer to the same regular file.
@@ -190,9 +179,4 @@ pub(crate) fn is_same_file(path: &Path, other: &Path) -> bool {
     !is_standard_stream(path)
         && !is_standard_stream(other)
         && identity(path).is_some_and(|known| identity(other) == Some(known))
-}
-
-/// Quotes a path for a shell, if necessary.
-pub(crate) fn in_shell(path: &Path) -> String {
-    shell_word(&shown(path))
 }

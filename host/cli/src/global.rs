@@ -20,7 +20,6 @@ use keyhost_config::reference::Address;
 use keyhost_config::source::{ConfigError, Source};
 use keyhost_config::syntax::Syntax;
 use keyhost_config::{Config, workspace};
-use keyhost_policy::descriptor::is_name;
 use keyhost_sandbox::component::Request;
 use keyhost_sandbox::component::cache::Cache;
 use keyhost_sandbox::engine::Engine;
@@ -29,25 +28,14 @@ use keyhost_secrets::message::message;
 use keyhost_storage::Storage;
 use serde_json::{Map, Value};
 
-use crate::cli::Global;
-use crate::error::UsageError;
+use crate::cli::values::variable;
+use crate::cli::{Global, Search};
 use crate::stderr::{self, StderrLog};
 use crate::{advice, files};
 
 /// The unlocked team keys. All configurations in this process share them, so that the user unlocks
 /// each team key only once.
 static UNLOCKED: LazyLock<Unlocked> = LazyLock::new(Unlocked::default);
-
-/// Which of the configurations in and above the working directory a command uses.
-#[derive(Clone, Debug, Default)]
-pub(crate) enum Search {
-    #[default]
-    Nearest,
-    /// The one that has the key of the directory's states.
-    States,
-    /// Like `States`, unless a nearer one declares this key provider, or one of this type.
-    Provider(String),
-}
 
 impl Global {
     /// These options, for a command that needs another configuration than the nearest.
@@ -62,12 +50,6 @@ impl Global {
     pub(crate) fn config_path(&self) -> PathBuf {
         self.find_config(Path::new(""))
             .unwrap_or_else(|_| defaults::CONFIG.into())
-    }
-
-    /// The configuration that `--config` or `KEYHOST_CONFIG` names. If there is one, keyhost does
-    /// not search for the nearest `keyhost.hcl`.
-    pub(crate) fn named_config(&self) -> Option<PathBuf> {
-        self.config.clone().or_else(defaults::named_config)
     }
 
     /// The path of the configuration for `directory`: the named configuration, or else the result
@@ -379,11 +361,4 @@ impl Callbacks for Terminal {
 pub(crate) fn utf8(path: &Path) -> anyhow::Result<String> {
     let text = path.to_str().map(str::to_owned);
     text.with_context(|| format!("the path {} is not UTF-8", files::shown(path)))
-}
-
-/// Splits `NAME=VALUE`. The error does not quote the argument, which may be a secret.
-pub(crate) fn variable(text: &str) -> Result<(String, String), UsageError> {
-    let split = text.split_once('=').filter(|(name, _)| is_name(name));
-    let (name, value) = split.ok_or(UsageError::new("expected NAME=VALUE after -var"))?;
-    Ok((name.to_owned(), value.to_owned()))
 }

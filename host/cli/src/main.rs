@@ -16,6 +16,7 @@ mod global;
 mod invocation;
 mod key_versions;
 mod modules;
+mod operands;
 mod progress;
 mod project;
 mod shim;

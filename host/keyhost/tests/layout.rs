@@ -87,6 +87,38 @@ fn each_module_of_the_compliance_crate_uses_only_those_before_it() {
 }
 
 #[test]
+fn each_module_of_the_program_uses_only_those_before_it() {
+    let layers = [
+        "allocator",
+        "background",
+        "embedded",
+        "contract",
+        "componentize",
+        "project",
+        "error",
+        "operands",
+        "cli",
+        "advice",
+        "stderr",
+        "files",
+        "global",
+        "invocation",
+        "key_versions",
+        "progress",
+        "signals",
+        "shim",
+        "time_limit",
+        "modules",
+        "commands",
+        "fast_path",
+        "main",
+    ];
+    assert_eq!(children(&root("cli")), layers.map(String::from).into());
+    // `contract` has paths into the guest SDK's `bindings`, in the code that it generates.
+    check_layers("cli", "", &layers, &["bindings"]);
+}
+
+#[test]
 fn relative_and_grouped_paths_are_resolved() {
     let text = "use super::{a, b::{C, D},\n e};\n// crate::comment\npub(crate) fn f() { crate::g::h(super::super::I) }";
     let found = paths(text, Path::new("x/y"));

@@ -9,6 +9,9 @@ use keyhost_policy::kind::PluginKind;
 use super::Guards;
 use super::values::Format;
 
+/// What a configuration must declare if `--key` is absent.
+pub(crate) const PROVIDER: &str = "key_provider.team";
+
 #[derive(Args)]
 pub(crate) struct Team {
     /// The team key, if the configuration has several: key_provider.team.NAME

@@ -8,11 +8,20 @@ use keyhost_policy::descriptor::is_name;
 use keyhost_policy::duration;
 use keyhost_policy::limits::Unit;
 
+use crate::error::UsageError;
+
 /// The value of `--format`.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Format {
     Text,
     Json,
+}
+
+/// Splits `NAME=VALUE`. The error does not quote the argument, which may be a secret.
+pub(crate) fn variable(text: &str) -> Result<(String, String), UsageError> {
+    let split = text.split_once('=').filter(|(name, _)| is_name(name));
+    let (name, value) = split.ok_or(UsageError::new("expected NAME=VALUE after -var"))?;
+    Ok((name.to_owned(), value.to_owned()))
 }
 
 pub(super) fn parse_bytes(text: &str) -> Result<u64, String> {

@@ -29,9 +29,8 @@ use keyhost_secrets::shown_text;
 use keyhost_storage::{MemoryStorage, Storage};
 
 use super::init::{guard, own_config, passphrase};
-use crate::cli::Global;
+use crate::cli::{Global, Search};
 use crate::error::{self, CommandEnded, exit_code};
-use crate::global::Search;
 use crate::{advice, files};
 
 /// A sample state for testing encryption.

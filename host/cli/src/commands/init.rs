@@ -16,9 +16,9 @@ use keyhost_config::target::TargetName;
 use keyhost_config::template::quote;
 use keyhost_secrets::message::message;
 
-use crate::cli::{Global, Init, InitPrint, Kdf};
+use crate::cli::{Global, Init, InitPrint, Kdf, Search};
 use crate::error::UsageError;
-use crate::global::{Search, utf8};
+use crate::global::utf8;
 use crate::{advice, files};
 
 /// Writes the files that a module needs, and reports them. Existing ones are kept.

@@ -1,3 +1,5 @@
+mod refresh;
+
 use std::fs;
 use std::io::ErrorKind;
 use std::os::unix::fs::PermissionsExt;
@@ -21,7 +23,7 @@ pub(crate) fn run(command: &New) -> anyhow::Result<()> {
 
 fn refresh(directory: &Path) -> anyhow::Result<()> {
     let (shown, version) = (files::shown(directory), env!("CARGO_PKG_VERSION"));
-    files::print(match sdk::refresh(directory)? {
+    files::print(match refresh::update(directory)? {
         true => format!(
             "updated {shown}; run `make test`, and check that your CI installs keyhost {version}\n"
         ),

@@ -10,9 +10,8 @@ use serde::Serialize;
 use serde_json::value::RawValue;
 use zeroize::Zeroizing;
 
-use crate::cli::{Global, Provide};
+use crate::cli::{Global, Provide, Search};
 use crate::files;
-use crate::global::Search;
 
 const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 

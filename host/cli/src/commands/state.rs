@@ -23,10 +23,9 @@ use keyhost_secrets::sha256::Digest;
 use serde_json::json;
 
 use crate::cli::{
-    Destination, Global, State, StateDecrypt, StateEncrypt, StateFiles, StateRotate, StateTextconv,
-    StateVerify,
+    Destination, Global, Search, State, StateDecrypt, StateEncrypt, StateFiles, StateRotate,
+    StateTextconv, StateVerify,
 };
-use crate::global::Search;
 use crate::{error, files, stderr};
 use batch::{Batch, with_contents};
 use rewrite::Outcome;

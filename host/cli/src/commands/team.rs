@@ -18,14 +18,11 @@ use keyhost_secrets::message::{message, shell_word};
 use zeroize::Zeroizing;
 
 use crate::advice::{self, Advice};
-use crate::cli::team::{Revoked, Team, TeamAdd, TeamCommand, TeamRetire};
-use crate::cli::{Format, Global};
+use crate::cli::team::{PROVIDER, Revoked, Team, TeamAdd, TeamCommand, TeamRetire};
+use crate::cli::{Format, Global, Search};
 use crate::error::UsageError;
-use crate::global::Search;
 use crate::{files, modules, stderr};
 use editable::Editable;
-
-pub(crate) const PROVIDER: &str = "key_provider.team";
 
 const COPIED_KEYS: &str = "First replace each remaining key that they could have copied, such as a CI job's or the recovery key.\n";
 

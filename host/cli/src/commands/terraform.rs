@@ -8,8 +8,8 @@ use keyhost_config::inputs::OWN_PREFIX;
 use keyhost_secrets::message::message;
 
 use crate::cli::Global;
+use crate::cli::values::variable;
 use crate::error::{StartFailed, UsageError};
-use crate::global::variable;
 
 const PLUGIN: &str = "terraform-provider-keyhost";
 

@@ -19,10 +19,9 @@ use keyhost_secrets::message::message;
 
 use super::editable::Editable;
 use super::{changes, members, providers};
-use crate::cli::Global;
 use crate::cli::team::{Team, TeamInit};
+use crate::cli::{Global, Search};
 use crate::commands::init::{guard, next_steps, own_config};
-use crate::global::Search;
 use crate::{advice, files};
 
 const TEMPLATE: &str = include_str!("../init/team.hcl");

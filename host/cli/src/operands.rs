@@ -1,0 +1,23 @@
+//! Paths as they appear on a command line.
+
+use std::path::Path;
+
+use keyhost_secrets::message::shell_word;
+use keyhost_secrets::shown_text::path as shown;
+
+/// Whether a path is `-`, which means standard input or output.
+pub(crate) fn is_standard_stream(path: &Path) -> bool {
+    path == Path::new("-")
+}
+
+/// The directory that a path is in.
+pub(crate) fn parent(path: &Path) -> &Path {
+    let parent = path.parent();
+    let parent = parent.filter(|parent| !parent.as_os_str().is_empty());
+    parent.unwrap_or(Path::new("."))
+}
+
+/// Quotes a path for a shell, if necessary.
+pub(crate) fn in_shell(path: &Path) -> String {
+    shell_word(&shown(path))
+}
