@@ -16,6 +16,7 @@ use keyhost::tofu::{Invocation, Module, program};
 use keyhost::unit;
 use keyhost_config::inputs::OWN_PREFIX;
 use keyhost_config::lookup::relative_to;
+use keyhost_config::paths::{canonical, identity};
 use keyhost_config::{Config, workspace};
 use keyhost_secrets::message::help_line;
 use serde::{Deserialize, Serialize};
@@ -159,7 +160,7 @@ pub(crate) fn add_config(config: &Config, options: &[String]) {
     if !advice.variables.is_empty() {
         let names = advice.variables.keys().filter(|it| config.has_variable(it));
         let names = names.cloned().collect();
-        advice.declared.insert(resolve(config.directory()), names);
+        advice.declared.insert(canonical(config.directory()), names);
     }
 }
 
@@ -187,9 +188,9 @@ impl Advice {
     /// For a team key file, which may belong to another configuration.
     pub(crate) fn select(mut self, key: &Selector) -> Self {
         let found = unit::find_state_config(Path::new(""), Some(PROVIDER));
-        let found = found.ok().flatten().map(|path| resolve(&path));
+        let found = found.ok().flatten().map(|path| canonical(&path));
         // `--config` would apply the configuration to the modules of every other one too.
-        if self.config.is_none() && found != Some(resolve(&key.config)) {
+        if self.config.is_none() && found != Some(canonical(&key.config)) {
             self = self.enter(parent(&key.config));
         }
         self.key = key.key.as_ref().map(ToString::to_string);
@@ -203,7 +204,7 @@ impl Advice {
         self.variables
             .retain(|name, _| !key.overridden.contains(name));
         let files = key.var_files.iter();
-        let files = files.map(|it| Some(relative_to(&self.base, &resolve(it))));
+        let files = files.map(|it| Some(relative_to(&self.base, &canonical(it))));
         self.var_files.extend(files);
         self
     }
@@ -212,7 +213,7 @@ impl Advice {
     pub(crate) fn covering(mut self, config: &Path, key: Option<&TeamKey<'_>>) -> Self {
         let (directory, is_found) = (parent(config), self.config.is_none());
         if is_found {
-            let top = resolve(directory);
+            let top = canonical(directory);
             let users = key.into_iter().flat_map(TeamKey::other_users).map(parent);
             let outside = users.filter(|it| !it.starts_with(&top));
             self.directories = vec![directory.to_owned()];
@@ -283,7 +284,7 @@ impl Advice {
 
     fn plain() -> Self {
         Self {
-            base: resolve(Path::new("")),
+            base: canonical(Path::new("")),
             ..Self::default()
         }
     }
@@ -331,7 +332,7 @@ impl Advice {
     }
 
     fn enter(mut self, directory: &Path) -> Self {
-        self.entered = Some(resolve(&self.base.join(directory))).filter(|it| *it != self.base);
+        self.entered = Some(canonical(&self.base.join(directory))).filter(|it| *it != self.base);
         self
     }
 
@@ -587,7 +588,7 @@ impl Advice {
     fn path_from(&self, directory: &Path, path: &Path) -> PathBuf {
         match directory == self.base {
             true => path.to_owned(),
-            false => relative_to(directory, &locate(&self.base.join(path))),
+            false => relative_to(directory, &identity(&self.base.join(path))),
         }
     }
 }
@@ -601,7 +602,7 @@ fn inherited() -> Option<Advice> {
 }
 
 fn config_of(directory: &Path) -> Option<PathBuf> {
-    Some(locate(&unit::find_config(directory).ok()??))
+    Some(identity(&unit::find_config(directory).ok()??))
 }
 
 /// Whether another command could not read the same contents from `path`.
@@ -611,19 +612,6 @@ fn is_pipe(path: &Path) -> bool {
         || path
             .metadata()
             .is_ok_and(|it| !it.is_file() && !it.is_dir())
-}
-
-fn resolve(path: &Path) -> PathBuf {
-    let resolved = Path::new(".").join(path).canonicalize();
-    resolved.unwrap_or_else(|_| path.to_owned())
-}
-
-/// Like [`resolve`], but keeps a final link, which is a configuration or program of its own.
-fn locate(path: &Path) -> PathBuf {
-    match path.file_name().filter(|_| !path.is_dir()) {
-        Some(name) => resolve(parent(path)).join(name),
-        None => resolve(path),
-    }
 }
 
 /// Whether the arguments are a plain command that loads the configuration. Some messages only name

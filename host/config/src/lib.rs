@@ -29,6 +29,7 @@ pub use {
     blocks::states,
     edit::encryption_editor,
     language::origin,
+    load::paths,
     load::secret_source::run_secret_command,
     parse::template,
     tofu_module::{backend, module_values, requirements},

@@ -4,6 +4,7 @@ pub(crate) mod context;
 pub mod inputs;
 pub(crate) mod lookup;
 pub mod module;
+pub mod paths;
 pub mod program;
 pub(crate) mod read;
 pub(crate) mod secret_source;

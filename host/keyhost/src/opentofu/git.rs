@@ -9,13 +9,13 @@ use keyhost_config::module::is_module_file;
 use keyhost_secrets::env_path;
 use keyhost_secrets::message::{Message, message};
 
-use super::paths::{canonical, directory_of, repository, resolved};
+use super::paths::{canonical, directory_of, repository};
 use crate::keys::git::output;
 
 /// Reads one side of a file's conflict from the index: stage 2 is ours, and 3 is theirs. Returns
 /// `None` if the file has no conflict.
 pub(super) fn staged(file: &Path, stage: u8) -> Result<Option<Vec<u8>>, Message> {
-    let file = &resolved(file);
+    let file = &canonical(file);
     let (directory, name) = (directory_of(file), file.file_name().unwrap_or_default());
     let list = ["--literal-pathspecs", "ls-files", "--unmerged", "--"].map(OsStr::new);
     if !is_in_repository(file) || output(&directory, &[&list[..], &[name]].concat())?.is_empty() {

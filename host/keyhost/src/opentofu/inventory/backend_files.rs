@@ -7,7 +7,8 @@ use keyhost_config::Context;
 use keyhost_config::lookup::relative_to;
 
 use super::discovery::Candidate;
-use crate::opentofu::unit::backend::{absolute, is_any_option, is_ever_required};
+use crate::opentofu::paths::absolute;
+use crate::opentofu::unit::backend::{is_any_option, is_ever_required};
 use crate::opentofu::unit::tree::Listing;
 
 /// Leaves each module with the backend files that none of its declarations uses or excludes. Besides

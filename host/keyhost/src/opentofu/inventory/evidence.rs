@@ -13,8 +13,8 @@ use keyhost_secrets::shown_text::sanitize;
 
 use super::backend_files::siblings;
 use crate::error::{Error, Result};
-use crate::opentofu::paths::{directory_of, shown};
-use crate::opentofu::unit::backend::{Backend, absolute};
+use crate::opentofu::paths::{absolute, directory_of, shown};
+use crate::opentofu::unit::backend::Backend;
 use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::error::UnitError;
 use crate::opentofu::unit::gap::{Block, FileKind, Gap, Sign, Suggestion, pattern_of};

@@ -29,7 +29,7 @@ use crate::opentofu::agent::relatives::relatives_among;
 use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::inventory::root_modules::find_unused_modules;
 use crate::opentofu::inventory::{Gap, Inventory};
-use crate::opentofu::paths::{canonical, directory_of, identity, repository, resolved, shown};
+use crate::opentofu::paths::{canonical, directory_of, identity, repository, shown};
 use crate::opentofu::runner::module::Module;
 use crate::opentofu::status::Status;
 use crate::opentofu::unit::gap::Sign;
@@ -219,7 +219,7 @@ impl Access {
             let is_behind = |target| providers.blocks.team_of(target).as_ref() == Some(address);
             let own = forgeable.iter().filter(|(target, _)| is_behind(target));
             self.teams.push(TeamUse {
-                file: resolved(key.path()),
+                file: canonical(key.path()),
                 selector: Selector::of(agent, session, &key),
                 is_for_states: is_behind(&TargetName::State),
                 fallbacks: own.map(fallbacks::describe).collect(),

@@ -13,7 +13,7 @@ use memchr::memmem;
 use crate::error::Error;
 use crate::keys::team::copies;
 use crate::keys::team::file::HEADER;
-use crate::opentofu::paths::{canonical, resolved};
+use crate::opentofu::paths::canonical;
 use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::lookup::Lookup;
 use crate::opentofu::unit::tree::Listing;
@@ -55,7 +55,7 @@ pub(super) fn search(lookup: &Lookup, top: &Path) -> Found {
         for path in listing.files.iter().map(|name| directory.join(name)) {
             match has_header(&path) {
                 _ if path.ends_with(FILE_NAME) && is_included(&path) => found.configs.push(path),
-                Ok(true) if is_included(&path) => found.key_files.push(resolved(&path)),
+                Ok(true) if is_included(&path) => found.key_files.push(canonical(&path)),
                 Err(error) if path.extension() == Some("team".as_ref()) => {
                     found.errors.extend(unreadable(&path, error));
                 }

@@ -18,7 +18,7 @@ use crate::keys::team::error::refused;
 use crate::keys::team::file::KeyFile;
 use crate::keys::team::member::{Holder, Member};
 use crate::keys::team::{FILE_NAME, recovery};
-use crate::opentofu::paths::{canonical, identity, repository, resolved, shown};
+use crate::opentofu::paths::{canonical, identity, repository, shown};
 use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::lookup::Lookup;
 
@@ -125,7 +125,7 @@ impl TeamKey<'_> {
     /// The unauthenticated contents of the repository's other key files.
     pub(super) fn other_files(&self) -> impl Iterator<Item = (PathBuf, Contents)> {
         let (own, directory) = (
-            resolved(self.path()),
+            canonical(self.path()),
             canonical(self.providers.config.directory()),
         );
         let lookup = Lookup::new(Environment::current(), None, true);

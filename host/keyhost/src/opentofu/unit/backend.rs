@@ -18,7 +18,7 @@ use crate::error::{Result, failure};
 use crate::keys::envelope::{Contents, is_encrypted};
 use crate::keys::file::{Access, replace};
 use crate::keys::key_provider::metadata::StoredMetadata;
-use crate::opentofu::paths::{canonical, shown};
+use crate::opentofu::paths::{absolute, canonical, shown};
 
 pub(crate) const STATE_FILE: &str = "terraform.tfstate";
 const WORKSPACE_DIRECTORY: &str = "terraform.tfstate.d";
@@ -430,16 +430,6 @@ fn remove_nulls(settings: &mut Settings) {
     settings.retain(|_, value| !value.is_null());
     let objects = settings.values_mut().filter_map(Value::as_object_mut);
     objects.for_each(remove_nulls);
-}
-
-/// Resolves `path` so that two spellings of one file compare equal, even before the file exists.
-pub(crate) fn absolute(module: &Path, path: impl AsRef<Path>) -> PathBuf {
-    let path = module.join(path);
-    let resolved = path.ancestors().skip(1).find_map(|parent| {
-        let rest = path.strip_prefix(parent).ok()?;
-        Some(parent.canonicalize().ok()?.join(rest))
-    });
-    resolved.unwrap_or(path)
 }
 
 /// Makes the paths of existing files absolute. Other strings are left unchanged, because the same

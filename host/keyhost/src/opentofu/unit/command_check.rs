@@ -4,13 +4,13 @@ use keyhost_config::Config;
 use keyhost_config::method::Method;
 use keyhost_config::target::TargetName;
 
-use super::backend::absolute;
 use super::caller::Caller;
 use super::error::UnitError;
 use super::lookup::Lookup;
 use super::site::Site;
 use super::state_paths::StatePaths;
 use crate::error::Result;
+use crate::opentofu::paths::absolute;
 
 /// `tofu` requests one key per command, and does not say which state it encrypts with it. If the
 /// key depends on the workspace or the backend location, the command therefore has to be known to

@@ -9,7 +9,7 @@ use keyhost_config::{Config, Context, workspace};
 use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text::sanitize;
 
-use super::backend::{Backend, absolute};
+use super::backend::Backend;
 use super::caller::Caller;
 use super::command_line::CommandLine;
 use super::environment::Environment;
@@ -17,7 +17,7 @@ use super::lookup::Lookup;
 use super::site::{Module, Site, StateVariables};
 use super::tree::Listing;
 use crate::error::{Result, failure};
-use crate::opentofu::paths::{canonical, directory_of, module_name, shown};
+use crate::opentofu::paths::{canonical, directory_of, module_name, shown, target};
 
 /// The local backends of a repository's modules.
 pub struct StatePaths {
@@ -46,7 +46,7 @@ impl StatePaths {
         let is_module = |listing: &Listing| listing.is_module() || listing.is_unit();
         // A file may be outside the repository, or in a directory that the tree leaves out.
         let (files, tree) = (
-            Vec::from_iter(files.iter().map(|it| resolve(it))),
+            Vec::from_iter(files.iter().map(|it| target(it))),
             lookup.tree(),
         );
         let mut modules = BTreeSet::from_iter(files.iter().flat_map(|it| it.ancestors().skip(1)));
@@ -129,7 +129,7 @@ impl StatePaths {
 
     /// The sites that have this file as the state of a workspace, or as its backup.
     fn owners(&self, file: &Path) -> impl Iterator<Item = (&Site, String)> + use<'_> {
-        let file = resolve(file);
+        let file = target(file);
         self.sites.iter().filter_map(move |site| {
             let parent = file.parent()?.file_name().unwrap_or_default();
             let has_file = |workspace: &&str| {
@@ -201,9 +201,4 @@ fn has_other_values(
         let own = Config::load_in(&context, path, &lookup.environment.inputs()).ok();
         own.is_none_or(|own| own.has_other_value(&name, config))
     })
-}
-
-fn resolve(file: &Path) -> PathBuf {
-    file.canonicalize()
-        .unwrap_or_else(|_| absolute(&canonical("".as_ref()), file))
 }
