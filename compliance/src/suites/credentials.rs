@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::iter;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use keyhost_sandbox::observer::Outage;
 use serde_json::Value;
 
 use crate::case::{Answer, HelperCase};
@@ -67,47 +66,7 @@ fn answers(context: &Context<'_>) -> CheckResult {
             }
             Some(Finding::new(host, expected.name(), actual))
         });
-    note_case_sensitive_hosts(context, case, &settings);
     completed_cases(wrong, case.answers.len(), "hosts")
-}
-
-/// Clients ask for lowercase names, so a name with capitals in an attribute may never match.
-fn note_case_sensitive_hosts(context: &Context<'_>, case: &HelperCase, settings: &Settings) {
-    // The service is unreachable, because a changed block must not reach the mock.
-    let decision = |settings: &Settings, host: &str| {
-        let outage = Variation::FailsAfter(0, Outage::Unreachable);
-        let (token, _) = context
-            .service
-            .watch(outage, || get(context, settings, host));
-        token.map(|it| it.0).ok()
-    };
-    for name in settings.attributes.keys().filter(|_| context.is_hosted()) {
-        let ignored = context.until_timeout(case.answers.keys()).find(|host| {
-            let mut other = settings.clone();
-            capitalize(&mut other.attributes[name], host);
-            other.attributes != settings.attributes
-                && context.subject.build(&other).is_ok()
-                && decision(&other, host) != decision(settings, host)
-        });
-        if let Some(host) = ignored {
-            context.note(&format!(
-                "`{name}` no longer matches {host} if it has capitals; normalize or reject them"
-            ));
-        }
-    }
-}
-
-/// Writes the strings that name a host or its domain in capitals.
-fn capitalize(value: &mut Value, host: &str) {
-    match value {
-        Value::String(text)
-            if text.contains('.') && host.ends_with(text.trim_start_matches('*')) =>
-        {
-            text.make_ascii_uppercase()
-        }
-        Value::Array(items) => items.iter_mut().for_each(|it| capitalize(it, host)),
-        _ => {}
-    }
 }
 
 fn changes(context: &Context<'_>) -> CheckResult {

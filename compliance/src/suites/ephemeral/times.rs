@@ -14,9 +14,6 @@ use crate::check::{CheckResult, Finding, completed, not_applicable};
 use crate::context::Context;
 use crate::service::{Field, Variation};
 
-/// How much a renewal may shorten a lease through rounding, in seconds.
-const ROUNDING: u64 = 60;
-
 /// The time zone of a shortened time, in seconds east of UTC. Ignoring it gives a later time.
 const ZONE: i32 = 19_800;
 
@@ -25,26 +22,12 @@ const ZONE: i32 = 19_800;
 const MAXIMUM_RENEWALS: u32 = 1_000;
 
 pub(super) fn renew_at(context: &Context<'_>) -> CheckResult {
-    each_cycle(
-        context,
-        Some((is_renewed, NEVER_RENEWED)),
-        |block, cycle| {
-            // This may be intended, because the suite renews a remote lease before it is due.
-            if let [first, _, last] = cycle.terms[..]
-                && (last.ends_at.zip(first.ends_at))
-                    .is_some_and(|(last, first)| first.saturating_sub(last) > ROUNDING)
-            {
-                context.note(&format!(
-                    "a renewal makes the lease end sooner{}",
-                    block.suffix
-                ));
-            }
-            let mut terms = ["open", "renew", "the second renewal"]
-                .into_iter()
-                .zip(&cycle.terms);
-            terms.find_map(|(call, term)| untimely(call, *term))
-        },
-    )
+    each_cycle(context, Some((is_renewed, NEVER_RENEWED)), |_, cycle| {
+        let mut terms = ["open", "renew", "the second renewal"]
+            .into_iter()
+            .zip(&cycle.terms);
+        terms.find_map(|(call, term)| untimely(call, *term))
+    })
 }
 
 fn untimely(call: &str, term: Term) -> Option<Finding> {
@@ -101,12 +84,11 @@ pub(super) fn granted_duration(context: &Context<'_>) -> CheckResult {
         }
         return not_applicable("the case file declares no granted_duration");
     };
-    note_shorter_login(context, duration)?;
     let (start, resource) = (Instant::now(), &*main_resource(context)?);
     let (mut findings, mut private) = (Vec::new(), None::<String>);
     let (mut has_field, mut is_tested) = (false, false);
     for (call, divisor) in [("open", 2), ("renew", 4)] {
-        let variation = shortening(duration, resource.now(), divisor, None);
+        let variation = shortening(duration, resource.now(), divisor);
         let (lease, traffic) = context.service.watch(variation, || match &private {
             None => resource.open().map(|it| it.lease),
             Some(private) => resource.renew(private),
@@ -121,7 +103,7 @@ pub(super) fn granted_duration(context: &Context<'_>) -> CheckResult {
             .fields
             .iter()
             .any(|field| field.name == duration.field);
-        if let Some((seconds, _)) = granted.into_iter().max() {
+        if let Some(seconds) = granted {
             is_tested = true;
             let case = format!("{call}, if the service grants {seconds} seconds");
             let term = Term::of(resource, &lease);
@@ -148,34 +130,6 @@ pub(super) fn granted_duration(context: &Context<'_>) -> CheckResult {
     completed(findings, "1 lease")
 }
 
-/// Notes a lease that outlasts the login which it came from. Only some services end both together.
-fn note_shorter_login(context: &Context<'_>, duration: &GrantedDuration) -> Result<(), String> {
-    let usual = first_cycle(context)?;
-    let [(login, first), .., (lease, last)] =
-        granted(duration, &usual.opening.fields, usual.terms[0].now)[..]
-    else {
-        return Ok(());
-    };
-    if first == last {
-        return Ok(());
-    }
-    let (start, resource) = (Instant::now(), &*main_resource(context)?);
-    let divisor = login.div_ceil(lease).saturating_mul(2);
-    let variation = shortening(duration, resource.now(), divisor, Some(first));
-    let (opened, traffic) = context.service.watch(variation, || resource.open());
-    if let (Ok(_), [(login, _), ..]) = (
-        opened,
-        &granted(duration, &traffic.fields, resource.now())[..],
-    ) && resource.ends_at() > Some((resource.now() + drift(start)).saturating_add(*login))
-    {
-        context.note(&format!(
-            "the lease outlasts the `{}` of response {}; if that is a login, the service may end the lease with it",
-            duration.field, first + 1
-        ));
-    }
-    Ok(())
-}
-
 /// How far a real clock may be ahead of the simulated one, which stopped after `start`. Both are
 /// rounded to seconds.
 fn drift(start: Instant) -> u64 {
@@ -188,19 +142,12 @@ fn outlives(case: &str, term: Term, end: u64) -> Option<Finding> {
     Some(Finding::new(case, "a lease that ends by then", actual))
 }
 
-/// Divides the granted duration, in all responses or only in one.
-fn shortening(
-    duration: &GrantedDuration,
-    now: u64,
-    divisor: u64,
-    only: Option<usize>,
-) -> Variation {
+/// Divides the granted duration in every response.
+fn shortening(duration: &GrantedDuration, now: u64, divisor: u64) -> Variation {
     let duration = duration.clone();
     Variation::Edited(Box::new(move |field| {
-        let amount =
-            amount(&duration, field, now).filter(|_| only.is_none_or(|it| it == field.response));
         // Round up, because zero often means "never expires".
-        let amount = amount?.div_ceil(divisor);
+        let amount = amount(&duration, field, now)?.div_ceil(divisor);
         Some(match (duration.unit, &field.value) {
             (TimeUnit::Rfc3339, _) => {
                 let end = DateTime::from_timestamp((now + amount).try_into().ok()?, 0)?;
@@ -227,8 +174,8 @@ fn amount(duration: &GrantedDuration, field: &Field, now: u64) -> Option<u64> {
     (amount > 0).then_some(amount)
 }
 
-/// The duration in each field that has one, in seconds, with the number of its response.
-fn granted(duration: &GrantedDuration, fields: &[Field], now: u64) -> Vec<(u64, usize)> {
+/// The longest duration in the fields, in seconds.
+fn granted(duration: &GrantedDuration, fields: &[Field], now: u64) -> Option<u64> {
     let seconds = |amount: u64| match duration.unit {
         TimeUnit::Nanoseconds => amount.div_ceil(1_000_000_000),
         TimeUnit::Milliseconds => amount.div_ceil(1_000),
@@ -236,8 +183,10 @@ fn granted(duration: &GrantedDuration, fields: &[Field], now: u64) -> Vec<(u64, 
         TimeUnit::Minutes => amount.saturating_mul(60),
         TimeUnit::Hours => amount.saturating_mul(3_600),
     };
-    let granted = |it: &Field| Some((seconds(amount(duration, it, now)?), it.response));
-    fields.iter().filter_map(granted).collect()
+    let amounts = fields
+        .iter()
+        .filter_map(|field| amount(duration, field, now));
+    amounts.max().map(seconds)
 }
 
 #[cfg(test)]
@@ -261,7 +210,7 @@ mod tests {
         ] {
             let duration =
                 serde_json::from_value(json!({"field": "ttl", "unit": unit})).expect("valid");
-            let Variation::Edited(edit) = shortening(&duration, 0, 4, None) else {
+            let Variation::Edited(edit) = shortening(&duration, 0, 4) else {
                 unreachable!()
             };
             let field = Field {
