@@ -57,7 +57,7 @@ pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
             with_key(global, team, |key| {
                 let outcome = key.remove(&names, &|shared| confirm(revoked, shared))?;
                 report(global, key, &outcome, COPIED_KEYS)?;
-                report_remaining_access(global, key, &names)
+                suggest_check(global, &names)
             })
         }
         TeamCommand::Rotate => edit(&|key| key.rotate()),
@@ -162,11 +162,7 @@ forged it. Review such a state, then move it, naming only its module:
     files::print(format!("{}{others}\n{first}{next}", changes(key, outcome)))
 }
 
-fn report_remaining_access(
-    global: &Global,
-    key: &TeamKey<'_>,
-    names: &[String],
-) -> anyhow::Result<()> {
+fn suggest_check(global: &Global, names: &[String]) -> anyhow::Result<()> {
     let mut check = "keyhost status --check".to_owned();
     check.extend(
         names
@@ -180,9 +176,7 @@ fn report_remaining_access(
     let check = advice::current().command(&check);
     files::print(format!(
         "Finally, check that no access is left:\n  {check}\n"
-    ))?;
-    (key.removed_but_listed_elsewhere().iter()).for_each(stderr::warning);
-    Ok(())
+    ))
 }
 
 fn changes(key: &TeamKey<'_>, outcome: &Outcome) -> String {
