@@ -183,6 +183,7 @@ impl BackendBlock {
 /// Evaluates the arguments of a module's `terraform_remote_state` data sources, by name. It leaves
 /// out those that cannot be evaluated, or that an override file changes.
 #[doc(hidden)]
+#[deprecated(note = "keyhost no longer examines remote states")]
 pub fn remote_states(
     directory: &Path,
     context: &Context,

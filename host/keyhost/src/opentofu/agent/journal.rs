@@ -134,8 +134,6 @@ pub(crate) struct Activity {
     pub(crate) source: Option<PathBuf>,
     /// Whether the agent refused `tofu` a key, with an error that says how to fix the problem.
     pub(crate) was_refused: bool,
-    /// Whether `tofu` was given other variables than those in the agent's environment.
-    pub(crate) has_own_variables: bool,
     pub(crate) refusals: Refusals,
 }
 

@@ -62,6 +62,7 @@ pub enum Finding {
     /// The module requires this variable, and `keyhost exec` hid its `TF_VAR_…` value from `tofu`.
     HiddenVariable(String),
     /// The `terraform_remote_state` data source of this name rejects its unencrypted state.
+    #[deprecated(note = "no longer reported, because `tofu` names the data source")]
     UnencryptedRemoteState(String),
 }
 
@@ -160,13 +161,10 @@ impl Finding {
                 shown(path),
                 help = "delete it once every workspace is migrated"
             ),
+            #[allow(deprecated)]
             Self::UnencryptedRemoteState(name) => message!(
                 "the state that data.terraform_remote_state.{name} reads is not encrypted",
-                help = "encrypt that state; or, if you trust everyone who can write it, add this to the `encryption` block of keyhost.hcl:\n  \
-                        method \"unencrypted\" \"{name}\" {{}}\n  \
-                        remote_state_data_sources {{\n    \
-                          remote_state_data_source \"{name}\" {{ method = method.unencrypted.{name} }}\n  \
-                        }}"
+                help = "encrypt that state, or see docs/reference/troubleshooting.md#an-unencrypted-remote-state"
             ),
             Self::HiddenVariable(name) => message!(
                 "the module requires the variable {name}, but tofu did not get TF_VAR_{name}",
@@ -207,14 +205,6 @@ pub fn after_command(agent: &Agent, migration: &Migration, succeeded: bool) -> V
             .stored
             .iter()
             .any(|(target, _)| *target == TargetName::State);
-        if !succeeded
-            && !activity.was_refused
-            && migration.method() != Some(&OtherMethod::Unencrypted)
-        {
-            let names =
-                plaintext::rejected_sources(agent, &directory, &workspace, &activity, deadline);
-            findings.extend(names.into_iter().map(Finding::UnencryptedRemoteState));
-        }
         if let Some(reason) = activity.failure {
             findings.push(Finding::Unreadable(reason.to_string()));
         } else if succeeded || activity.was_refused {

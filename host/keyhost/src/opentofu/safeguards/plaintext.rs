@@ -7,20 +7,13 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Instant;
 
-use keyhost_config::Context;
-use keyhost_config::backend::{Evaluated, remote_states};
-use keyhost_config::inputs::{Inputs, TF_ENCRYPTION};
-use keyhost_config::outline::Outline;
-use keyhost_config::target::TargetName;
-use serde_json::Value;
+use keyhost_config::inputs::TF_ENCRYPTION;
 
 use crate::opentofu::agent::Agent;
-use crate::opentofu::agent::journal::Activity;
-use crate::opentofu::paths::canonical;
 use crate::opentofu::runner::messages::UNENCRYPTED;
 use crate::opentofu::runner::process::{self, Finished};
 use crate::opentofu::runner::scratch::{Scratch, make_absolute};
-use crate::opentofu::unit::backend::{self, Backend};
+use crate::opentofu::unit::backend::Backend;
 use crate::opentofu::unit::program;
 
 /// A `TF_ENCRYPTION` whose only method always fails. It needs no key, and it prevents writes, which
@@ -55,62 +48,6 @@ pub(super) fn is_in(
 ) -> bool {
     run_init(agent, directory, backend, workspace, deadline)
         .is_some_and(|init| init.failed_with(UNENCRYPTED))
-}
-
-/// The names of the module's `terraform_remote_state` data sources that reject their state because
-/// it is unencrypted. Only a state that `tofu` is known to use is examined.
-pub(super) fn rejected_sources(
-    agent: &Agent,
-    directory: &Path,
-    workspace: &str,
-    activity: &Activity,
-    deadline: Instant,
-) -> Vec<String> {
-    let (module, context) = (
-        canonical(directory),
-        Context::default().workspace(workspace),
-    );
-    let inputs = Inputs {
-        module_environment: agent.environment().inputs().module_environment,
-        ..Inputs::default()
-    };
-    let sources = remote_states(&module, &context, &inputs);
-    // `tofu` has sent the metadata of each encrypted state, which usually spares the search.
-    let read = activity.stored.iter();
-    let read = read
-        .filter(|(target, stored)| matches!(target, TargetName::Remote(_)) && !stored.is_empty());
-    if read.count() >= sources.len() {
-        return Vec::new();
-    }
-    let own = Outline::read(directory, &Inputs::default()).targets;
-    let is_rejected = |name: &str, source: &Evaluated| {
-        let (target, settings) = (TargetName::Remote(name.to_owned()), &source.settings);
-        let session = agent.module_in(directory, workspace).ok()?;
-        if session
-            .providers()
-            .decide(&target)
-            .ok()?
-            .accepts_plaintext()
-            || own.iter().any(|(other, _)| *other == target)
-            || activity.has_own_variables && !source.variables.is_empty()
-            || settings.contains_key("for_each")
-            || settings.get("count").is_some_and(|it| *it != 1)
-        {
-            return None;
-        }
-        let text = |name: &str| settings.get(name).and_then(Value::as_str);
-        let config = settings.get("config").and_then(Value::as_object).cloned();
-        let backend = Backend::new(text("backend")?, config.unwrap_or_default(), &module);
-        let workspace = text("workspace").unwrap_or(keyhost_config::workspace::DEFAULT);
-        Some(match backend.state_path(workspace) {
-            Some(path) => !backend::is_file_encrypted(&path)?,
-            None => is_in(agent, directory, backend, workspace, deadline),
-        })
-    };
-    let rejected = sources
-        .into_iter()
-        .filter(|(name, source)| is_rejected(name, source) == Some(true));
-    rejected.map(|(name, _)| name).collect()
 }
 
 fn run_init(

@@ -1,7 +1,5 @@
 //! Responds to the external key providers of the generated `TF_ENCRYPTION`.
 
-use std::collections::BTreeSet;
-
 use keyhost_config::method::Method;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
@@ -24,7 +22,6 @@ use crate::opentofu::agent::protocol::{Call, Decryption, HexKey, Keys, Response,
 use crate::opentofu::agent::readers::{check_readers, check_saved_plan, warn_about_readers};
 use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::unit::caller::Caller;
-use crate::opentofu::unit::environment::Environment;
 
 /// How many sets of stored metadata are kept per directory and workspace. One is not enough,
 /// because `tofu` reads remote states in parallel.
@@ -172,13 +169,7 @@ pub(super) fn record_metadata(
     stored: Option<&StoredMetadata>,
 ) {
     let stored = stored.filter(|stored| !(stored.is_empty() && matches!(call.role, Role::Copy)));
-    let variables = |it: &Environment| BTreeSet::from_iter(it.inputs().module_environment);
-    let has_own_variables = caller.command.has("var")
-        || caller.command.has("var-file")
-        || (caller.environment.as_ref())
-            .is_some_and(|it| variables(it) != variables(agent.environment()));
     agent.journal.record(caller, |activity| {
-        activity.has_own_variables |= has_own_variables;
         if let Some(stored) = stored {
             agent
                 .journal
