@@ -34,13 +34,22 @@ def default(attribute: dict[str, Any]) -> str:
     return "" if value is None else f"`{json.dumps(value)}`"
 
 
-def section(provider: dict[str, Any]) -> Iterator[str]:
+def table(attributes: list[dict[str, Any]]) -> Iterator[str]:
+    yield "| Attribute | Type | Default | Description |\n|---|---|---|---|"
+    yield from (row(attribute, default(attribute)) for attribute in attributes)
+
+
+def is_kms(provider: dict[str, Any]) -> bool:
+    return any("/kms-provider" in name for name in provider.get("exports", []))
+
+
+def section(provider: dict[str, Any], common: list[dict[str, Any]]) -> Iterator[str]:
     yield f"\n### {provider['id']}\n"
-    if attributes := provider["attributes"]:
-        yield "| Attribute | Type | Default | Description |\n|---|---|---|---|"
-        yield from (row(attribute, default(attribute)) for attribute in attributes)
-    else:
-        yield "No attributes."
+    attributes = provider["attributes"]
+    if is_kms(provider):
+        yield "Also has the [common KMS attributes](#common-kms-attributes).\n"
+        attributes = [attribute for attribute in attributes if attribute not in common]
+    yield from table(attributes) if attributes else ["No attributes."]
     if outputs := provider.get("outputs"):
         yield "\n| Output | Type | Description |\n|---|---|---|"
         yield from map(row, outputs)
@@ -54,9 +63,19 @@ def main() -> None:
     if not marker:
         raise SystemExit(f"error: {page} lacks the line {MARKER.strip()}")
     groups = {kind: [f"\n## {title}"] for kind, title in KINDS.items()}
-    for name in sorted(line.split()[0] for line in keyhost("components").splitlines()):
-        provider = json.loads(keyhost("inspect", name, "--format", "json"))
-        groups[provider["kind"]].extend(section(provider))
+    names = sorted(line.split()[0] for line in keyhost("components").splitlines())
+    providers = [
+        json.loads(keyhost("inspect", name, "--format", "json")) for name in names
+    ]
+    first, *others = (
+        provider["attributes"] for provider in providers if is_kms(provider)
+    )
+    common = [
+        attribute for attribute in first if all(attribute in other for other in others)
+    ]
+    for provider in providers:
+        groups[provider["kind"]].extend(section(provider, common))
+    groups["key_provider"] += ["\n### Common KMS attributes\n", *table(common)]
     tables = "".join(f"{line}\n" for lines in groups.values() for line in lines)
     page.write_text(introduction + marker + tables, encoding="utf-8")
 
