@@ -1,4 +1,5 @@
 # The tokenization vault of Entrust KeyControl. The login's URL ends in the vault's ID.
+# Unverified: Entrust's own client also sends an `iv` to encrypt, which this block does not.
 key_provider "http_kms" "entrust" {
   wrap_url       = "https://keycontrol.example/token/1.0/encrypt/"
   unwrap_url     = "https://keycontrol.example/token/1.0/decrypt/"

@@ -1,5 +1,6 @@
 # Nitrokey NetHSM. It has only AES-CBC, so key_length must be a multiple of 16. For modified metadata,
 # it returns a wrong key without an error, and the state then fails to decrypt.
+# Replace the device's factory TLS certificate first.
 key_provider "http_kms" "nethsm" {
   wrap_url           = "https://nethsm.example/api/v1/keys/tofuState/encrypt"
   unwrap_url         = "https://nethsm.example/api/v1/keys/tofuState/decrypt"
