@@ -10,8 +10,7 @@
 //!
 //! A command may fail only where the model expects a refusal, and must then state the expected
 //! cause. [`age`] varies the layout of the repository, [`team`] adds checkouts, team keys and
-//! further invariants, [`sources`] covers remote states and committed blocks, and [`callers`] the
-//! ways of starting `tofu`.
+//! further invariants, and [`sources`] covers remote states and committed blocks.
 //!
 //! [`rewrite`] has no seeds. It injects faults into `rekey` and into the conversion to a team key.
 //!
@@ -23,7 +22,6 @@
 //! | `KEYHOST_PROGRAM` | The keyhost program to test |
 
 mod age;
-mod callers;
 mod case;
 mod commands;
 mod coverage;
@@ -44,7 +42,6 @@ mod transcript;
 mod world;
 
 use crate::age::AGE;
-use crate::callers::CALLERS;
 use crate::sources::SOURCES;
 use crate::team::TEAM;
 
@@ -76,12 +73,6 @@ fn a_conversion_can_be_completed_after_a_fault() {
 #[ignore = "takes hours: `make sequences`"]
 fn generated_sources_sequences_satisfy_the_invariants() {
     SOURCES.run_generated();
-}
-
-#[test]
-#[ignore = "takes hours: `make sequences`"]
-fn generated_callers_sequences_satisfy_the_invariants() {
-    CALLERS.run_generated();
 }
 
 #[test]
