@@ -22,7 +22,15 @@ from pathlib import Path
 import environments
 import servers
 import table
-from checkout import DIFFERENCE, Checkout, Failure, openbao, pbkdf2, require, with_fallback
+from checkout import (
+    DIFFERENCE,
+    Checkout,
+    Failure,
+    openbao,
+    pbkdf2,
+    require,
+    with_fallback,
+)
 from table import METHOD, Launcher
 
 

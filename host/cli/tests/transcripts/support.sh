@@ -161,7 +161,7 @@ END
 start_moto() {
     start_server moto "${@:-moto_server}" --host 127.0.0.1 --port @PORT@
     # OpenTofu's aws_kms ignores the general variable for STS.
-    export AWS_ENDPOINT_URL{,_IAM,_KMS,_STS}=http://127.0.0.1:$PORT AWS_REGION=us-east-1
+    export AWS_ENDPOINT_URL{,_IAM,_KMS,_STS}=http://127.0.0.1:"$PORT" AWS_REGION=us-east-1
     export AWS_ACCESS_KEY_ID=testing AWS_SECRET_ACCESS_KEY=testing
     aws_request s3 states --request PUT >/dev/null
 }
