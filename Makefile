@@ -201,7 +201,7 @@ compat: setup
 BENCH = "$(TOOLS)/bin/python3" -B host/cli/benches/suite/main.py
 PEERS = target/bench-peers
 
-bench: bench-install dist bench-programs
+bench: bench-peers bench-install dist bench-programs
 
 bench-install: setup
 	python3 -B host/cli/benches/suite/install.py

@@ -113,7 +113,7 @@ def with_openbao(context: Context) -> None:
         }
         commands = {name: applied(context, setup) for name, setup in setups.items()}
         results = context.measure(commands, seconds=15)
-    caption = "The state is local. All rows use one OpenBao server on loopback, without TLS."
+    caption = "The state is local. The keys are in one OpenBao server on loopback, without TLS."
     context.report.comparison("`tofu plan` with a key service", caption, results)
 
 
