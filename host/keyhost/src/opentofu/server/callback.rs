@@ -72,9 +72,11 @@ impl Callback {
             (stored, Payload::default())
         };
         let operation = Operation::Tofu(self.call.clone(), stored.clone());
-        let is_first = self.call.is_first(stored.as_ref());
+        // A `tofu` that encrypts nothing needs the check of hidden variables too.
+        let is_checked = self.call.is_first(stored.as_ref())
+            || matches!(self.call.role, Role::Probe | Role::Read { .. });
         let client = Client::from_environment(&self.config)
-            .map(|client| client.started_by_tofu().comparing_inputs(is_first));
+            .map(|client| client.started_by_tofu().comparing_inputs(is_checked));
         let response = client.map(|client| client.send_with(operation, &mut payload));
         let response = response.transpose()?.flatten();
         let call_directly =

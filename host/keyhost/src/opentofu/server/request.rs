@@ -30,7 +30,7 @@ use crate::keys::key_provider::output::Output;
 use crate::keys::storage;
 use crate::opentofu::agent::journal::Overridden;
 use crate::opentofu::agent::protocol::{Call, HexKey, Operation, Payload, Request, Response, Role};
-use crate::opentofu::agent::secrets::enclosing;
+use crate::opentofu::agent::secrets::{check_hidden, enclosing};
 use crate::opentofu::agent::{Agent, Client, Session};
 use crate::opentofu::paths::{identity, shown};
 use crate::opentofu::unit::UnitError;
@@ -398,6 +398,10 @@ fn respond_to_tofu(
     check_dependency(agent, unit)?;
     if call.is_first(stored.as_ref()) {
         check_first_call(agent, unit, resolved.caller, call)?;
+    } else if let (Role::Probe | Role::Read { .. }, Some(theirs)) =
+        (&call.role, &resolved.caller.environment)
+    {
+        check_hidden(agent, &unit.site.working, &resolved.caller.command, theirs)?;
     }
     match call.role {
         Role::Encrypt => {
