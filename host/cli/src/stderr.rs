@@ -88,7 +88,6 @@ pub(crate) fn warning(message: &(impl Display + ?Sized)) {
 }
 
 /// Prints advice after a command that succeeded.
-#[cfg(feature = "oci")]
 pub(crate) fn help(text: &str) {
     note(&keyhost_secrets::message::help_line(
         &advice::current().complete(text),
