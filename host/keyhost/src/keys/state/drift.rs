@@ -2,7 +2,7 @@
 
 use keyhost_config::reference::Address;
 use keyhost_secrets::shown_text::sanitize;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::error::Result;
 use crate::keys::key_provider::KeyProviders;
@@ -22,6 +22,13 @@ const PARAMETERS: [&str; 5] = [
     "parallelism",
 ];
 
+/// The key provider types that store an attribute on which a key service's policy can depend.
+/// Decryption takes it from the metadata too.
+pub(crate) const CONTEXTS: [(&str, &str); 2] = [
+    ("aws_kms", "encryption_context"),
+    ("openbao", "associated_data"),
+];
+
 /// The differences between stored metadata and the configuration.
 #[derive(Clone, Debug)]
 pub(crate) struct Drift {
@@ -29,7 +36,7 @@ pub(crate) struct Drift {
     pub(super) stored: Readers,
     /// The readers that a new key would have.
     pub(super) configured: Readers,
-    /// A description of each key derivation setting that differs.
+    /// A description of each key derivation setting or context that differs.
     parameters: Vec<String>,
 }
 
@@ -44,12 +51,12 @@ impl Drift {
         address: &Address,
         metadata: &StoredMetadata,
     ) -> Result<Self> {
-        Self::compare(
-            providers,
-            address,
-            Readers::of(metadata),
-            &parameters(metadata),
-        )
+        let (stored, old) = (Readers::of(metadata), parameters(metadata));
+        let mut drift = Self::compare(providers, address, stored, &old)?;
+        let chain = providers.config.providers_behind(address).into_iter();
+        let contexts = chain.filter_map(|block| changed_context(providers, &block, metadata));
+        drift.parameters.extend(contexts);
+        Ok(drift)
     }
 
     pub(super) fn compare(
@@ -134,6 +141,23 @@ fn describe_recipients(stored: &Readers, configured: &Readers) -> Vec<String> {
     let missing = missing.labels().into_iter();
     let missing = missing.map(|it| format!("{it} is configured, but cannot read it"));
     extra.chain(missing).collect()
+}
+
+/// Compares the stored context with the block's, because this user might not be allowed to create a
+/// key. The values are not shown, since either may come from a secret.
+fn changed_context(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+    metadata: &StoredMetadata,
+) -> Option<String> {
+    let (_, field) = CONTEXTS.iter().find(|(kind, _)| *kind == address.kind())?;
+    providers.blocks.registered(address)?;
+    let key = providers.config.metadata_key(address).ok()?;
+    let stored: Value = serde_json::from_str(metadata.get(key)?).ok()?;
+    let block = providers.blocks.plain_attributes(address).ok()?;
+    let is_set = |value: &&Value| ![json!(null), json!(""), json!({})].contains(value);
+    (stored.get(field).filter(is_set) != block.get(*field).filter(is_set))
+        .then(|| sanitize(&format!("the {field} of {key} is not the configured one")))
 }
 
 fn parameters(metadata: &StoredMetadata) -> Vec<(String, Value)> {

@@ -12,7 +12,9 @@ use crate::error::Result;
 use crate::keys::envelope::Contents;
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::keys::key_provider::selection::writer;
 use crate::keys::readers::Readers;
+use crate::keys::state::drift::CONTEXTS;
 use crate::keys::team::Team;
 use crate::keys::team::error::TeamError;
 use crate::opentofu::unit::UnitError;
@@ -23,10 +25,6 @@ use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::resolver::{Unit, module_suffix};
 
 const SETTING: &str = "refuse_reader_changes";
-
-/// The fields of stored metadata that a key service's policy can depend on. Decryption takes them
-/// from there, so it succeeds whatever the configuration says.
-const CONTEXTS: [&str; 2] = ["associated_data", "encryption_context"];
 
 /// How a `new` key would change the age recipients, recovery keys or context of stored data.
 pub(crate) fn access_changes(stored: &StoredMetadata, new: &StoredMetadata) -> Vec<String> {
@@ -39,9 +37,8 @@ pub(crate) fn access_changes(stored: &StoredMetadata, new: &StoredMetadata) -> V
     let parse = |entry: &str| serde_json::from_str::<Value>(entry).unwrap_or_default();
     for (name, entry) in new.iter().filter(|(name, _)| stored.contains_key(*name)) {
         let (before, after) = (parse(&stored[name]), parse(entry));
-        let changed = CONTEXTS
-            .iter()
-            .filter(|field| before[field] != after[field]);
+        let fields = CONTEXTS.iter().map(|(_, field)| field);
+        let changed = fields.filter(|field| before[field] != after[field]);
         changes.extend(changed.map(|field| format!("changed the {field} of {name}")));
     }
     changes
@@ -80,8 +77,7 @@ pub(crate) fn check_readers(
     stored: &StoredMetadata,
 ) -> Result<()> {
     let session = agent.session(&unit.loaded);
-    let decision = session.providers().decide(&TargetName::State).ok();
-    let address = decision.and_then(|it| it.writer().own_provider().cloned());
+    let address = writer(session.providers(), &TargetName::State);
     let Some(address) = address.filter(|_| call.target == TargetName::State) else {
         return Ok(());
     };
