@@ -1,5 +1,6 @@
 //! Runs Git, without contacting a server.
 
+use std::env;
 use std::ffi::OsStr;
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -11,7 +12,9 @@ use keyhost_secrets::shown_text;
 /// Every plan waits for this, so it starts only one process.
 pub(super) fn on_default_branches(file: &Path) -> Option<String> {
     let (directory, name) = (file.parent()?, file.file_name()?.to_str()?);
-    file.ancestors().find(|path| path.join(".git").exists())?;
+    if !is_in_worktree(directory) {
+        return None;
+    }
     let show = "show --ignore-missing --no-patch --no-show-signature --format=";
     let mut arguments = Vec::from_iter(show.split(' ').map(String::from));
     for remote in ["refs/remotes/origin", "refs/remotes/upstream"] {
@@ -20,6 +23,10 @@ pub(super) fn on_default_branches(file: &Path) -> Option<String> {
         arguments.extend(branches.map(|branch| format!("{remote}/{branch}:./{name}")));
     }
     String::from_utf8(output(directory, &arguments).ok()?).ok()
+}
+
+fn is_in_worktree(directory: &Path) -> bool {
+    directory.ancestors().any(|path| path.join(".git").exists())
 }
 
 /// Git's standard output, or the first line of its error.
@@ -31,6 +38,10 @@ pub(crate) fn output(
     // Disable fsmonitor and fetching, which both run programs that the repository configures.
     git.args(["-c", "core.fsmonitor=false"]).args(arguments);
     git.envs([("GIT_ALLOW_PROTOCOL", "none"), ("GIT_NO_LAZY_FETCH", "1")]);
+    // The hooks of a linked worktree get only `GIT_DIR`, which would make `directory` the top.
+    if env::var_os("GIT_WORK_TREE").is_none() && is_in_worktree(directory) {
+        git.env_remove("GIT_DIR");
+    }
     let output = git
         .current_dir(directory)
         .stdin(Stdio::null())
