@@ -39,7 +39,7 @@ pub(crate) fn is_same_key(
     address: &Address,
 ) -> Option<bool> {
     let (providers, theirs) = (comparison.providers, comparison.theirs);
-    let mut environment = Vec::new();
+    let (encryption, mut environment) = (encryption(providers, address)?, Vec::new());
     for (name, value) in theirs.iter() {
         let text = name.to_string_lossy();
         // A leased identity is not meant for the key.
@@ -55,7 +55,7 @@ pub(crate) fn is_same_key(
     let plan = scratch.empty_directory().join("plan");
     let mut command = Command::new(program::chosen(None, theirs));
     command.current_dir(module).env_clear().envs(environment);
-    command.env(TF_ENCRYPTION, encryption(providers, address)?);
+    command.env(TF_ENCRYPTION, encryption);
     command.arg(scratch.chdir_option());
     start_quickly(command.args(["plan", "-out"]).arg(&plan));
     (process::start(&mut command, Stdio::null()).ok()?).finish_by(Instant::now() + TIMEOUT)?;

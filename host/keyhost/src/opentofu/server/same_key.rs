@@ -296,6 +296,7 @@ impl KeyProviders<'_> {
         {
             return Ok(());
         }
+        // The agent collects the doubts again, because only it knows a Terragrunt unit's source.
         let agent = Agent::new(options()?.context(self.config.context().clone()))?;
         check_inputs(&agent, &agent.resolve(&caller)?, &caller, addresses, None)
     }
