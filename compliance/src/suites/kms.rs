@@ -459,6 +459,9 @@ fn rotate(kms: &dyn Kms, settings: &Settings, current: &str) -> Option<Settings>
 
 /// Checks that each attribute affects a request. An attribute may matter only in some
 /// configurations, so one case in which it changes a request is enough.
+///
+/// `generated/effect` cannot replace this. With a version 1 case file, it passes a hard-coded key if
+/// the attribute is also stored in the metadata.
 fn attribute_use(context: &Context<'_>) -> CheckResult {
     let (kms, cases) = (kms(context)?, valid_cases(context)?);
     let names = cases

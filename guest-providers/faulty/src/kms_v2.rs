@@ -20,6 +20,9 @@ pub trait KmsFault: 'static {
     /// Changes the description of the wrap and unwrap requests.
     fn service(_: &mut Value) {}
 
+    /// Changes the metadata to store.
+    fn metadata(_metadata: &mut Value, _block: &Value) {}
+
     /// Changes an unwrap request.
     fn unwrap(_request: &mut Value, _block: &Value) {}
 
@@ -77,7 +80,9 @@ impl<F: KmsFault> Guest for Sample<F> {
         F::observe(&[&attributes, &response]);
         let (block, response) = (parse(&attributes)?, parse(&response)?);
         let ciphertext = string(&response, "ciphertext")?;
-        Ok(json!({ F::STORED_FIELD: ciphertext, "version": block["key_version"] }).to_string())
+        let mut metadata = json!({ F::STORED_FIELD: ciphertext, "version": block["key_version"] });
+        F::metadata(&mut metadata, &block);
+        Ok(metadata.to_string())
     }
 
     fn unwrap(attributes: String, metadata: String) -> Result<String, String> {
