@@ -6,6 +6,7 @@ mod added_fields;
 
 use std::collections::BTreeMap;
 
+use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text::sanitize;
@@ -13,14 +14,18 @@ use serde::Serialize;
 
 use super::agent::Session;
 use super::encryption::Access;
+use super::paths::module_name;
 use super::runner::module::Module;
 use super::runner::process::Observed;
 use super::server::same_key::warn_about_inputs;
 use crate::error::Result;
+use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::key_version::KeyVersion;
+use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::keys::key_provider::selection::variable_advice;
 use crate::keys::migration::Migration;
 use crate::keys::readers::{RECOVERY_KEY, Readers};
-use crate::keys::state::drift::Drift;
+use crate::keys::state::drift::{Drift, changed_context};
 use crate::keys::state::fallbacks;
 use crate::keys::team::versions::{MemberVersion, member_versions};
 use crate::keys::team::{Team, require_own_access};
@@ -172,6 +177,10 @@ impl Module<'_> {
             status
                 .problems
                 .extend(Drift::of(providers, address, &read.stored)?.describe());
+            for block in providers.config.providers_behind(address) {
+                let problem = self.check_context(workspace, providers, &block, &read.stored);
+                status.problems.extend(problem);
+            }
             let skipped = providers.skipped_recipients(address)?.into_iter();
             status.problems.extend(skipped.map(|reason| {
                 format!("a configured key cannot read it; replace or remove that key\n  {reason}")
@@ -183,6 +192,30 @@ impl Module<'_> {
             }
         }
         Ok(status)
+    }
+
+    /// Describes a stored context that differs from the block's. If a variable selects it, a correct
+    /// state of another environment looks the same, so that is only a warning.
+    fn check_context(
+        &self,
+        workspace: &str,
+        providers: &KeyProviders<'_>,
+        block: &Address,
+        stored: &StoredMetadata,
+    ) -> Option<String> {
+        let attribute = changed_context(providers, block, stored)?;
+        let problem = format!("the {attribute} of {block} is not the configured one");
+        let Some(advice) = variable_advice(providers, block, attribute) else {
+            return Some(problem);
+        };
+        let module = module_name(self.location.site.source());
+        let warning = message!(
+            "the state of the workspace {workspace} in {module} may belong to another environment",
+            cause = problem,
+            help = "{advice}"
+        );
+        self.runner.agent().warn_once(&warning.to_string());
+        None
     }
 
     fn examine(&self, workspace: &str) -> Result<(Status, Observed)> {

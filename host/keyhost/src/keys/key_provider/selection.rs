@@ -1,6 +1,7 @@
 //! The inputs that select a provider's key: variables, and settings from the environment.
 
 use std::collections::BTreeSet;
+use std::slice;
 
 use keyhost_config::Config;
 use keyhost_config::reference::Address;
@@ -157,6 +158,23 @@ pub(crate) fn plain_variables<'a>(
 ) -> Vec<&'a str> {
     let names = of(providers, addresses).variables.into_iter();
     (names.filter(|name| !is_secret(providers.config, name))).collect()
+}
+
+/// Advice for data that does not match an attribute, if the command may have given one of the
+/// attribute's variables another environment's value.
+pub(crate) fn variable_advice(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+    attribute: &str,
+) -> Option<String> {
+    let config = providers.config;
+    let mut names = plain_variables(providers, slice::from_ref(address)).into_iter();
+    let name = names.find(|name| {
+        config.attribute_uses(address, attribute, name) && !config.is_set_by_location(name)
+    })?;
+    Some(format!(
+        "var.{name} selects the provider's `{attribute}`; for another environment's data, set `--var {name}=VALUE` or `KEYHOST_VAR_{name}`"
+    ))
 }
 
 /// The provider that encrypts a target.

@@ -36,7 +36,7 @@ pub(crate) struct Drift {
     pub(super) stored: Readers,
     /// The readers that a new key would have.
     pub(super) configured: Readers,
-    /// A description of each key derivation setting or context that differs.
+    /// A description of each key derivation setting that differs.
     parameters: Vec<String>,
 }
 
@@ -51,12 +51,12 @@ impl Drift {
         address: &Address,
         metadata: &StoredMetadata,
     ) -> Result<Self> {
-        let (stored, old) = (Readers::of(metadata), parameters(metadata));
-        let mut drift = Self::compare(providers, address, stored, &old)?;
-        let chain = providers.config.providers_behind(address).into_iter();
-        let contexts = chain.filter_map(|block| changed_context(providers, &block, metadata));
-        drift.parameters.extend(contexts);
-        Ok(drift)
+        Self::compare(
+            providers,
+            address,
+            Readers::of(metadata),
+            &parameters(metadata),
+        )
     }
 
     pub(super) fn compare(
@@ -143,21 +143,20 @@ fn describe_recipients(stored: &Readers, configured: &Readers) -> Vec<String> {
     extra.chain(missing).collect()
 }
 
-/// Compares the stored context with the block's, because this user might not be allowed to create a
-/// key. The values are not shown, since either may come from a secret.
-fn changed_context(
+/// The block's context attribute, if the metadata has another value for it. This creates no key to
+/// compare with, because the user might only be allowed to decrypt.
+pub(crate) fn changed_context(
     providers: &KeyProviders<'_>,
     address: &Address,
     metadata: &StoredMetadata,
-) -> Option<String> {
+) -> Option<&'static str> {
     let (_, field) = CONTEXTS.iter().find(|(kind, _)| *kind == address.kind())?;
     providers.blocks.registered(address)?;
     let key = providers.config.metadata_key(address).ok()?;
     let stored: Value = serde_json::from_str(metadata.get(key)?).ok()?;
     let block = providers.blocks.plain_attributes(address).ok()?;
     let is_set = |value: &&Value| ![json!(null), json!(""), json!({})].contains(value);
-    (stored.get(field).filter(is_set) != block.get(*field).filter(is_set))
-        .then(|| sanitize(&format!("the {field} of {key} is not the configured one")))
+    (stored.get(field).filter(is_set) != block.get(*field).filter(is_set)).then_some(field)
 }
 
 fn parameters(metadata: &StoredMetadata) -> Vec<(String, Value)> {

@@ -1,6 +1,5 @@
 //! Data keys from a team key.
 
-use std::slice;
 use std::sync::Arc;
 
 use keyhost_config::reference::Address;
@@ -15,7 +14,7 @@ use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::graph::{DerivationGraph, Input};
 use crate::keys::key_provider::metadata::{self, StoredMetadata};
 use crate::keys::key_provider::provider::{ProvidedKey, Provider, Request, Response, Trust};
-use crate::keys::key_provider::selection::plain_variables;
+use crate::keys::key_provider::selection::variable_advice;
 
 pub(crate) struct TeamProvider<'a> {
     providers: &'a KeyProviders<'a>,
@@ -75,16 +74,8 @@ impl<'a> TeamProvider<'a> {
 
     /// Where to look for a generation that the key file lacks.
     fn advice(&self, entry: &Entry) -> Option<String> {
-        restore_advice(&self.team, &entry.reference).or_else(|| {
-            let (config, address) = (self.providers.config, &self.team.block.address);
-            let mut names = plain_variables(self.providers, slice::from_ref(address)).into_iter();
-            let name = names.find(|name| {
-                config.attribute_uses(address, "file", name) && !config.is_set_by_location(name)
-            })?;
-            Some(format!(
-                "var.{name} selects the key file; if the data belongs to another environment, set `--var {name}=VALUE` or `KEYHOST_VAR_{name}`"
-            ))
-        })
+        restore_advice(&self.team, &entry.reference)
+            .or_else(|| variable_advice(self.providers, &self.team.block.address, "file"))
     }
 
     pub(super) fn secret(&self, position: usize) -> Result<Secret> {
