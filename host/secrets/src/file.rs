@@ -56,7 +56,8 @@ pub fn read_stream(path: &Path, maximum: usize) -> io::Result<Zeroizing<Vec<u8>>
     if !kind.is_fifo() {
         return read_open(&file, maximum);
     }
-    let (mut first, deadline) = ([0], Instant::now() + WRITER_TIMEOUT);
+    let mut first = [0];
+    let deadline = Instant::now() + WRITER_TIMEOUT;
     let length = loop {
         match file.read(&mut first) {
             Ok(0) if Instant::now() < deadline => thread::sleep(Duration::from_millis(10)),

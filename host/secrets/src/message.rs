@@ -74,7 +74,9 @@ impl Message {
     /// Adds each of several causes.
     #[must_use]
     pub fn causes(self, causes: impl IntoIterator<Item = impl Explain>) -> Self {
-        (causes.into_iter()).fold(self, |message, cause| message.cause(&cause))
+        causes
+            .into_iter()
+            .fold(self, |message, cause| message.cause(&cause))
     }
 
     /// Like [`Message::cause`], but `rest` continues the last line instead of starting a new one.
@@ -173,9 +175,10 @@ impl Message {
 pub fn shell_word(word: &str) -> String {
     let is_plain =
         |character: char| character.is_alphanumeric() || "/._-+=:,@%".contains(character);
-    match word.chars().all(is_plain) {
-        true => word.to_owned(),
-        false => format!("'{}'", word.replace('\'', r"'\''")),
+    if word.chars().all(is_plain) {
+        word.to_owned()
+    } else {
+        format!("'{}'", word.replace('\'', r"'\''"))
     }
 }
 
@@ -186,7 +189,9 @@ impl Display for Message {
         for cause in &self.causes {
             write!(formatter, "\n{INDENT}{cause}")?;
         }
-        (self.advice.iter()).try_for_each(|advice| write!(formatter, "\n{}", help_line(advice)))
+        self.advice
+            .iter()
+            .try_for_each(|advice| write!(formatter, "\n{}", help_line(advice)))
     }
 }
 

@@ -52,9 +52,10 @@ pub fn path(path: &Path) -> String {
         return "[redacted: looks like a key or token, not a path]".to_owned();
     }
     let text = path.display().to_string();
-    match text.starts_with("::") {
-        true => sanitize(&format!("./{text}")),
-        false => sanitize(&text),
+    if text.starts_with("::") {
+        sanitize(&format!("./{text}"))
+    } else {
+        sanitize(&text)
     }
 }
 
@@ -134,9 +135,10 @@ impl Redactions {
         // keyhost's own output.
         let mut spaces = 0;
         let mut rest = redacted.chars().filter(|character| {
-            spaces = match character.is_whitespace() && !character.is_control() {
-                true => spaces + 1,
-                false => 0,
+            spaces = if character.is_whitespace() && !character.is_control() {
+                spaces + 1
+            } else {
+                0
             };
             spaces <= MAXIMUM_SPACES
         });
@@ -304,9 +306,10 @@ fn push(text: &mut String, character: char) {
     if begins_command(text, character) {
         text.push('\\');
     }
-    match is_harmless(character) {
-        true => text.push(character),
-        false => text.extend(character.escape_unicode()),
+    if is_harmless(character) {
+        text.push(character)
+    } else {
+        text.extend(character.escape_unicode())
     }
 }
 

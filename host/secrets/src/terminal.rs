@@ -57,7 +57,8 @@ pub fn interact<T>(action: impl FnOnce() -> T) -> T {
     let Some(suspend) = SUSPEND.get() else {
         return action();
     };
-    let (mut action, mut result) = (Some(action), None);
+    let mut action = Some(action);
+    let mut result = None;
     suspend(&mut || result = action.take().map(|action| action()));
     result.expect("`Suspend` calls its argument once")
 }

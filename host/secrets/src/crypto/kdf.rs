@@ -146,7 +146,8 @@ impl Kdf {
     pub fn derive(&self, input: &Secret) -> Result<Secret, CryptoError> {
         self.validate()?;
         let mut key = vec![0; self.length as usize];
-        let (input, salt) = (input.expose(), self.salt.as_slice());
+        let input = input.expose();
+        let salt = self.salt.as_slice();
         match &self.algorithm {
             Algorithm::Pbkdf2 { iterations, hash } => {
                 pbkdf2::derive_into(input, salt, *iterations, *hash, &mut key)
@@ -196,7 +197,8 @@ fn derive_argon2id(
 ) -> Result<(), CryptoError> {
     let reservation = Budget::global().and_then(|budget| budget.reserve(params.m_cost()));
     let _reservation = reservation.map_err(invalid)?;
-    let (count, lanes) = (params.block_count(), params.p_cost() as usize);
+    let count = params.block_count();
+    let lanes = params.p_cost() as usize;
     let argon2 =
         Argon2::new_with_secret(pepper, argon2::Algorithm::Argon2id, Version::V0x13, params);
     let argon2 = argon2.map_err(argon2_error)?;

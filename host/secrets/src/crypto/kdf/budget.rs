@@ -76,7 +76,8 @@ impl Budget {
     }
 
     pub(super) fn check(&self, kib: u32) -> Result<(), BudgetError> {
-        let (needed_mib, budget_mib) = (kib.div_ceil(1024), self.total_mib);
+        let needed_mib = kib.div_ceil(1024);
+        let budget_mib = self.total_mib;
         if needed_mib > budget_mib {
             return Err(BudgetError::Exceeded {
                 needed_mib,
@@ -122,7 +123,8 @@ mod tests {
 
     #[test]
     fn concurrent_reservations_stay_within_the_budget() {
-        let (budget, held) = (Budget::new(5), AtomicU32::new(0));
+        let budget = Budget::new(5);
+        let held = AtomicU32::new(0);
         let totals = threads::map(&[2; 200], 8, |mib| {
             let _reservation = budget.reserve(mib * 1024).expect("it fits");
             let total = held.fetch_add(*mib, SeqCst) + mib;

@@ -91,7 +91,8 @@ fn random_jobs_match_the_pbkdf2_crate() {
         .collect();
     for (job, key) in jobs.iter().zip(derive(&jobs)) {
         let mut expected = vec![0; job.key_length as usize];
-        let (password, salt) = (job.password.expose(), job.salt.as_slice());
+        let password = job.password.expose();
+        let salt = job.salt.as_slice();
         match job.hash {
             HashFunction::Sha256 => {
                 pbkdf2::pbkdf2_hmac::<Sha256>(password, salt, job.iterations, &mut expected);
@@ -119,7 +120,8 @@ fn keeps_the_order_of_many_jobs() {
 
 #[test]
 fn work_counts_every_output_block() {
-    let (sha256, sha512) = (HashFunction::Sha256, HashFunction::Sha512);
+    let sha256 = HashFunction::Sha256;
+    let sha512 = HashFunction::Sha512;
     assert_eq!(work(b"", 1000, 64, sha512), 1000);
     assert_eq!(work(b"", 1000, 65, sha512), 2000);
     assert_eq!(work(&[0; 640], 1000, 32, sha256), 1010);

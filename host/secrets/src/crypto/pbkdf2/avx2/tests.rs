@@ -57,7 +57,8 @@ fn concurrent_callers_each_get_their_own_key() {
         [0, 1, 2, 3, 4, 5].map(|slices| [0, 1, SLICE - 1].map(|rest| slices * SLICE + rest));
     let counts = counts.as_flattened();
     for cores in [1, 2, 5] {
-        let (scheduler, ready) = (Scheduler::new(kernel, cores), Barrier::new(counts.len()));
+        let scheduler = Scheduler::new(kernel, cores);
+        let ready = Barrier::new(counts.len());
         threads::map(counts, counts.len(), |&more| {
             let (block, expected) = case(more.into(), more);
             ready.wait();
