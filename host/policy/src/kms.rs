@@ -176,7 +176,8 @@ impl Service {
             return Err(format!("missing field `{name}`"));
         }
         let mut take = |name| grant.shift_remove(name).unwrap_or_default();
-        let (block, block_attributes) = (read(take("block"))?, read(take("attributes"))?);
+        let block = read(take("block"))?;
+        let block_attributes = read(take("attributes"))?;
         let unwrap_only: Option<bool> = read(take("unwrap_only"))?;
         let nested: bool = read(take("nested"))?;
         let service = read::<Document>(grant.into())?.into_service()?;

@@ -205,7 +205,8 @@ impl std::fmt::Display for LimitExceeded {
 
 impl Explain for LimitExceeded {
     fn explain(&self) -> Message {
-        let (name, limit) = (self.limit.name(), self.limit);
+        let name = self.limit.name();
+        let limit = self.limit;
         let message = match self.wanted {
             Some(wanted) => {
                 let wanted = limit.describe(wanted);
