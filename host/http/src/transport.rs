@@ -106,7 +106,8 @@ impl Transport {
         route: &Route,
         deadline: Instant,
     ) -> io::Result<Response> {
-        let (mut target, mut headers) = (url.clone(), request.headers.clone());
+        let mut target = url.clone();
+        let mut headers = request.headers.clone();
         if let Route::Alias(name, _) = route {
             target.set_host(Some(name)).map_err(io::Error::other)?;
             headers.insert(HOST, host_and_port(url).parse().map_err(io::Error::other)?);

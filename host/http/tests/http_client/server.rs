@@ -52,7 +52,8 @@ impl Server {
 }
 
 pub(crate) fn read_request(stream: impl Read) -> io::Result<String> {
-    let (mut reader, mut text) = (BufReader::new(stream), String::new());
+    let mut reader = BufReader::new(stream);
+    let mut text = String::new();
     while reader.read_line(&mut text)? > 2 {}
     let length = text
         .lines()

@@ -43,7 +43,8 @@ impl Identity {
         let config = ServerConfig::builder()
             .with_client_cert_verifier(verifier)
             .with_single_cert(vec![self.0.der().clone()], key);
-        let (config, head) = (Arc::new(config.expect("configuration")), head.to_owned());
+        let config = Arc::new(config.expect("configuration"));
+        let head = head.to_owned();
         Server::start(move |stream, record| {
             record(String::new());
             let connection = ServerConnection::new(config.clone()).map_err(io::Error::other)?;
@@ -100,10 +101,8 @@ fn the_server_name_is_sent_and_verified() {
 
 #[test]
 fn a_client_certificate_is_presented() {
-    let (identity, client) = (
-        Identity::new("127.0.0.1", CA, 4000),
-        Identity::new("ci", IsCa::NoCa, 4000),
-    );
+    let identity = Identity::new("127.0.0.1", CA, 4000);
+    let client = Identity::new("ci", IsCa::NoCa, 4000);
     let server = identity.serve(Some(&client), "200 OK");
     let mut tls = identity.trusted();
     assert!(connect(&server, tls.clone()).is_err());
@@ -116,10 +115,8 @@ fn a_client_certificate_is_presented() {
 
 #[test]
 fn a_redirect_never_downgrades_to_http() {
-    let (identity, plain) = (
-        Identity::new("127.0.0.1", CA, 4000),
-        Server::echo(&["200 OK"]),
-    );
+    let identity = Identity::new("127.0.0.1", CA, 4000);
+    let plain = Server::echo(&["200 OK"]);
     let server = identity.serve(None, &format!("307 X\r\nlocation: {}", plain.url()));
     assert_eq!(
         connect(&server, identity.trusted()),
