@@ -112,9 +112,10 @@ impl RedisStorage {
     }
 
     fn require_tls(&self) -> Result<(), StorageError> {
-        match is_tls(self.client.get_connection_info().addr()) {
-            true => Ok(()),
-            false => Err(invalid_url("a certificate file needs rediss://")),
+        if is_tls(self.client.get_connection_info().addr()) {
+            Ok(())
+        } else {
+            Err(invalid_url("a certificate file needs rediss://"))
         }
     }
 
@@ -178,9 +179,10 @@ impl Storage for RedisStorage {
         // GETRANGE bounds the response size, but returns the same for a missing key and an empty
         // value. Distinguish them with GET rather than EXISTS: if another process sets the key in
         // between, EXISTS would make its value look empty.
-        let value = match prefix.is_empty() {
-            true => self.execute(cmd("GET").arg(&name))?,
-            false => Some(prefix),
+        let value = if prefix.is_empty() {
+            self.execute(cmd("GET").arg(&name))?
+        } else {
+            Some(prefix)
         };
         check_length(&self.place, value.as_deref().unwrap_or_default())?;
         Ok(value)

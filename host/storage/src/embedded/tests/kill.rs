@@ -30,7 +30,8 @@ fn writer() {
         text.parse().expect("a number")
     };
     let storage = EmbeddedStorage::new(path.into()).with_lock_timeout(super::LONG_TIMEOUT);
-    let (first, count) = (number(FIRST), number(COUNT));
+    let first = number(FIRST);
+    let count = number(COUNT);
     for record in first..first + count {
         storage
             .set("records", &record.to_string(), &value(record))

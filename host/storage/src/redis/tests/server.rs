@@ -18,7 +18,9 @@ pub(super) fn start_tls() -> (Server, TempDir) {
         let path = files.path().join(name);
         path.into_os_string().into_string().expect("UTF-8")
     };
-    let (certificate, key, ca) = (path("server.pem"), path("server.key"), path("ca.pem"));
+    let certificate = path("server.pem");
+    let key = path("server.key");
+    let ca = path("ca.pem");
     let options = [
         ["--port", "0"],
         ["--tls-cert-file", &certificate],
