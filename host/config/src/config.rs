@@ -238,7 +238,8 @@ impl Config {
         if component.sha256.is_some() || component.official.is_some() {
             return Ok(());
         }
-        let (name, path) = (&component.name, shown_text::path(&component.path));
+        let name = &component.name;
+        let path = shown_text::path(&component.path);
         let message = match &component.source {
             Some(_) => message!(
                 "the component \"{name}\" has no sha256",

@@ -60,7 +60,9 @@ fn count_in(source: &Source) -> Option<usize> {
             }
         }
     }
-    let paths = (body.blocks("dependencies")).filter_map(|it| it.body.attribute("paths"));
+    let paths = body
+        .blocks("dependencies")
+        .filter_map(|it| it.body.attribute("paths"));
     let paths = paths.map(|it| Some(it.value.expression.as_array()?.len()));
     let count = paths.sum::<Option<usize>>()? + body.blocks("dependency").count();
     (!search.is_hidden).then_some(count)

@@ -80,7 +80,8 @@ pub(crate) fn environment(
     drop_aliases(sources, base, &mut over);
     let replaced = replaced(sources, base, &over);
     if !replaced.is_empty() {
-        let (settings, file) = (replaced.join(", "), sources.name());
+        let settings = replaced.join(", ");
+        let file = sources.name();
         let warning = message!(
             "TF_ENCRYPTION overrides {settings} in {file}",
             help = "unset TF_ENCRYPTION to use the configured key"

@@ -94,7 +94,8 @@ impl Decoder<'_> {
         let Some(unknown) = written.find(|written| !known.contains(&written.name.as_str())) else {
             return Ok(());
         };
-        let (block, name) = (&self.name, &unknown.name);
+        let block = &self.name;
+        let name = &unknown.name;
         let known = match known {
             [] => "this block has no attributes".to_owned(),
             known => format!("the attributes are {}", known.join(", ")),
@@ -122,7 +123,9 @@ impl Decoder<'_> {
         attribute: &Attribute,
         written: &BlockAttribute,
     ) -> Result<Json, ConfigError> {
-        let (block, name, kind) = (&self.name, &attribute.name, attribute.kind);
+        let block = &self.name;
+        let name = &attribute.name;
+        let kind = attribute.kind;
         if !kind.is_hidden()
             && let Some(secret) = self.evaluator.secret_in(&written.value)
         {
@@ -150,9 +153,10 @@ impl Decoder<'_> {
         converted.map_err(|found| {
             let message =
                 format!("the attribute \"{name}\" of {block} must be {kind}, not {found}");
-            match kind.is_hidden() {
-                true => self.evaluator.error(&written.value.span, message),
-                false => self.evaluator.error_showing(written, true, message),
+            if kind.is_hidden() {
+                self.evaluator.error(&written.value.span, message)
+            } else {
+                self.evaluator.error_showing(written, true, message)
             }
         })
     }

@@ -86,7 +86,8 @@ impl States {
         body: &Body,
         directory: &Path,
     ) -> Result<Self, ConfigError> {
-        let (mut states, scope) = (Self::default(), Scope::early(directory));
+        let mut states = Self::default();
+        let scope = Scope::early(directory);
         for block in body.blocks("states") {
             states.add(sources, Evaluator::new(sources, &scope), block)?;
         }
@@ -109,7 +110,8 @@ impl States {
                 let path = normalize_relative(text.strip_suffix("/**").unwrap_or(&text));
                 let path = path.ok_or_else(|| invalid("it must be relative, and without `..`"))?;
                 let pattern = Pattern::new(&path.to_string_lossy());
-                (self.exclude).push(pattern.map_err(|error| invalid(error.msg))?);
+                self.exclude
+                    .push(pattern.map_err(|error| invalid(error.msg))?);
             }
         }
         for module in block.body.blocks("module") {
@@ -173,10 +175,11 @@ fn declaration(
         let value = evaluator.evaluate(&attribute.value)?;
         let kind = value.as_str().filter(|kind| is_name(kind));
         let message = "backend must be the type of a backend, such as \"s3\"".to_owned();
-        (kind.map(str::to_owned)).ok_or_else(|| evaluator.error(&attribute.value.span, message))
+        kind.map(str::to_owned)
+            .ok_or_else(|| evaluator.error(&attribute.value.span, message))
     });
     let declaration = Declaration {
-        pattern: (of_label(&directory).transpose()).map_err(invalid)?,
+        pattern: of_label(&directory).transpose().map_err(invalid)?,
         directory,
         backend: backend.transpose()?,
         backend_config: list("backend_config")?,
@@ -184,7 +187,10 @@ fn declaration(
         workspaces: list("workspaces")?,
         place,
     };
-    if (declaration.file_patterns()).any(|file| file.matches('*').count() > 1) {
+    if declaration
+        .file_patterns()
+        .any(|file| file.matches('*').count() > 1)
+    {
         return Err(invalid("a file can have only one `*`"));
     }
     Ok(declaration)
@@ -242,7 +248,7 @@ impl Declaration {
     /// Whether the label names or matches `directory`, which is relative to the configuration.
     #[doc(hidden)]
     pub fn applies_to(&self, directory: &Path) -> bool {
-        self.directory == directory || (self.pattern.iter()).any(|it| matches(it, directory))
+        self.directory == directory || self.pattern.iter().any(|it| matches(it, directory))
     }
 
     /// Whether the label is a pattern.

@@ -259,9 +259,10 @@ impl Config {
         self.blocks.get(address).ok_or_else(|| {
             let known = self.addresses(address.plugin());
             let known: Vec<_> = known.map(|known| known.short()).collect();
-            let known = match known.is_empty() {
-                true => "none".to_owned(),
-                false => known.join(", "),
+            let known = if known.is_empty() {
+                "none".to_owned()
+            } else {
+                known.join(", ")
             };
             let file = self.sources.name();
             ConfigError::new(format!("{file} has no {address}; it has {known}"))
@@ -278,7 +279,8 @@ impl Config {
     }
 
     fn member(&self, object: &Expression, member: &str, depth: usize) -> Option<Value> {
-        let (evaluator, depth) = (self.evaluator(), depth.checked_sub(1)?);
+        let evaluator = self.evaluator();
+        let depth = depth.checked_sub(1)?;
         let evaluate = |value: &Expression| {
             if evaluator.secret_in(value).is_some() || evaluator.runs_command(value) {
                 return None;

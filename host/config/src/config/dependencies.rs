@@ -160,7 +160,9 @@ impl Config {
     /// Whether the variable `name` has a `default`, and is not just for members of a team key.
     #[doc(hidden)]
     pub fn has_key_default(&self, name: &str) -> bool {
-        (self.scope.variable(name)).is_some_and(|variable| variable.default.is_some())
+        self.scope
+            .variable(name)
+            .is_some_and(|variable| variable.default.is_some())
             && !self.member_only_variables().contains(name)
     }
 
@@ -227,7 +229,9 @@ impl Config {
 
     fn location_variables(&self) -> impl Iterator<Item = String> {
         let files = self.context().state_files.iter();
-        (files.flat_map(|path| self.context().variables_in(path))).flatten()
+        files
+            .flat_map(|path| self.context().variables_in(path))
+            .flatten()
     }
 
     /// The variables that the `recovery` block depends on. `None` if it may depend on the workspace.
@@ -262,7 +266,8 @@ impl Config {
     /// A block's address, and those of all key providers that it takes keys from, directly or
     /// indirectly.
     pub fn providers_behind(&self, address: &Address) -> BTreeSet<Address> {
-        let (mut found, mut pending) = (BTreeSet::new(), vec![address.clone()]);
+        let mut found = BTreeSet::new();
+        let mut pending = vec![address.clone()];
         while let Some(address) = pending.pop() {
             if found.insert(address.clone()) {
                 let attributes = self.attributes(&address);
@@ -315,8 +320,10 @@ impl Config {
         let own = self.attributes(address).filter(|it| is_selected(&it.name));
         let others = methods.map(|(block, _)| block).chain(&self.recovery);
         let all = Vec::from_iter(own.chain(others.flat_map(|block| &block.body.attributes)));
-        let is_used =
-            |name: &&str| (all.iter()).any(|it| self.evaluator().has_variable(&it.value, name));
+        let is_used = |name: &&str| {
+            all.iter()
+                .any(|it| self.evaluator().has_variable(&it.value, name))
+        };
         self.scope.variable_names().filter(is_used).collect()
     }
 
@@ -362,19 +369,22 @@ impl Config {
         {
             return false;
         }
-        let (evaluator, mut names, mut has_other_use) = (self.evaluator(), Vec::new(), false);
+        let evaluator = self.evaluator();
+        let mut names = Vec::new();
+        let mut has_other_use = false;
         for address in self.blocks.keys() {
             let known = KEY_NAMES.iter().filter(|it| it.0 == address.kind());
             for attribute in self.attributes(address) {
                 if !evaluator.has_variable(&attribute.value, variable) {
                     continue;
                 }
-                match known.clone().any(|it| it.1.contains(&&*attribute.name))
+                if known.clone().any(|it| it.1.contains(&&*attribute.name))
                     && !evaluator.runs_command(&attribute.value)
                     && evaluator.secret_in(&attribute.value).is_none()
                 {
-                    true => names.extend(evaluator.evaluate(&attribute.value)),
-                    false => has_other_use = true,
+                    names.extend(evaluator.evaluate(&attribute.value))
+                } else {
+                    has_other_use = true;
                 }
             }
         }
@@ -384,8 +394,14 @@ impl Config {
 
     /// The addresses of the blocks that may take their keys directly from a provider.
     pub fn users_of(&self, provider: &Address) -> Vec<String> {
-        let plugins = (self.blocks.iter()).map(|(address, it)| (address.to_string(), &it.block));
-        let methods = (self.encryption.iter()).map(|(name, (block, _))| (name.clone(), block));
+        let plugins = self
+            .blocks
+            .iter()
+            .map(|(address, it)| (address.to_string(), &it.block));
+        let methods = self
+            .encryption
+            .iter()
+            .map(|(name, (block, _))| (name.clone(), block));
         let users = plugins.chain(methods).filter(|(_, block)| {
             let mut attributes = block.body.attributes.iter();
             attributes
@@ -409,7 +425,10 @@ impl Config {
             let mut users = self.blocks.keys().filter(uses).peekable();
             users.peek().is_some() && users.all(|address| !used.contains(address))
         };
-        (self.scope.variable_names().filter(is_only_for_members)).collect()
+        self.scope
+            .variable_names()
+            .filter(is_only_for_members)
+            .collect()
     }
 
     /// The provider that an attribute refers to, or all candidates if its condition has no value.

@@ -153,10 +153,8 @@ fn tf_encryption_is_merged_as_in_opentofu() {
 
 #[test]
 fn an_override_cannot_turn_off_any_spelling_of_enforced() {
-    let (on, off) = (
-        ["true", "\"true\"", "\"1\""],
-        ["false", "\"false\"", "\"0\""],
-    );
+    let on = ["true", "\"true\"", "\"1\""];
+    let off = ["false", "\"false\"", "\"0\""];
     let is_enforced = |base: &str, over: &str| {
         let file = FILE.replace("enforced = true", &format!("enforced = {base}"));
         let config = merged_over(&file, &format!("state {{ enforced = {over} }}"));

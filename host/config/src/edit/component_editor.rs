@@ -91,9 +91,10 @@ impl ComponentEditor {
 
     /// Returns the edited text.
     pub fn finish(self) -> String {
-        match self.has_byte_order_mark {
-            true => format!("{BYTE_ORDER_MARK}{}", self.text),
-            false => self.text,
+        if self.has_byte_order_mark {
+            format!("{BYTE_ORDER_MARK}{}", self.text)
+        } else {
+            self.text
         }
     }
 

@@ -128,7 +128,8 @@ impl Type {
                     .collect::<Result<_>>()?,
             ),
             (Self::Tuple(kinds), Value::Sequence(_, elements)) => {
-                let (wanted, found) = (kinds.len(), elements.len());
+                let wanted = kinds.len();
+                let found = elements.len();
                 if wanted != found {
                     return Err(format!("a tuple of {wanted} elements, not {found}").into());
                 }
@@ -147,7 +148,8 @@ impl Type {
             _ => value.clone(),
         };
         let target = self.plain();
-        let (wanted, found) = (target.name().replace("set", "list"), filled.kind().name());
+        let wanted = target.name().replace("set", "list");
+        let found = filled.kind().name();
         let converted = filled.convert(&target).map_err(|failure| match failure {
             Failure::Unsupported(_) => failure,
             _ if wanted == found => format!("{wanted} whose elements have one type").into(),
@@ -167,7 +169,8 @@ impl Field {
         let optional = kind.as_func_call();
         let optional = optional.filter(|call| call.name.name.as_str() == "optional");
         let Some(optional) = optional else {
-            let (kind, default) = (Type::of(kind)?, None);
+            let kind = Type::of(kind)?;
+            let default = None;
             return Some(Self {
                 name,
                 kind,

@@ -138,7 +138,8 @@ impl<'a> Evaluator<'a> {
         mask_strings: bool,
         message: impl Explain,
     ) -> ConfigError {
-        let (span, value) = (&attribute.span, &attribute.value.span);
+        let span = &attribute.span;
+        let value = &attribute.value.span;
         let source = self.sources.of(value);
         source.error_showing(span, value, mask_strings, message)
     }

@@ -47,7 +47,8 @@ impl Failure {
 /// Collects results that are all needed. One that is invalid decides the outcome, whatever the
 /// unsupported ones would be.
 pub(super) fn all<T>(results: impl IntoIterator<Item = Result<T>>) -> Result<Vec<T>> {
-    let (mut values, mut refusal) = (Vec::new(), None);
+    let mut values = Vec::new();
+    let mut refusal = None;
     for result in results {
         match result {
             Ok(value) => values.push(value),

@@ -72,9 +72,10 @@ impl Output {
                 Element::Literal(text) => {
                     spend(STEP + text.len())?;
                     let after = elements.get(index + 1).map_or(last, |it| markers(it)[0]);
-                    let text = match self.is_quoted && around.is_some() && text.contains('\\') {
-                        true => Cow::Owned(unescape(text)?),
-                        false => Cow::Borrowed(text.as_str()),
+                    let text = if self.is_quoted && around.is_some() && text.contains('\\') {
+                        Cow::Owned(unescape(text)?)
+                    } else {
+                        Cow::Borrowed(text.as_str())
                     };
                     self.literal(&text, before.strip_end(), after.strip_start());
                 }
@@ -111,18 +112,22 @@ impl Output {
         };
         match directive {
             Directive::If(it) => {
-                let (head, other, end) = (&it.if_expr, it.else_expr.as_ref(), it.endif_expr.strip);
-                match scope.evaluate(&head.cond_expr)?.flag()? {
-                    true => write(
+                let head = &it.if_expr;
+                let other = it.else_expr.as_ref();
+                let end = it.endif_expr.strip;
+                if scope.evaluate(&head.cond_expr)?.flag()? {
+                    write(
                         scope,
                         &head.template,
                         [head.strip, other.map_or(end, |it| it.strip)],
-                    ),
-                    false => other.map_or(Ok(()), |it| write(scope, &it.template, [it.strip, end])),
+                    )
+                } else {
+                    other.map_or(Ok(()), |it| write(scope, &it.template, [it.strip, end]))
                 }
             }
             Directive::For(it) => {
-                let (head, end) = (&it.for_expr, it.endfor_expr.strip);
+                let head = &it.for_expr;
+                let end = it.endfor_expr.strip;
                 let collection = scope.evaluate(&head.collection_expr)?;
                 scope.for_each((&head.key_var, &head.value_var), &collection, |scope| {
                     write(scope, &head.template, [head.strip, end])

@@ -145,13 +145,17 @@ impl<'a> Interpreter<'a> {
                 failure.with_type(kind.map(|_| Type::Any))
             })?;
         let is_kept = |scope: &Interpreter<'_>| {
-            (written.cond.as_ref()).map_or(Ok(true), |it| scope.evaluate(&it.expr)?.flag())
+            written
+                .cond
+                .as_ref()
+                .map_or(Ok(true), |it| scope.evaluate(&it.expr)?.flag())
         };
         // OpenTofu checks the condition even if there is no element.
         if let Err(failure @ Failure::Invalid(..)) = self.bind(names, None, is_kept) {
             return Err(failure.with_type(Type::Any));
         }
-        let (mut elements, mut groups) = (Vec::new(), Fields::<Vec<_>>::new());
+        let mut elements = Vec::new();
+        let mut groups = Fields::<Vec<_>>::new();
         let visited = self.for_each(names, &collection, |scope| {
             if is_kept(scope)? {
                 let group = match &written.key_expr {

@@ -7,10 +7,11 @@ use icu_normalizer::ComposingNormalizerBorrowed;
 
 /// Normalizes a string.
 pub(super) fn shared(text: &str) -> Arc<str> {
-    match text.is_ascii() {
-        true => text.into(),
-        false => ComposingNormalizerBorrowed::new_nfc()
+    if text.is_ascii() {
+        text.into()
+    } else {
+        ComposingNormalizerBorrowed::new_nfc()
             .normalize(text)
-            .into(),
+            .into()
     }
 }

@@ -34,9 +34,10 @@ fn power(base: u32, exponent: usize) -> BigUint {
 
 /// Multiplies by 2^`bits`, and drops any fraction.
 fn shift(value: &BigUint, bits: isize) -> BigUint {
-    match bits < 0 {
-        true => value >> bits.unsigned_abs(),
-        false => value << bits.unsigned_abs(),
+    if bits < 0 {
+        value >> bits.unsigned_abs()
+    } else {
+        value << bits.unsigned_abs()
     }
 }
 
@@ -46,9 +47,10 @@ fn shift_rounding(value: BigUint, bits: usize) -> BigUint {
         return value;
     }
     let is_even = (&value >> bits).trailing_zeros() != Some(0);
-    match is_even && value.trailing_zeros() == Some(bits - 1) {
-        true => value >> bits,
-        false => ((value >> (bits - 1)) + 1_u32) >> 1,
+    if is_even && value.trailing_zeros() == Some(bits - 1) {
+        value >> bits
+    } else {
+        ((value >> (bits - 1)) + 1_u32) >> 1
     }
 }
 
@@ -80,12 +82,13 @@ impl Number {
 
     /// Sets the sign of a result, and checks its range.
     fn finish(self, is_negative: bool) -> Result<Self> {
-        match self.exponent.unsigned_abs() <= 4 * MAXIMUM_DIGITS {
-            true => Ok(Self {
+        if self.exponent.unsigned_abs() <= 4 * MAXIMUM_DIGITS {
+            Ok(Self {
                 is_negative,
                 ..self
-            }),
-            false => Err(out_of_range()),
+            })
+        } else {
+            Err(out_of_range())
         }
     }
 
@@ -114,9 +117,10 @@ impl Number {
             };
         let mantissa: BigUint = digits.parse().map_err(|_| out_of_range())?;
         let scale = power(5, fives.unsigned_abs());
-        let number = match fives < 0 {
-            true => Self::ratio(&mantissa, &scale, twos, PARSED),
-            false => Self::new(false, mantissa * scale, twos, PARSED),
+        let number = if fives < 0 {
+            Self::ratio(&mantissa, &scale, twos, PARSED)
+        } else {
+            Self::new(false, mantissa * scale, twos, PARSED)
         };
         super::limit::spend(number.cost())?;
         number.finish(text.starts_with('-'))
@@ -138,9 +142,10 @@ impl Number {
 
     /// What it costs to compute with this number, or to print it.
     pub(super) fn cost(&self) -> usize {
-        match self.is_exact_integer() {
-            true => self.mantissa.bits() + self.exponent.unsigned_abs(),
-            false => 16 * (self.precision + self.exponent.unsigned_abs()),
+        if self.is_exact_integer() {
+            self.mantissa.bits() + self.exponent.unsigned_abs()
+        } else {
+            16 * (self.precision + self.exponent.unsigned_abs())
         }
     }
 
@@ -250,10 +255,8 @@ impl Number {
             (false, true) => return Err(unsupported("a division by zero")),
             _ => {}
         }
-        let (exponent, precision) = (
-            self.exponent - other.exponent,
-            self.precision.max(other.precision),
-        );
+        let exponent = self.exponent - other.exponent;
+        let precision = self.precision.max(other.precision);
         Self::ratio(&self.mantissa, &other.mantissa, exponent, precision)
             .finish(self.is_negative != other.is_negative)
     }
@@ -308,7 +311,8 @@ impl Number {
             return exact;
         }
         let spare = self.precision + 1 - self.mantissa.bits();
-        let (middle, is_even) = (&self.mantissa << spare, spare > 1);
+        let middle = &self.mantissa << spare;
+        let is_even = spare > 1;
         let [low, high] = [&middle - 1_u32, &middle + 1_u32]
             .map(|it| Decimal::new(&it, self.exponent - spare.cast_signed()));
         for length in 1..=exact.digits.len() {

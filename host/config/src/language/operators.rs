@@ -50,7 +50,8 @@ fn compute(a: &Value, operator: BinaryOperator, b: &Value) -> Result<Value> {
         spend(a.size().bytes.min(b.size().bytes))?;
         return Ok(((a == b) == (operator == BinaryOperator::Eq)).into());
     }
-    let (a, b) = (a.number()?, b.number()?);
+    let a = a.number()?;
+    let b = b.number()?;
     Ok(match operator {
         BinaryOperator::Plus => a.add(&b).into(),
         BinaryOperator::Minus => a.subtract(&b).into(),

@@ -83,7 +83,8 @@ fn assign(
     environment: Option<&str>,
     options: &[(&str, &str)],
 ) -> Result<(), Origin> {
-    let (context, scope) = (Context::default(), Scope::of_values());
+    let context = Context::default();
+    let scope = Scope::of_values();
     let from_text = |variable: &mut Variable, text: &str, source: String| {
         let origin = Origin::Named(source);
         set_from_string(variable, name, text, &scope, origin.clone()).map_err(|_| origin)

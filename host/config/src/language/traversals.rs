@@ -131,9 +131,10 @@ fn splat(scope: &Interpreter<'_>, value: &Value, each: &Steps) -> Result<Value> 
         None => type_after(scope, element, each).map_err(|it| it.with_type(None))?,
     };
     spend(element.size().bytes.saturating_mul(values.len()))?;
-    match values.iter().all(|it| it.kind() == element) {
-        true => Ok(Value::list(element, values)),
-        false => Err(unsupported("a splat whose results differ in type")),
+    if values.iter().all(|it| it.kind() == element) {
+        Ok(Value::list(element, values))
+    } else {
+        Err(unsupported("a splat whose results differ in type"))
     }
 }
 

@@ -35,21 +35,23 @@ impl Value {
         } else {
             elements
         };
-        let size = match elements.is_empty() {
-            true => kind.size(),
-            false => elements.iter().map(Self::size).collect(),
+        let size = if elements.is_empty() {
+            kind.size()
+        } else {
+            elements.iter().map(Self::size).collect()
         };
         Self::Sequence(kind, Shared::new(size, elements))
     }
 
     /// The fields must already fit `kind`.
     pub(crate) fn mapping(kind: Type, fields: Fields<Self>) -> Self {
-        let size = match fields.is_empty() {
-            true => kind.size(),
-            false => fields
+        let size = if fields.is_empty() {
+            kind.size()
+        } else {
+            fields
                 .iter()
                 .map(|(name, it)| it.size().plus(name.len()))
-                .collect(),
+                .collect()
         };
         Self::Mapping(kind, Shared::new(size, fields))
     }
@@ -183,9 +185,10 @@ impl Value {
 
     /// As [`Value::elements`], but not for a set, which has no positions.
     pub(crate) fn ordered(&self) -> Result<&[Self]> {
-        match self.kind().is(Collection::Set) {
-            true => Err(self.mismatch("a list")),
-            false => self.elements(),
+        if self.kind().is(Collection::Set) {
+            Err(self.mismatch("a list"))
+        } else {
+            self.elements()
         }
     }
 

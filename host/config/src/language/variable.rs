@@ -147,7 +147,8 @@ pub(crate) fn variables(
             (variable.value, variable.withheld) = (None, Some(reason.clone()));
         }
     }
-    let (context, scope) = (&sources.context, Scope::of_values());
+    let context = &sources.context;
+    let scope = Scope::of_values();
     let counts = |name: &str, rank: Rank| context.outranked.get(name).is_none_or(|it| *it < rank);
     for (name, text) in &inputs.module_environment {
         let variable = variables.get_mut(name);
@@ -250,7 +251,10 @@ fn decode_declaration(
         },
         default: None,
         is_sensitive: is_marked(block) || source.is_some(),
-        depends_on_workspace: (block.body.attributes.iter())
+        depends_on_workspace: block
+            .body
+            .attributes
+            .iter()
             .any(|it| Uses::of(&it.value.expression).workspace),
         source,
         withheld: None,
@@ -262,7 +266,10 @@ fn decode_declaration(
 /// Whether a `variable` block is `sensitive` or `ephemeral`.
 pub(crate) fn is_marked(block: &Block) -> bool {
     let marks = ["sensitive", "ephemeral"].map(|mark| block.body.attribute(mark));
-    (marks.iter().flatten()).any(|mark| mark.value.expression.as_bool() != Some(false))
+    marks
+        .iter()
+        .flatten()
+        .any(|mark| mark.value.expression.as_bool() != Some(false))
 }
 
 fn decode_type_and_default(

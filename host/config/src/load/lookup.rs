@@ -65,9 +65,12 @@ pub fn candidates(directory: &Path, boundary: Option<&Path>) -> Vec<Result<PathB
         .take_while(|parent| parent.starts_with(top))
         .map(|parent| parent.join(FILE_NAME))
         .filter(|path| path.symlink_metadata().is_ok())
-        .map(|path| match path.parent() == boundary.as_deref() {
-            true => Ok(relative(&path)),
-            false => check_owner(relative(&path), &trusted),
+        .map(|path| {
+            if path.parent() == boundary.as_deref() {
+                Ok(relative(&path))
+            } else {
+                check_owner(relative(&path), &trusted)
+            }
         })
         .collect()
 }

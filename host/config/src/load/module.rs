@@ -128,9 +128,10 @@ fn refuse_pipe(path: &Path) -> Result<(), ConfigError> {
 /// Rejects a pipe named `keyhost.hcl` or `keyhost.json`, because a repository could supply it to
 /// make keyhost hang. A pipe with any other name comes from the operator, as in `--config <(…)`.
 pub(crate) fn refuse_own_pipe(path: &Path) -> Result<(), ConfigError> {
-    match OWN_FILES.iter().any(|own| path.ends_with(own)) {
-        true => refuse_pipe(path),
-        false => Ok(()),
+    if OWN_FILES.iter().any(|own| path.ends_with(own)) {
+        refuse_pipe(path)
+    } else {
+        Ok(())
     }
 }
 

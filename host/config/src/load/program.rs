@@ -70,9 +70,10 @@ pub fn not_started(program: &OsStr, error: io::Error) -> io::Error {
     let is_bare_name = program
         .to_str()
         .is_some_and(|program| !program.contains('/'));
-    match error.kind() == ErrorKind::PermissionDenied && is_bare_name && !is_installed(program) {
-        true => Errno::NOENT.into(),
-        false => error,
+    if error.kind() == ErrorKind::PermissionDenied && is_bare_name && !is_installed(program) {
+        Errno::NOENT.into()
+    } else {
+        error
     }
 }
 

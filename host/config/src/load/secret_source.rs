@@ -122,9 +122,10 @@ pub fn run_secret_command(line: &str) -> Result<Secret, Message> {
 
 /// Names a program only if it exists. Otherwise the word may be the secret itself.
 fn program_name(word: &str, directory: &Path) -> String {
-    match program::is_installed(word) || directory.join(word).is_file() {
-        true => shown_text::sanitize(word),
-        false => "the command".to_owned(),
+    if program::is_installed(word) || directory.join(word).is_file() {
+        shown_text::sanitize(word)
+    } else {
+        "the command".to_owned()
     }
 }
 
@@ -187,9 +188,10 @@ fn run(words: &[String], directory: &Path) -> Result<Zeroizing<Vec<u8>>, Message
         Err(Failure::Pipe(error)) => format!("failed: {error}"),
     };
     let problem = Message::new(problem + &stderr_summary(&stderr, &bytes));
-    match terminal::is_released() {
-        true => Err(problem.cause(&terminal::unavailable())),
-        false => Err(problem),
+    if terminal::is_released() {
+        Err(problem.cause(&terminal::unavailable()))
+    } else {
+        Err(problem)
     }
 }
 

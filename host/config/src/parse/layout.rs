@@ -313,7 +313,8 @@ impl Layout {
     /// Checks a body and everything in it.
     pub(crate) fn check(&self, source: &Source, body: &Body) -> Result<(), ConfigError> {
         for (position, attribute) in body.attributes.iter().enumerate() {
-            let (name, earlier) = (&attribute.name, &body.attributes[..position]);
+            let name = &attribute.name;
+            let earlier = &body.attributes[..position];
             if earlier.iter().any(|other| other.name == *name) {
                 let message = format!("the argument \"{name}\" is set twice");
                 return Err(source.error(&attribute.span, message));

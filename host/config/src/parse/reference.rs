@@ -70,7 +70,9 @@ impl Address {
 
 impl fmt::Display for Address {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (block, kind, name) = (self.plugin.block(), &self.kind, &self.name);
+        let block = self.plugin.block();
+        let kind = &self.kind;
+        let name = &self.name;
         match self.plugin {
             PluginKind::CredentialsHelper => write!(formatter, "{block} \"{kind}\""),
             _ => write!(formatter, "{block}.{kind}.{name}"),

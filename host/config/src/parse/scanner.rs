@@ -76,17 +76,20 @@ impl<'a> Scanner<'a> {
         let name = start..start + self.word()?.len();
         self.skip_spaces()?;
         if self.eat(b"=") {
-            let (end, body) = (self.value()?, None);
+            let end = self.value()?;
+            let body = None;
             return Some(Item { name, end, body });
         }
         while !self.eat(b"{") {
-            match self.eat(b"\"") {
-                true => self.string()?,
-                false => _ = self.word()?,
+            if self.eat(b"\"") {
+                self.string()?
+            } else {
+                _ = self.word()?;
             }
             self.skip_spaces()?;
         }
-        let (end, body) = (self.at, Some(self.nested(Self::block_body)?));
+        let end = self.at;
+        let body = Some(self.nested(Self::block_body)?);
         Some(Item { name, end, body })
     }
 

@@ -99,7 +99,10 @@ impl BackendBlock {
         self.sources.context.working_directory = Some(directory.to_owned());
         let given = self.overrides(directory, overrides)?;
         // A replaced attribute is not evaluated, so it may use what keyhost does not support.
-        (self.block.body.attributes).retain(|attribute| !given.contains_key(&attribute.name));
+        self.block
+            .body
+            .attributes
+            .retain(|attribute| !given.contains_key(&attribute.name));
         let symbols = self.referenced_symbols(directory, inputs)?;
         symbols.check_variables(&self.block.body)?;
         let variables = symbols.variables.keys().cloned().collect();
@@ -167,7 +170,8 @@ impl BackendBlock {
             let mut expressions = expressions.iter();
             expressions.any(|expression| symbols.has_variable(expression, name))
         };
-        (body.blocks).retain(|block| block.name == "variable" && is_used(&block.labels.concat()));
+        body.blocks
+            .retain(|block| block.name == "variable" && is_used(&block.labels.concat()));
         let values = inputs.values.iter().filter(|(name, _)| is_used(name));
         let inputs = Inputs {
             module_environment: inputs.module_environment.clone(),
@@ -249,7 +253,8 @@ fn override_value(name: &str, text: &str) -> Value {
             span: 0..0,
             from_json: false,
         };
-        let (sources, scope) = (Sources::new(String::new()), Scope::of_values());
+        let sources = Sources::new(String::new());
+        let scope = Scope::of_values();
         serde_json::to_value(
             Evaluator::new(&sources, &scope)
                 .evaluate(&expression)

@@ -49,7 +49,8 @@ pub fn used_variables(
         locals: locals(&sources, &body).ok()?,
         ..Symbols::default()
     };
-    let (files, mut references) = (ModuleFiles::list(directory).ok()?, BTreeSet::new());
+    let files = ModuleFiles::list(directory).ok()?;
+    let mut references = BTreeSet::new();
     for path in files.primary.iter().chain(&files.overrides) {
         // Only the text is searched, because keyhost cannot parse every expression of a resource.
         for (kind, text) in top_level_blocks(path)? {
@@ -62,7 +63,8 @@ pub fn used_variables(
         }
     }
     let is_used = |variable: &&Block| {
-        let (own, is_secret) = (variable.labels.concat(), is_marked(variable));
+        let own = variable.labels.concat();
+        let is_secret = is_marked(variable);
         let mut counted = references
             .iter()
             .filter(|[kind, ..]| counts(kind, is_secret));
@@ -92,7 +94,11 @@ fn top_level_blocks(path: &Path) -> Option<Vec<(String, String)>> {
     let text = |range| String::from_utf8_lossy(&plain[range]).into_owned();
     let ends = items.iter().skip(1).map(|next| next.name.start);
     let blocks = items.iter().zip(ends.chain([plain.len()]));
-    Some((blocks.map(|(item, end)| (text(item.name.clone()), text(item.end..end)))).collect())
+    Some(
+        blocks
+            .map(|(item, end)| (text(item.name.clone()), text(item.end..end)))
+            .collect(),
+    )
 }
 
 /// The variables that a module's own `encryption` block depends on.
@@ -126,7 +132,8 @@ pub fn values(
 ) -> Result<Map<String, Value>, ConfigError> {
     let optional = inputs.values.iter().map(|(name, _)| name.clone());
     let (sources, body) = read(directory, &context.fork().optional_values(optional))?;
-    let (needed, mut values) = (encryption_variables(directory)?, Map::new());
+    let needed = encryption_variables(directory)?;
+    let mut values = Map::new();
     let all = variables(&sources, &body, directory, &[], inputs)?;
     for (name, variable) in all.into_iter().filter(|(name, _)| names.contains(name)) {
         let value = variable

@@ -91,7 +91,9 @@ impl Outline {
             return outline;
         };
         let declared = encryption.blocks("method");
-        outline.methods = (declared.map(|it| format!("method.{}", it.labels.join(".")))).collect();
+        outline.methods = declared
+            .map(|it| format!("method.{}", it.labels.join(".")))
+            .collect();
         let remote = encryption.blocks("remote_state_data_sources");
         for block in encryption
             .blocks
@@ -115,13 +117,17 @@ impl Outline {
             let classify = |method: &String| match provider(encryption, method) {
                 _ if !outline.methods.contains(method) => OwnMethod::Undeclared,
                 _ if method.starts_with("method.unencrypted.") => OwnMethod::Unencrypted,
-                found => (found.and_then(|it| it.keyhost_address))
+                found => found
+                    .and_then(|it| it.keyhost_address)
                     .map_or(OwnMethod::Other, OwnMethod::Keyhost),
             };
             let methods = methods.iter().map(classify).collect();
             outline.targets.push((name, methods));
         }
-        outline.state_provider = (outline.state.first()).and_then(|it| provider(encryption, it));
+        outline.state_provider = outline
+            .state
+            .first()
+            .and_then(|it| provider(encryption, it));
         let find = |name: TargetName| outline.targets.iter().find(|(other, _)| *other == name);
         let default = find(TargetName::Remote(String::new())).map(|(_, methods)| methods);
         let state = find(TargetName::State).map(|(_, methods)| methods);
@@ -142,7 +148,9 @@ pub fn lacks_value(directory: &Path, name: &str) -> bool {
         .flat_map(|body| body.blocks)
         .filter(|block| block.name == "variable" && block.labels == [name])
         .collect();
-    let has_default = (blocks.iter()).any(|block| block.body.attribute("default").is_some());
+    let has_default = blocks
+        .iter()
+        .any(|block| block.body.attribute("default").is_some());
     let mut values = files.variables.iter().filter_map(|path| read(path).ok());
     !blocks.is_empty() && !has_default && !values.any(|file| file.text().contains(name))
 }
@@ -168,8 +176,11 @@ fn provider(encryption: &Body, method: &str) -> Option<OwnProvider> {
     let argument =
         tf_encryption::command_words(block).find(|word| word.starts_with("key_provider."));
     Some(OwnProvider {
-        metadata_key: (alias.filter(|alias| !alias.is_empty())).map_or(address, str::to_owned),
-        keyhost_address: (argument.filter(|_| tf_encryption::calls_keyhost(block)))
+        metadata_key: alias
+            .filter(|alias| !alias.is_empty())
+            .map_or(address, str::to_owned),
+        keyhost_address: argument
+            .filter(|_| tf_encryption::calls_keyhost(block))
             .map(str::to_owned),
     })
 }

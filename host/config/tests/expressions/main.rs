@@ -24,7 +24,10 @@ fn functions() -> Vec<String> {
 /// Fails on a silent difference. Returns the expressions that keyhost refused.
 fn compare(expressions: &[String]) -> Vec<&String> {
     let module = Module::new();
-    let (mut equal, mut errors, mut refused, mut different) = (0, 0, Vec::new(), 0);
+    let mut equal = 0;
+    let mut errors = 0;
+    let mut refused = Vec::new();
+    let mut different = 0;
     let expected = expressions
         .chunks(BATCH)
         .flat_map(|batch| module.tofu(batch));

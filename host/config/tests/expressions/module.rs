@@ -52,7 +52,8 @@ impl Module {
     pub(crate) fn evaluate(&self, expression: &str) -> Result<serde_json::Value, String> {
         let text = format!("terraform {{\nbackend \"local\" {{\npath = {expression}\n}}\n}}\n");
         let block = BackendBlock::parse(Source::new("main.tf".to_owned(), text), Syntax::Hcl);
-        let (context, inputs) = (Context::default(), Inputs::default());
+        let context = Context::default();
+        let inputs = Inputs::default();
         let found = block.and_then(|it| {
             it.expect("backend")
                 .evaluate(&self.path, &context, &inputs, &[])

@@ -42,7 +42,8 @@ fn word(config: Config) -> Option<String> {
 
 #[test]
 fn keyhost_hcl_with_passed_on_variables_agrees_with_a_module() {
-    let (module, mut inputs) = (Module::new(), Inputs::default());
+    let module = Module::new();
+    let mut inputs = Inputs::default();
     inputs.read = own_file("1", &inputs).and_then(|it| it.read_variables().ok());
     assert!(inputs.read.is_some());
     for expression in generator::expressions(2, 600, &functions())

@@ -63,11 +63,9 @@ fn every_target_has_its_methods_in_order() {
           }
         }
     "#;
-    let (new, old, plain) = (
-        "method.external.new",
-        "method.external.old",
-        "method.unencrypted.plain",
-    );
+    let new = "method.external.new";
+    let old = "method.external.old";
+    let plain = "method.unencrypted.plain";
     for (name, methods, enforced) in [
         (TargetName::State, vec![new, old, plain], false),
         (TargetName::Plan, vec![new], true),

@@ -131,8 +131,9 @@ fn literal(value: &Value, indent: &str) -> String {
 
 fn object_key(key: &str) -> String {
     let is_keyword = matches!(key, "for" | "true" | "false" | "null");
-    match Ident::try_new(key).is_ok() && !is_keyword && !key.contains(is_invisible) {
-        true => key.to_owned(),
-        false => quote(key),
+    if Ident::try_new(key).is_ok() && !is_keyword && !key.contains(is_invisible) {
+        key.to_owned()
+    } else {
+        quote(key)
     }
 }

@@ -21,9 +21,10 @@ pub(super) fn set(
     }
     for key in ["component", name].into_iter().chain(nested) {
         let found = children(&level, key);
-        level = match found.is_empty() {
-            true => vec![level.first()?.object_value_or_set(key)],
-            false => found,
+        level = if found.is_empty() {
+            vec![level.first()?.object_value_or_set(key)]
+        } else {
+            found
         };
     }
     let block = level.first()?;

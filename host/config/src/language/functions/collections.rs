@@ -80,9 +80,10 @@ pub(super) fn merge(arguments: &[Value]) -> Result<Value> {
 pub(super) fn keys(arguments: &[Value]) -> Result<Value> {
     let [object] = values(arguments)?;
     let names = sorted(object.fields()?).map(|(name, _)| Value::String(name.clone()));
-    Ok(match object.kind().is(Collection::Map) {
-        true => Value::list(Type::String, names),
-        false => Value::tuple(names.collect()),
+    Ok(if object.kind().is(Collection::Map) {
+        Value::list(Type::String, names)
+    } else {
+        Value::tuple(names.collect())
     })
 }
 
@@ -112,10 +113,8 @@ pub(super) fn transpose(arguments: &[Value]) -> Result<Value> {
 
 pub(super) fn zipmap(arguments: &[Value]) -> Result<Value> {
     let [keys, list] = values(arguments)?;
-    let (keys, elements) = (
-        crate::language::functions::lists::texts(keys)?,
-        list.ordered()?,
-    );
+    let keys = crate::language::functions::lists::texts(keys)?;
+    let elements = list.ordered()?;
     if keys.len() != elements.len() {
         return Err("the keys and the values differ in length".into());
     }

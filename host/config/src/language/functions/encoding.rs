@@ -72,9 +72,10 @@ fn is_utf16(encoding: &str) -> Result<bool> {
 
 pub(super) fn textencodebase64(arguments: &[Value]) -> Result<Value> {
     let [text, encoding] = strings(arguments)?;
-    let bytes = match is_utf16(&encoding)? {
-        true => text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
-        false => text.into_bytes(),
+    let bytes = if is_utf16(&encoding)? {
+        text.encode_utf16().flat_map(u16::to_le_bytes).collect()
+    } else {
+        text.into_bytes()
     };
     Ok(STANDARD.encode(bytes).into())
 }

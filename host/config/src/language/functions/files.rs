@@ -112,9 +112,10 @@ pub(crate) fn expanded(path: &str) -> std::result::Result<PathBuf, String> {
     }
     let home = env::var_os("HOME").ok_or("HOME is not set")?;
     let rest = rest.trim_start_matches('/');
-    Ok(match rest.is_empty() {
-        true => home.into(),
-        false => Path::new(&home).join(rest),
+    Ok(if rest.is_empty() {
+        home.into()
+    } else {
+        Path::new(&home).join(rest)
     })
 }
 

@@ -39,8 +39,10 @@ pub(super) fn formatlist(arguments: &[Value]) -> Result<Value> {
 
 fn fill(pattern: &Value, arguments: &[Value]) -> Result<String> {
     let pattern = pattern.text()?;
-    let (mut rest, mut text) = (&*pattern, String::new());
-    let (mut position, mut used) = (0, 0);
+    let mut rest = &*pattern;
+    let mut text = String::new();
+    let mut position = 0;
+    let mut used = 0;
     while let Some((before, after)) = rest.split_once('%') {
         text.push_str(before);
         rest = after;
@@ -100,7 +102,8 @@ struct Verb<'a> {
 
 impl<'a> Verb<'a> {
     fn parse(rest: &mut &'a str) -> Result<Self> {
-        let (flags, width) = (take(rest, "0#-+ "), take_count(rest)?);
+        let flags = take(rest, "0#-+ ");
+        let width = take_count(rest)?;
         let precision = eat(rest, '.').then(|| take_count(rest)).transpose()?;
         let has_position = !rest.starts_with("[0") && eat(rest, '[');
         let position = has_position.then(|| take_count(rest)).transpose()?;

@@ -97,7 +97,8 @@ pub(crate) fn decode(text: &str, depth: usize) -> Result<Value> {
         Some(b'{') => {
             let mut fields = Fields::new();
             for (name, raw) in parse::<Members<'_>>(text)?.0 {
-                let (normal, value) = (nfc::shared(&name), inner(raw)?);
+                let normal = nfc::shared(&name);
+                let value = inner(raw)?;
                 if *normal != name {
                     return Err(unsupported("a key that is not in Unicode's normal form"));
                 }

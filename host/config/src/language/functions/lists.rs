@@ -82,7 +82,8 @@ pub(super) fn contains(arguments: &[Value]) -> Result<Value> {
 }
 
 pub(super) fn distinct(arguments: &[Value]) -> Result<Value> {
-    let (list, mut seen) = (convert(arguments, &List.of(Type::Any))?, BTreeSet::new());
+    let list = convert(arguments, &List.of(Type::Any))?;
+    let mut seen = BTreeSet::new();
     let first = list
         .elements()?
         .iter()
@@ -131,7 +132,8 @@ pub(super) fn matchkeys(arguments: &[Value]) -> Result<Value> {
         return Err("the values and the keys differ in length".into());
     }
     let common = common_type([keys, wanted])?;
-    let (keys, wanted) = (keys.convert(&common)?, members(&wanted.convert(&common)?)?);
+    let keys = keys.convert(&common)?;
+    let wanted = members(&wanted.convert(&common)?)?;
     let pairs = list.elements()?.iter().zip(keys.elements()?);
     let found = pairs.filter(|(_, key)| wanted.contains(&json::encode(key)));
     Ok(list.selection(found.map(|(value, _)| value.clone()).collect()))
@@ -164,9 +166,10 @@ fn sets(arguments: &[Value]) -> Result<(Value, Vec<Value>)> {
     };
     let mut sets = each(&sets, |it| it.convert(&common))?.into_iter();
     let first = sets.next().ok_or("expected at least one set")?;
-    match sets.as_slice().iter().all(|it| it.kind() == first.kind()) {
-        true => Ok((first, sets.collect())),
-        false => Err("the sets have no common type".into()),
+    if sets.as_slice().iter().all(|it| it.kind() == first.kind()) {
+        Ok((first, sets.collect()))
+    } else {
+        Err("the sets have no common type".into())
     }
 }
 

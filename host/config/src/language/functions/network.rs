@@ -26,11 +26,12 @@ fn ones(bits: u32) -> u128 {
 
 /// The number of a host or subnet.
 fn position(value: &Value) -> Result<i64> {
-    match value.number()?.is_integer() {
-        true => value
+    if value.number()?.is_integer() {
+        value
             .integer()
-            .map_err(|_| unsupported("a number of more than 64 bits")),
-        false => value.integer(),
+            .map_err(|_| unsupported("a number of more than 64 bits"))
+    } else {
+        value.integer()
     }
 }
 
@@ -100,9 +101,10 @@ impl Prefix {
 pub(super) fn cidrcontains(arguments: &[Value]) -> Result<Value> {
     let [outer, inner] = strings(arguments)?;
     let outer = Prefix::parse(&outer)?;
-    let inner = match inner.contains('/') {
-        true => Prefix::parse(&inner)?,
-        false => Prefix::of_address(&inner)?,
+    let inner = if inner.contains('/') {
+        Prefix::parse(&inner)?
+    } else {
+        Prefix::of_address(&inner)?
     };
     if outer.width != inner.width {
         return Err("the addresses are of different families".into());
@@ -114,11 +116,13 @@ pub(super) fn cidrcontains(arguments: &[Value]) -> Result<Value> {
 /// A negative host number counts from the end.
 pub(super) fn cidrhost(arguments: &[Value]) -> Result<Value> {
     let [prefix, number] = values(arguments)?;
-    let (prefix, number) = (Prefix::parse(&prefix.text()?)?, position(number)?);
+    let prefix = Prefix::parse(&prefix.text()?)?;
+    let number = position(number)?;
     let distance = u128::from(number.unsigned_abs());
-    let offset = match number < 0 {
-        true => ones(prefix.host_bits).checked_sub(distance - 1),
-        false => Some(distance).filter(|it| *it <= ones(prefix.host_bits)),
+    let offset = if number < 0 {
+        ones(prefix.host_bits).checked_sub(distance - 1)
+    } else {
+        Some(distance).filter(|it| *it <= ones(prefix.host_bits))
     };
     Ok(prefix
         .address(prefix.first | offset.ok_or(NO_ROOM)?)?

@@ -39,7 +39,8 @@ pub(super) fn replace(arguments: &[Value]) -> Result<Value> {
             .try_for_each(|_| spend(STEP / 4 + new.len()))?;
         return Ok(text.replace(&old, &new).into());
     };
-    let (mut replaced, mut end) = (String::new(), 0);
+    let mut replaced = String::new();
+    let mut end = 0;
     for found in Search::new(pattern, &text)?.matches() {
         let found = found?;
         let range = found.get(0).map_or(end..end, |it| it.range());

@@ -15,12 +15,13 @@ pub(super) fn graphemes(text: &str) -> Result<Vec<&str>> {
     let clusters: Vec<_> = text.graphemes(true).collect();
     // Unicode 15.1 joined the consonants of Indic scripts, and OpenTofu's version of it varies.
     let is_base = |it: &char| it.is_alphabetic() && format!("a{it}").graphemes(true).count() == 2;
-    match clusters
+    if clusters
         .iter()
         .any(|it| it.chars().skip(2).any(|it| is_base(&it)))
     {
-        true => Err(unsupported("the length of conjunct consonants")),
-        false => Ok(clusters),
+        Err(unsupported("the length of conjunct consonants"))
+    } else {
+        Ok(clusters)
     }
 }
 
@@ -33,7 +34,8 @@ pub(super) fn join(arguments: &[Value]) -> Result<Value> {
     let [separator, _, ..] = arguments else {
         return Err("expected a separator and a list".into());
     };
-    let (separator, parts) = (separator.text()?, each(&arguments[1..], texts)?.concat());
+    let separator = separator.text()?;
+    let parts = each(&arguments[1..], texts)?.concat();
     spend(separator.len().saturating_mul(parts.len()))?;
     Ok(parts.join(&separator).into())
 }
@@ -81,7 +83,9 @@ pub(super) fn split(arguments: &[Value]) -> Result<Value> {
 /// from the end, and a negative length takes the rest of the string.
 pub(super) fn substr(arguments: &[Value]) -> Result<Value> {
     let [text, offset, length] = values(arguments)?;
-    let (text, offset, length) = (text.text()?, offset.integer()?, length.integer()?);
+    let text = text.text()?;
+    let offset = offset.integer()?;
+    let length = length.integer()?;
     let text = graphemes(&text)?;
     let begin = match usize::try_from(offset) {
         Ok(offset) => offset.min(text.len()),
@@ -141,7 +145,8 @@ pub(super) fn strcontains(arguments: &[Value]) -> Result<Value> {
 /// Indents every line but the first.
 pub(super) fn indent(arguments: &[Value]) -> Result<Value> {
     let [width, text] = values(arguments)?;
-    let (width, text) = (width.count()?, text.text()?);
+    let width = width.count()?;
+    let text = text.text()?;
     spend(
         width
             .saturating_mul(text.split('\n').count())
@@ -169,9 +174,10 @@ pub(super) fn title(arguments: &[Value]) -> Result<Value> {
             // Rust has no title case, which differs from upper case for some letters.
             _ => return Err(unsupported("a word that starts with this character")),
         }
-        starts_word = match character.is_ascii() {
-            true => !character.is_ascii_alphanumeric() && character != '_',
-            false => character.is_whitespace(),
+        starts_word = if character.is_ascii() {
+            !character.is_ascii_alphanumeric() && character != '_'
+        } else {
+            character.is_whitespace()
         };
     }
     Ok(titled.into())

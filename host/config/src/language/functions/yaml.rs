@@ -44,13 +44,14 @@ pub(super) fn yamldecode(arguments: &[Value], is_in_try: bool) -> Result<Value> 
         is_in_try,
     };
     let result = decoder.document();
-    match is_disputed(
+    if is_disputed(
         &String::from_utf8_lossy(&decoder.syntax),
         is_in_try,
         !decoder.anchors.is_empty(),
     ) {
-        true => Err(unusual()),
-        false => result,
+        Err(unusual())
+    } else {
+        result
     }
 }
 
@@ -238,9 +239,10 @@ impl Decoder<'_> {
                 match written.rsplit(['\n', '\r']).next() {
                     None | Some("") => Ok(text),
                     Some(last) if last.trim().is_empty() => {
-                        match text.trim_end().len() + 1 >= text.len() && !text.trim().is_empty() {
-                            true => Ok(text),
-                            false => Err(unusual()),
+                        if text.trim_end().len() + 1 >= text.len() && !text.trim().is_empty() {
+                            Ok(text)
+                        } else {
+                            Err(unusual())
                         }
                     }
                     Some(_) => Ok(text.strip_suffix('\n').unwrap_or(text)),
@@ -265,7 +267,8 @@ impl Decoder<'_> {
                 return Err(INVALID.into());
             }
             anchor.and_then(|it| self.anchors.remove(&it));
-            let (key, value) = (key.text()?, self.node(depth, is_flow)?.ok_or(INVALID)?);
+            let key = key.text()?;
+            let value = self.node(depth, is_flow)?.ok_or(INVALID)?;
             if &*key != "<<" {
                 fields.insert(key, value);
                 continue;

@@ -27,8 +27,11 @@ fn module(files: &[(&str, &[u8])]) -> TempDir {
 fn local(files: &[(&str, &[u8])]) -> Result<Value, String> {
     let module = module(&[files, &[("backend.tf", BACKEND)]].concat());
     let block = BackendBlock::read(module.path()).map_err(|error| error.to_string())?;
-    let (context, inputs) = (Context::default(), Inputs::default());
-    let evaluated = (block.expect("backend")).evaluate(module.path(), &context, &inputs, &[]);
+    let context = Context::default();
+    let inputs = Inputs::default();
+    let evaluated = block
+        .expect("backend")
+        .evaluate(module.path(), &context, &inputs, &[]);
     Ok(evaluated.map_err(|error| error.to_string())?.settings["path"].clone())
 }
 

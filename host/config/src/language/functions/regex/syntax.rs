@@ -200,9 +200,10 @@ impl<'a> Pattern<'a> {
             't' => '\t',
             'v' => '\x0b',
             'x' => {
-                let parts = match self.eat("{") {
-                    true => self.rest.split_once('}'),
-                    false => self.rest.split_at_checked(2),
+                let parts = if self.eat("{") {
+                    self.rest.split_once('}')
+                } else {
+                    self.rest.split_at_checked(2)
                 };
                 let (digits, rest) = parts.filter(|it| !it.0.starts_with('+')).ok_or(INVALID)?;
                 self.rest = rest;
@@ -221,9 +222,10 @@ impl<'a> Pattern<'a> {
     fn literal(&mut self, character: char) {
         self.has_other_letters |= !character.is_ascii();
         // With `(?i)`, the library rejects an escaped letter in a range.
-        match character.is_ascii_alphabetic() {
-            true => self.text.push(character),
-            false => self.text += &format!("\\x{{{:x}}}", u32::from(character)),
+        if character.is_ascii_alphabetic() {
+            self.text.push(character)
+        } else {
+            self.text += &format!("\\x{{{:x}}}", u32::from(character));
         }
     }
 
