@@ -68,9 +68,10 @@ impl State {
     /// Sanitizes a guest's string for display and redacts secrets. If redaction is off, returns the
     /// string unchanged.
     pub(crate) fn sanitize(&self, text: &str) -> String {
-        match self.sandbox.redacts {
-            true => self.redactions.sanitize(text),
-            false => text.to_owned(),
+        if self.sandbox.redacts {
+            self.redactions.sanitize(text)
+        } else {
+            text.to_owned()
         }
     }
 
@@ -86,11 +87,13 @@ impl State {
     pub(crate) fn record(&mut self, level: Level, message: &str) -> Result<(), LimitExceeded> {
         let length = message.len().max(MINIMUM_MESSAGE_COST);
         self.meter.spend(Limit::Log, length as u64)?;
-        let (log, component) = (&self.sandbox.log, &self.sandbox.component);
+        let log = &self.sandbox.log;
+        let component = &self.sandbox.component;
         let redacted = self.redactions.sanitize(message);
-        match self.sandbox.redacts {
-            true => log.record(component, level, &redacted),
-            false => log.record_raw(component, level, message, &redacted),
+        if self.sandbox.redacts {
+            log.record(component, level, &redacted)
+        } else {
+            log.record_raw(component, level, message, &redacted)
         }
         if self.recent_messages.len() == RECENT_MESSAGES {
             self.recent_messages.pop_front();

@@ -119,7 +119,8 @@ impl WasiHttpHooks for Hooks {
             ..=MAXIMUM_REQUESTS => authorize(is_granted, request.uri()),
             _ => Err(RequestError::TooMany),
         };
-        let (component, log) = (self.component.clone(), Arc::clone(&self.log));
+        let component = self.component.clone();
+        let log = Arc::clone(&self.log);
         let observer = self.observer.clone();
         Box::new(async move {
             let response = match host {
@@ -167,7 +168,8 @@ async fn withhold(
             let value = String::from_utf8_lossy(value.as_bytes());
             (name.to_string(), value.into_owned())
         });
-        let (method, url) = (request.method().as_str(), request.uri().to_string());
+        let method = request.method().as_str();
+        let url = request.uri().to_string();
         observer.unsent_request(method, &url, &Vec::from_iter(headers), request.body());
     }
     Err(Error::DestinationUnavailable)
@@ -227,7 +229,8 @@ async fn send(
         return Err(RequestError::Incomplete { host });
     };
     let observed = observer.map(|observer| {
-        let (url, body) = (request.uri(), String::from_utf8_lossy(request.body()));
+        let url = request.uri();
+        let body = String::from_utf8_lossy(request.body());
         (observer, format!("{url} {:?} {body}\n", request.headers()))
     });
     let mut response = match simulator {
@@ -279,9 +282,10 @@ fn authorize(is_granted: impl Fn(&String) -> bool, address: &Uri) -> Result<Stri
         return Err(RequestError::NotGranted(host));
     }
     let is_loopback = name.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback());
-    match secure || is_loopback {
-        true => Ok(host),
-        false => Err(RequestError::Unencrypted(host)),
+    if secure || is_loopback {
+        Ok(host)
+    } else {
+        Err(RequestError::Unencrypted(host))
     }
 }
 

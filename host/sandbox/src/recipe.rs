@@ -65,7 +65,8 @@ impl Recipe {
 
     /// The cost of computing a key, which counts against the `key_derivation` limit.
     pub(crate) fn work(&self, key: Key) -> u64 {
-        let (mut pending, mut seen) = (vec![key], HashSet::new());
+        let mut pending = vec![key];
+        let mut seen = HashSet::new();
         let mut work: u64 = 0;
         while let Some(key) = pending.pop() {
             match &self.operations[key.0] {
@@ -125,7 +126,8 @@ impl From<&Made> for Recipe {
             Step::Concealed(index) => Operation::Concealed(*index),
             Step::Xor(a, b) => Operation::Xor(*a, *b),
             Step::Pbkdf2(step) => {
-                let (iterations, hash) = (step.iterations, step.hash);
+                let iterations = step.iterations;
+                let hash = step.hash;
                 let algorithm = Algorithm::Pbkdf2 { iterations, hash };
                 Operation::Derive {
                     input: step.password,

@@ -73,9 +73,10 @@ fn invalid(error: &BinaryReaderError) -> wasmtime::Error {
     };
     // wasmparser splits the garbage collection proposal in two.
     let name = name.trim_end_matches("_TYPES");
-    let help = match feature == WasmFeatures::CM_ASYNC {
-        true => "build it without async; with componentize-qjs, pass --sync",
-        false => "build it without that feature",
+    let help = if feature == WasmFeatures::CM_ASYNC {
+        "build it without async; with componentize-qjs, pass --sync"
+    } else {
+        "build it without that feature"
     };
     wasmtime::Error::new(message!(
         "it uses the WebAssembly feature `{}`, which keyhost does not support",

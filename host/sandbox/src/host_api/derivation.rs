@@ -26,7 +26,8 @@ impl derivation::Host for State {
 
     fn xor(&mut self, a: Resource<Key>, b: Resource<Key>) -> wasmtime::Result<Resource<Key>> {
         self.count_call()?;
-        let (a, b) = (*self.table.get(&a)?, *self.table.get(&b)?);
+        let a = *self.table.get(&a)?;
+        let b = *self.table.get(&b)?;
         self.add_key(Operation::Xor(a, b), 0)
     }
 }

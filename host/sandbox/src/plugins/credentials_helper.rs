@@ -57,7 +57,8 @@ impl Component {
         self.call(&self.sandbox, |instance, store| {
             let plugin = CredentialsHelper::new(&mut *store, instance)?;
             let helper = plugin.keyhost_plugin_credentials_helper();
-            let (attributes, host) = (&given.to_json(), host.as_str());
+            let attributes = &given.to_json();
+            let host = host.as_str();
             let answer = match change {
                 Change::Store => helper.call_may_store(store, attributes, host),
                 Change::Forget => helper.call_may_forget(store, attributes, host),

@@ -143,7 +143,9 @@ fn resume<'a>(private: &'a str, store: &mut Store<State>) -> &'a str {
 /// Applies the `metadata` limit to a lease's private state, and adds the secrets to it.
 fn finish_lease(lease: Lease, store: &mut Store<State>) -> wasmtime::Result<Lease> {
     let state = store.data_mut();
-    (state.meter).check(Limit::Metadata, lease.private.len() as u64)?;
+    state
+        .meter
+        .check(Limit::Metadata, lease.private.len() as u64)?;
     Ok(Lease {
         private: join_private(state.redactions.masked(), lease.private),
         ..lease

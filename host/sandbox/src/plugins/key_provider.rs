@@ -61,9 +61,10 @@ impl Component {
         is_new: bool,
         metadata: Option<&str>,
     ) -> Result<KeyResponse, CallError> {
-        let sandbox = match is_new {
-            true => self.sandbox.clone(),
-            false => self.sandbox.deterministic(),
+        let sandbox = if is_new {
+            self.sandbox.clone()
+        } else {
+            self.sandbox.deterministic()
         };
         let result = self.call(&sandbox, |instance, store| {
             let keys = given.key_handles(store)?;

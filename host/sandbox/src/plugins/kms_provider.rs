@@ -40,7 +40,8 @@ impl Component {
         let result = self.call_kms(ErrorKind::InvalidConfiguration, |guest, store| {
             guest.call_describe_service(store, &given.to_json())
         })?;
-        let (described, mut service) = (result.answer, Service::default());
+        let described = result.answer;
+        let mut service = Service::default();
         service.wrap_url = described.wrap_url;
         service.unwrap_url = described.unwrap_url;
         service.wrap_fields = described.wrap_fields;

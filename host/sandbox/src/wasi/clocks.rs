@@ -27,9 +27,10 @@ pub(super) enum MonotonicClock {
 
 impl MonotonicClock {
     pub(super) fn new(is_real: bool) -> Self {
-        match is_real {
-            true => Self::Real(Instant::now()),
-            false => Self::Virtual(Arc::new(AtomicU64::new(START))),
+        if is_real {
+            Self::Real(Instant::now())
+        } else {
+            Self::Virtual(Arc::new(AtomicU64::new(START)))
         }
     }
 

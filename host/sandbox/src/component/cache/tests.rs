@@ -87,7 +87,8 @@ fn a_directory_writable_by_other_users_is_not_used() {
 fn a_symlinked_entry_is_not_followed() {
     let fixture = Fixture::new();
     fixture.compile();
-    let (entry, elsewhere) = (fixture.entry(), fixture.directory.path().join("elsewhere"));
+    let entry = fixture.entry();
+    let elsewhere = fixture.directory.path().join("elsewhere");
     fs::rename(&entry, &elsewhere).expect("rename");
     std::os::unix::fs::symlink(&elsewhere, &entry).expect("link");
     fixture.compile();

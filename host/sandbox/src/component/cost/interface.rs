@@ -54,7 +54,8 @@ impl Definitions {
         // `passed` is the total type size, as `Parts` counts it, of the items that the section
         // declares or passes on. `instantiated` is the cost of the instances that the section
         // creates.
-        let (mut passed, mut instantiated) = (0_u64, 0_u64);
+        let mut passed = 0_u64;
+        let mut instantiated = 0_u64;
         let mut add = |count: u64| passed = passed.saturating_add(count);
         match payload {
             Payload::ComponentTypeSection(section) => {
