@@ -95,19 +95,21 @@ impl AwsKms {
             .send(action, body.as_bytes(), credentials.clone())?;
         if !response.status.is_success() {
             let refusal = ErrorResponse::of(&response);
-            let (key, service) = (&self.key_id, &self.service);
+            let key = &self.key_id;
+            let service = &self.service;
             let who = self.account.describe_caller(&credentials);
-            return Err(match refusal.is_denied() {
-                true => Error::AccessDenied(
+            return Err(if refusal.is_denied() {
+                Error::AccessDenied(
                     message!(
                         "{who} may not call kms:{action} for {key}\n  {refusal}",
                         help = "allow that action in the IAM policy and the key policy"
                     )
                     .to_string(),
-                ),
-                false => Error::Failed(format!(
+                )
+            } else {
+                Error::Failed(format!(
                     "{service} refused kms:{action} for {key}\n  {refusal}\n  identity: {who}"
-                )),
+                ))
             });
         }
         response

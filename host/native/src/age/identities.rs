@@ -151,9 +151,10 @@ impl Identities {
         })?;
         // An attacker could put a team member's age file into the metadata. keyhost must not return
         // the team's secret as a data key.
-        match key.expose().starts_with(SECRET_PREFIX) {
-            true => Err(damaged("it holds a team secret instead of a data key")),
-            false => Ok(key),
+        if key.expose().starts_with(SECRET_PREFIX) {
+            Err(damaged("it holds a team secret instead of a data key"))
+        } else {
+            Ok(key)
         }
     }
 
@@ -200,7 +201,9 @@ impl Identities {
         let mut sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
         let found = self.is_default.then(|| ssh_directory::matching(tags));
         for path in found.into_iter().flatten().filter(|path| path.exists()) {
-            if !(sources.iter()).any(|(it, _)| matches!(it, Source::File(known) if *known == path))
+            if !sources
+                .iter()
+                .any(|(it, _)| matches!(it, Source::File(known) if *known == path))
             {
                 sources.push((Source::File(path), None));
             }

@@ -143,9 +143,10 @@ impl PrivateKeys {
     ) -> Result<Secret> {
         let files = Files::parse(files)?;
         self.0.find(&files.tags, may_prompt, prompter, |key| {
-            match may_prompt || key.prompt == Prompt::Never {
-                true => files.decrypt(key),
-                false => Err(DecryptError::NoMatchingKeys),
+            if may_prompt || key.prompt == Prompt::Never {
+                files.decrypt(key)
+            } else {
+                Err(DecryptError::NoMatchingKeys)
             }
         })
     }
@@ -171,7 +172,8 @@ impl PrivateKeys {
     /// If no key matches, but one that could not be tried might.
     #[doc(hidden)]
     pub fn any_fits(&self, files: &[&[u8]], prompter: &Arc<dyn Prompter>) -> Result<bool> {
-        let (files, has_failed) = (Files::parse(files)?, Cell::new(false));
+        let files = Files::parse(files)?;
+        let has_failed = Cell::new(false);
         let found = self.0.find(&files.tags, true, prompter, |key| {
             if matches!(&key.prompt, Prompt::ForTag(tag) if files.tags.contains(tag)) {
                 return Ok(Ok(()));
@@ -204,7 +206,8 @@ struct Files {
 
 impl Files {
     fn parse(all: &[&[u8]]) -> Result<Self> {
-        let (mut files, collector) = (Vec::new(), Collector::default());
+        let mut files = Vec::new();
+        let collector = Collector::default();
         for bytes in all {
             let file = WrappedKey::new(bytes.to_vec(), Vec::new(), None)?;
             if file.stanzas().count() > MAXIMUM_STANZAS {

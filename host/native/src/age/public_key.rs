@@ -150,7 +150,8 @@ pub(super) fn unsupported_type(kind: &str) -> &'static str {
 
 /// Splits at the first whitespace outside double quotes, as sshd does for options.
 fn split_field(text: &str) -> (&str, &str) {
-    let (mut quoted, mut escaped) = (false, false);
+    let mut quoted = false;
+    let mut escaped = false;
     let end = text.find(|character: char| {
         quoted ^= character == '"' && !escaped;
         escaped = character == '\\';

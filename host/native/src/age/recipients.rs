@@ -138,7 +138,8 @@ fn resolve(
     keys: &[PublicKey],
     prompter: &Arc<dyn Prompter>,
 ) -> std::result::Result<Vec<Box<dyn age::Recipient + Send>>, String> {
-    let (mut native, mut plugins) = (Vec::new(), Vec::new());
+    let mut native = Vec::new();
+    let mut plugins = Vec::new();
     for key in keys {
         match plugin_recipient(&key.encoded) {
             Some(recipient) => plugins.push(recipient),

@@ -64,13 +64,16 @@ impl Account {
         ))?
         .ok();
         let setting = |name| Some(profiles.as_ref()?.get(name)?.to_owned());
-        let (own, web_identity) = (static_credentials(settings)?, Role::web_identity(settings)?);
+        let own = static_credentials(settings)?;
+        let web_identity = Role::web_identity(settings)?;
         let has_identity =
             own.is_some() || web_identity.is_some() || variable("AWS_ACCESS_KEY_ID").is_some();
         // The SDK would go on to the machine's role, which may be in another account.
         if !has_identity
             && profile != DEFAULT_PROFILE
-            && (profiles.as_ref()).is_some_and(|all| all.get_profile(&profile).is_none())
+            && profiles
+                .as_ref()
+                .is_some_and(|all| all.get_profile(&profile).is_none())
         {
             let message = message!(
                 "the AWS profile \"{}\" does not exist",
@@ -85,7 +88,9 @@ impl Account {
             .retry_config(RetryConfig::standard().with_max_attempts(attributes.max_attempts()))
             .profile_name(profile)
             .profile_files(files.clone());
-        let region = (attributes.region.clone())
+        let region = attributes
+            .region
+            .clone()
             .or_else(|| variable("AWS_REGION"))
             .or_else(|| variable("AWS_DEFAULT_REGION"));
         if let Some(region) = region.or_else(|| setting("region")) {

@@ -237,7 +237,8 @@ fn credentials(issued: Option<types::Credentials>) -> Result<Credentials> {
     let issued = issued.ok_or_else(missing)?;
     let expiry = issued.expiration.try_into().ok();
     let token = Some(issued.session_token);
-    let (id, secret) = (issued.access_key_id, issued.secret_access_key);
+    let id = issued.access_key_id;
+    let secret = issued.secret_access_key;
     Ok(Credentials::new(id, secret, token, expiry, "role"))
 }
 

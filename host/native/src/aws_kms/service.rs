@@ -169,9 +169,10 @@ impl ErrorResponse {
 impl fmt::Display for ErrorResponse {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let kind = self.kind.split('#').next_back().unwrap_or_default();
-        let text = match self.message.is_empty() {
-            true => kind.to_owned(),
-            false => format!("{} ({kind})", self.message),
+        let text = if self.message.is_empty() {
+            kind.to_owned()
+        } else {
+            format!("{} ({kind})", self.message)
         };
         formatter.write_str(&shown_text::sanitize(&text))
     }

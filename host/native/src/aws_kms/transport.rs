@@ -78,10 +78,8 @@ impl Transport {
         let request =
             convert_request(request.map(|body| body.bytes().unwrap_or_default().to_vec()))
                 .map_err(|error| ConnectorError::user(error.into()))?;
-        let (connect, read) = (
-            self.settings.connect_timeout(),
-            self.settings.read_timeout(),
-        );
+        let connect = self.settings.connect_timeout();
+        let read = self.settings.read_timeout();
         let timeout = connect
             .zip(read)
             .map_or(TIMEOUT, |(connect, read)| connect + read);

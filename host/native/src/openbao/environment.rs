@@ -13,7 +13,8 @@ use crate::provider::{Error, Result};
 /// The name of the variable to read: `VAULT_NAME` if only that one is set, and otherwise
 /// `BAO_NAME`. An empty variable counts as set.
 pub(super) fn full_name(name: &str) -> String {
-    let (bao, vault) = (format!("BAO_{name}"), format!("VAULT_{name}"));
+    let bao = format!("BAO_{name}");
+    let vault = format!("VAULT_{name}");
     match (env::var_os(&bao), env::var_os(&vault)) {
         (None, Some(_)) => vault,
         _ => bao,
@@ -100,9 +101,11 @@ fn certificates() -> Result<Tls> {
         (None, Some(directory)) => Some(Secret::new(read_directory(Path::new(&directory))?)),
         (pem, _) => pem,
     };
-    let (certificate, key) = (pem("CLIENT_CERT")?, pem("CLIENT_KEY")?);
+    let certificate = pem("CLIENT_CERT")?;
+    let key = pem("CLIENT_KEY")?;
     if certificate.is_some() != key.is_some() {
-        let (certificate, key) = (full_name("CLIENT_CERT"), full_name("CLIENT_KEY"));
+        let certificate = full_name("CLIENT_CERT");
+        let key = full_name("CLIENT_KEY");
         return Err(Error::Configuration(format!(
             "{certificate} and {key} must be set together"
         )));

@@ -128,7 +128,8 @@ impl Server {
                 .json()
                 .ok_or_else(|| Error::Failed(format!("{self} sent an unexpected response")));
         }
-        let (identity, reason) = (self.login.identity(), reason(response));
+        let identity = self.login.identity();
+        let reason = reason(response);
         Err(match (response.status.as_u16(), &self.login) {
             (401 | 403, Login::Anonymous) => Error::AccessDenied(
                 message!(
@@ -159,7 +160,8 @@ impl Server {
             .client
             .send(&role.authenticate(self.request(&path)?)?)?;
         if !response.status.is_success() {
-            let (identity, reason) = (self.login.identity(), reason(&response));
+            let identity = self.login.identity();
+            let reason = reason(&response);
             return Err(Error::Failed(format!(
                 "{self} rejected the login of {identity}\n  {reason}"
             )));
@@ -236,8 +238,9 @@ fn reason(response: &Response) -> String {
     let lines: Vec<_> = lines
         .filter(|line| !line.is_empty() && !line.ends_with(" occurred:"))
         .collect();
-    match lines.is_empty() {
-        true => response.summary(),
-        false => shown_text::sanitize(&lines.join("; ")),
+    if lines.is_empty() {
+        response.summary()
+    } else {
+        shown_text::sanitize(&lines.join("; "))
     }
 }

@@ -162,9 +162,10 @@ fn age_key(line: &str, prompter: &Arc<dyn Prompter>) -> Result<Vec<PrivateKey>, 
         let keys = keys.map_err(|error| format!("needs a plugin: {}", one_line(error)))?;
         let key = |identity| PrivateKey {
             identity,
-            prompt: match line.starts_with("AGE-PLUGIN-") {
-                true => Prompt::Unknown,
-                false => Prompt::Never,
+            prompt: if line.starts_with("AGE-PLUGIN-") {
+                Prompt::Unknown
+            } else {
+                Prompt::Never
             },
         };
         return Ok(keys.into_iter().map(key).collect());

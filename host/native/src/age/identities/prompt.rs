@@ -142,9 +142,10 @@ fn passphrase(description: &str) -> Result<SecretString, Unusable> {
 }
 
 fn read_passphrase(description: &str) -> Result<SecretString, Unusable> {
-    let answer = match terminal::is_released() {
-        true => ask_in_window(description).ok_or(Unusable::NeedsPrompt)?,
-        false => read_secret(description, "Passphrase", None),
+    let answer = if terminal::is_released() {
+        ask_in_window(description).ok_or(Unusable::NeedsPrompt)?
+    } else {
+        read_secret(description, "Passphrase", None)
     };
     let failure = match answer {
         Ok(passphrase) => return Ok(passphrase),
@@ -155,9 +156,10 @@ fn read_passphrase(description: &str) -> Result<SecretString, Unusable> {
         // Ctrl-C ends pinentry without a response, which causes this parse error. The error's
         // message is not shown, because it could quote a passphrase.
         Err(pinentry::Error::Io(error)) if error.kind() == ErrorKind::InvalidData => {
-            match pinentry_starts() {
-                true => return Err(Unusable::Cancelled),
-                false => "it gave no valid response".to_owned(),
+            if pinentry_starts() {
+                return Err(Unusable::Cancelled);
+            } else {
+                "it gave no valid response".to_owned()
             }
         }
         Err(failure) => failure.to_string(),
@@ -167,9 +169,10 @@ fn read_passphrase(description: &str) -> Result<SecretString, Unusable> {
     }
     rpassword::prompt_password(format!("pinentry failed: {failure}\n{description}: "))
         .map(SecretString::from)
-        .map_err(|error| match is_cancellation(error.kind()) {
-            true => Unusable::Cancelled,
-            false => format!("it needs a passphrase, but neither pinentry nor a terminal is available ({failure})").into(),
+        .map_err(|error| if is_cancellation(error.kind()) {
+            Unusable::Cancelled
+        } else {
+            format!("it needs a passphrase, but neither pinentry nor a terminal is available ({failure})").into()
         })
 }
 
@@ -248,9 +251,10 @@ impl Callbacks for PluginPrompts {
     }
 
     fn request_public_string(&self, description: &str) -> Option<String> {
-        match terminal::is_released() {
-            true => self.explain(None),
-            false => terminal::interact(|| UiCallbacks.request_public_string(description)),
+        if terminal::is_released() {
+            self.explain(None)
+        } else {
+            terminal::interact(|| UiCallbacks.request_public_string(description))
         }
     }
 

@@ -122,7 +122,8 @@ fn ed25519_as_openssh(key: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
             bytes,
         ]))
     };
-    let (none, empty) = (string(b"none")?, string(b"")?);
+    let none = string(b"none")?;
+    let empty = string(b"")?;
     let public = join(&[&string(b"ssh-ed25519")?[..], &string(point)?[..]]);
     let secret = string(&join(&[seed, point]))?;
     // Two equal check numbers, the key, its comment, and padding to a multiple of 8 bytes.

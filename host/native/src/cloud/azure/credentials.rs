@@ -93,7 +93,8 @@ impl Credentials {
     }
 
     fn fetch(&self) -> Result<(Secret, SystemTime)> {
-        let (credential, scope) = (self.credential()?, self.environment.scope.clone());
+        let credential = self.credential()?;
+        let scope = self.environment.scope.clone();
         let token = Worker::default()
             .run(async move { credential.get_token(&[&scope], None).await.map_err(explain) })?;
         match token.token.secret() {

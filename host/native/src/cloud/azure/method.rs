@@ -49,7 +49,8 @@ impl Method {
                 .to_string(),
             ));
         }
-        let (tenant, client_id) = (inputs.text("tenant_id"), inputs.client_id()?);
+        let tenant = inputs.text("tenant_id");
+        let client_id = inputs.client_id()?;
         let mut ignore =
             |name: &str, needs: &str| warnings.push(format!("{name} is ignored: it needs {needs}"));
         if let Some(secret) = inputs.source("client_secret")? {

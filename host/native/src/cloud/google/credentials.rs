@@ -46,9 +46,10 @@ pub(super) fn find(settings: &Settings) -> Result<Box<dyn TokenSource>> {
     {
         let text = zeroize::Zeroizing::new(exposed(&value));
         let text = text.trim_start_matches('\u{feff}').trim();
-        match text.starts_with('{') {
-            true => (text.as_bytes().into(), origin),
-            false => (read(&settings.path(text), &origin)?, origin),
+        if text.starts_with('{') {
+            (text.as_bytes().into(), origin)
+        } else {
+            (read(&settings.path(text), &origin)?, origin)
         }
     } else if let Some(path) = variable("GOOGLE_APPLICATION_CREDENTIALS") {
         let origin = "GOOGLE_APPLICATION_CREDENTIALS";
@@ -83,7 +84,9 @@ fn gcloud_login() -> Option<PathBuf> {
         variable("CLOUDSDK_CONFIG").map(PathBuf::from),
         home().map(|home| home.join(".config/gcloud")),
     ];
-    (directories.into_iter().flatten())
+    directories
+        .into_iter()
+        .flatten()
         .map(|directory| directory.join("application_default_credentials.json"))
         .find(|path| path.exists())
 }
@@ -241,9 +244,10 @@ fn explain(error: &(dyn std::error::Error + 'static), file: &Value) -> Error {
     let words = reason.split_whitespace().map(|word| {
         let mut runs = word
             .split(|character: char| !character.is_alphanumeric() && !"-_+%".contains(character));
-        match runs.any(|run| run.len() >= OPAQUE_LENGTH) || secrets.occur_in(word.as_bytes()) {
-            true => "[redacted]",
-            false => word,
+        if runs.any(|run| run.len() >= OPAQUE_LENGTH) || secrets.occur_in(word.as_bytes()) {
+            "[redacted]"
+        } else {
+            word
         }
     });
     Error::Failed(secrets.sanitize(&words.collect::<Vec<_>>().join(" ")))

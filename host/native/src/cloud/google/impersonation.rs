@@ -53,9 +53,10 @@ pub(super) fn wrap(
         .or_else(|| variable("GOOGLE_IMPERSONATE_SERVICE_ACCOUNT"));
     let Some(account) = account else {
         return Ok(
-            match attributes.impersonate_service_account_delegates.is_empty() {
-                true => source,
-                false => Box::new(UnusedDelegates(source)),
+            if attributes.impersonate_service_account_delegates.is_empty() {
+                source
+            } else {
+                Box::new(UnusedDelegates(source))
             },
         );
     };
