@@ -146,7 +146,8 @@ pub(crate) fn parse(path: &Path, text: &str, name: &str) -> Result<Vec<(usize, C
     }
     // Report only the position, because serde's message could quote a password.
     let file: ConfigFile = serde_json::from_str(text).map_err(|error| {
-        let (line, column) = (error.line(), error.column());
+        let line = error.line();
+        let column = error.column();
         unreadable(path).with_cause(format!(
             "invalid JSON or unexpected value at line {line}, column {column}"
         ))

@@ -121,12 +121,13 @@ impl Repository {
         };
         let is_rejection = |error: &Error| matches!(error.status, Some(400..=499));
         match put(preferred) {
-            Err(first) if is_rejection(&first) => {
-                put(portable).map_err(|second| match is_rejection(&second) {
-                    true => first.merge(second),
-                    false => second,
-                })
-            }
+            Err(first) if is_rejection(&first) => put(portable).map_err(|second| {
+                if is_rejection(&second) {
+                    first.merge(second)
+                } else {
+                    second
+                }
+            }),
             result => result,
         }
     }

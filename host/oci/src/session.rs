@@ -181,7 +181,8 @@ impl Session {
 
     fn check_status(&self, response: Response, what: &str) -> Result<Response> {
         let status = response.status();
-        let (host, name) = (host_and_port(response.url()), self.reference.name());
+        let host = host_and_port(response.url());
+        let name = self.reference.name();
         let mut error = match status.as_u16() {
             200..=299 => return Ok(response),
             401 | 403 => Error::new(

@@ -26,7 +26,8 @@ pub(crate) fn verify(
     subject: Digest,
     policy: &Policy,
 ) -> Result<()> {
-    let (mut rejections, mut failure) = (Vec::new(), None);
+    let mut rejections = Vec::new();
+    let mut failure = None;
     // A signature may predate the registry's support for the referrers API, so search both the
     // fallback tag and the API. A failure in one matters only if the other has no valid signature.
     for list in [referrers::from_tag, referrers::from_api] {

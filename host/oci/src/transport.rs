@@ -75,7 +75,8 @@ impl Transport {
                 )
             })
         };
-        let (http, https) = (api("http")?, api("https")?);
+        let http = api("http")?;
+        let https = api("https")?;
         let client = keyhost_http::Client::builder()
             .into_reqwest()
             .map_err(|error| Error::new(ErrorKind::Registry, error))?
@@ -190,11 +191,14 @@ pub(crate) fn read_body(
     {
         return Err(too_large());
     }
-    let (started, mut body, mut chunk) = (Instant::now(), Vec::new(), vec![0; 64 << 10]);
+    let started = Instant::now();
+    let mut body = Vec::new();
+    let mut chunk = vec![0; 64 << 10];
     loop {
-        let read = match started.elapsed() < TRANSFER_TIMEOUT {
-            true => response.read(&mut chunk),
-            false => Err(io::ErrorKind::TimedOut.into()),
+        let read = if started.elapsed() < TRANSFER_TIMEOUT {
+            response.read(&mut chunk)
+        } else {
+            Err(io::ErrorKind::TimedOut.into())
         };
         match read {
             Ok(0) => return Ok(body),
@@ -239,9 +243,10 @@ pub(crate) fn bad_response(url: &Url, cause: &str) -> Error {
 
 fn connection_failed(url: &Url, error: reqwest::Error) -> Error {
     let cause = root_cause(&error.without_url());
-    let help = match cause.contains("certificate") {
-        true => "for a private certificate authority, set SSL_CERT_FILE to its PEM file",
-        false => "check the registry's address, and HTTPS_PROXY if you use a proxy",
+    let help = if cause.contains("certificate") {
+        "for a private certificate authority, set SSL_CERT_FILE to its PEM file"
+    } else {
+        "check the registry's address, and HTTPS_PROXY if you use a proxy"
     };
     Error::new(
         ErrorKind::Registry,

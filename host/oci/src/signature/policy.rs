@@ -130,9 +130,10 @@ fn parse_key(text: &str, name: &str) -> Result<(DerPublicKey, SigningScheme)> {
             Some((key, scheme))
         })
         .ok_or_else(|| {
-            let problem = match text.contains("PRIVATE KEY") {
-                true => "is a private key",
-                false => "is not a supported public key",
+            let problem = if text.contains("PRIVATE KEY") {
+                "is a private key"
+            } else {
+                "is not a supported public key"
             };
             Error::new(ErrorKind::InvalidInput, format!("{name} {problem}")).with_help(
                 "use the publisher's cosign.pub, which starts with -----BEGIN PUBLIC KEY-----",

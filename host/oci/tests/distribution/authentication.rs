@@ -170,7 +170,8 @@ fn an_identity_token_goes_only_to_the_token_service() {
 
 #[test]
 fn credentials_never_follow_a_redirect_to_another_host() {
-    let (registry, storage) = (protected("Basic", BASIC), Registry::empty());
+    let registry = protected("Basic", BASIC);
+    let storage = Registry::empty();
     let (login, _directory) = credentials(&registry, &[LOGIN]);
     let location = |path| format!("Location: http://{}/{path}", storage.host);
     registry.on("/blobs/sha256", response(307, &location("first"), ""));

@@ -10,7 +10,8 @@ use crate::registry::{CASES, COMPONENT, Registry, assert_fails, digest, response
 #[test]
 fn downloads_the_pushed_component_and_case_file_and_reports_progress() {
     let mut artifact = Registry::with_component().resolve();
-    let (progress, size) = (Cell::new((0, 0)), COMPONENT.len() as u64);
+    let progress = Cell::new((0, 0));
+    let size = COMPONENT.len() as u64;
     let bytes = artifact.component(size, |received, total| progress.set((received, total)));
     assert_eq!(bytes.expect("component"), COMPONENT.as_bytes());
     assert_eq!(progress.get(), (size, size));
@@ -134,7 +135,8 @@ fn rejects_bad_manifests_without_requesting_a_blob() {
 
 #[test]
 fn retries_a_short_rate_limit_and_reports_a_persistent_one() {
-    let (registry, anonymous) = (Registry::with_component(), Credentials::default());
+    let registry = Registry::with_component();
+    let anonymous = Credentials::default();
     let mut failures = vec![response(429, "Retry-After: 0", ""); 2];
     registry.intercept(move |request| failures.pop_if(|_| request.path.contains("/blobs/")));
     registry.download(&anonymous).expect("third attempt");

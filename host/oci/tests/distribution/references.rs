@@ -54,7 +54,8 @@ fn accepted_references_round_trip_and_are_safe_in_urls() {
     let pieces = [
         "a", "b0", "/c", ":1", &pin, "/", "..", "-", "?", "#", "%", "\n", "\"",
     ];
-    let (mut random, mut accepted) = (StdRng::seed_from_u64(1), 0);
+    let mut random = StdRng::seed_from_u64(1);
+    let mut accepted = 0;
     for _ in 0..3000 {
         let path = [(); 3]
             .map(|()| pieces[random.random_range(0..pieces.len())])

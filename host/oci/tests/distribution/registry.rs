@@ -164,7 +164,8 @@ impl State {
 
 fn read_request(stream: &TcpStream) -> io::Result<Request> {
     let mut reader = BufReader::new(stream);
-    let (mut request, mut length) = (Request::default(), 0);
+    let mut request = Request::default();
+    let mut length = 0;
     for line in reader.by_ref().lines() {
         match line?.split_once(' ') {
             Some((method, rest)) if request.method.is_empty() => {

@@ -84,7 +84,8 @@ fn bundle(key: &KeyPair, subject: Digest, predicate: &str) -> Value {
 fn classifies_bad_signatures_and_accepts_a_good_one_among_them() {
     use ErrorKind::{InvalidSignature, Unsigned, UnsupportedSignature, WrongSigner};
     let fixture = Fixture::new();
-    let (key, subject) = (&fixture.key, fixture.subject);
+    let key = &fixture.key;
+    let subject = fixture.subject;
     let good = bundle(key, subject, SIGNATURE);
     let foreign = bundle(&KeyPair::generate().expect("key"), subject, SIGNATURE);
     let mut false_hint = foreign.clone();
