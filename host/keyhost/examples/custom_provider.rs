@@ -12,7 +12,8 @@ struct EnvKey;
 
 impl KeyProvider for EnvKey {
     fn new_key(&self) -> Result<NewKey, ProviderError> {
-        let (key, metadata) = (self.stored_key("{}")?, "{}".to_owned());
+        let key = self.stored_key("{}")?;
+        let metadata = "{}".to_owned();
         Ok(NewKey { key, metadata })
     }
 

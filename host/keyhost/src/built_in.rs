@@ -20,7 +20,9 @@ impl Default for Registry {
             registry.0.insert(native.name.to_owned(), provider);
         }
         registry.register(external::NAME, external::attributes(), external::configure);
-        (registry.0).insert(team::NAME.to_owned(), ProviderType::team());
+        registry
+            .0
+            .insert(team::NAME.to_owned(), ProviderType::team());
         registry
     }
 }

@@ -255,9 +255,10 @@ impl Error {
             Self::Closed { attempts, .. } => {
                 let mut blamed = attempts.iter().map(|(_, error)| error.blame());
                 let first = blamed.next().unwrap_or(Blame::Other);
-                match blamed.all(|blame| blame == first) {
-                    true => first,
-                    false => Blame::Other,
+                if blamed.all(|blame| blame == first) {
+                    first
+                } else {
+                    Blame::Other
                 }
             }
             _ => Blame::Other,
@@ -409,7 +410,9 @@ pub(crate) fn plain_failure(error: impl std::error::Error) -> Error {
 }
 
 fn explain_attempts(attempts: &[(String, Error)], keys: &[String]) -> Message {
-    let causes = (attempts.iter()).map(|(method, error)| message!("{method}: ", then = error));
+    let causes = attempts
+        .iter()
+        .map(|(method, error)| message!("{method}: ", then = error));
     let message = message!("no configured method can decrypt the data", causes = causes);
     let lists_keys = attempts.iter().any(|(_, error)| {
         matches!(
@@ -420,8 +423,9 @@ fn explain_attempts(attempts: &[(String, Error)], keys: &[String]) -> Message {
             }
         )
     });
-    match lists_keys || keys.is_empty() {
-        true => message,
-        false => message.cause(&format!("stored metadata: {}", listed(keys))),
+    if lists_keys || keys.is_empty() {
+        message
+    } else {
+        message.cause(&format!("stored metadata: {}", listed(keys)))
     }
 }

@@ -108,7 +108,8 @@ fn a_callback_unlocks_an_identity() {
 
 #[test]
 fn a_cancelled_prompt_denies_access_and_is_not_repeated() {
-    let (fixture, embedder) = (Fixture::new(), Embedder::new(&[]));
+    let fixture = Fixture::new();
+    let embedder = Embedder::new(&[]);
     let providers = fixture.providers(&embedder);
     let new = providers.provide(&address(), &Purpose::Encrypt);
     let stored = providers.decryption_key(&address(), &new.expect("encrypt-only key").metadata);
@@ -136,7 +137,8 @@ fn unlocking_fails_after_three_wrong_passphrases() {
 
 #[test]
 fn a_callback_unlocks_a_recovery_identity() {
-    let (fixture, embedder) = (Fixture::new(), Embedder::new(&[PASSPHRASE]));
+    let fixture = Fixture::new();
+    let embedder = Embedder::new(&[PASSPHRASE]);
     let identity = RecoveryIdentity::from_file(fixture.directory.path().join("key.age"));
     identity.load_with(embedder.clone()).expect("unlocked");
     assert_eq!(embedder.prompts().len(), 1);

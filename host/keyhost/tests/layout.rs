@@ -130,7 +130,8 @@ fn relative_and_grouped_paths_are_resolved() {
 
 /// Checks the children of `parent` in the crate `host/NAME`. Every layer may use `shared`.
 fn check_layers(name: &str, parent: &str, layers: &[&str], shared: &[&str]) {
-    let (root, mut found) = (root(name), Vec::new());
+    let root = root(name);
+    let mut found = Vec::new();
     for (position, layer) in layers.iter().enumerate() {
         let allowed = [&layers[..=position], shared].concat();
         let mut modules = vec![Path::new(parent).join(layer)];
@@ -167,7 +168,8 @@ fn paths(text: &str, module: &Path) -> Vec<PathBuf> {
     let lines = text.lines().take_while(|line| *line != "mod tests {");
     let code = Vec::from_iter(lines.filter(|line| !line.trim_start().starts_with("//"))).join("\n");
     let is_separator = |it: char| !it.is_alphanumeric() && !"_:*".contains(it);
-    let (mut groups, mut found) = (Vec::<&str>::new(), Vec::new());
+    let mut groups = Vec::<&str>::new();
+    let mut found = Vec::new();
     for piece in code.split_inclusive(is_separator) {
         let word = piece.trim_end_matches(is_separator);
         let whole = groups.concat() + word;

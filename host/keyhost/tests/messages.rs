@@ -73,7 +73,9 @@ fn has_label(line: &str) -> bool {
     let continues_string = |rest: &str| !rest.starts_with('&') && !rest.ends_with(',');
     line.contains("\\nhelp:")
         || line.contains("\"help:")
-        || (line.strip_prefix("help: ")).is_some_and(|it| it.contains('"') || continues_string(it))
+        || line
+            .strip_prefix("help: ")
+            .is_some_and(|it| it.contains('"') || continues_string(it))
 }
 
 #[test]

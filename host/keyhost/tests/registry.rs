@@ -84,7 +84,8 @@ impl KeyProvider for Kms {
 }
 
 fn with_providers(test: impl FnOnce(&KeyProviders<'_>, &dyn Fn() -> Vec<&'static str>)) {
-    let (mut registry, calls) = (Registry::default(), Calls::default());
+    let mut registry = Registry::default();
+    let calls = Calls::default();
     let mut blocks = CHAINS.to_owned();
     for behaviour in BEHAVIOURS {
         blocks += &format!("key_provider \"{behaviour}\" \"it\" {{}}\n");
@@ -193,7 +194,8 @@ fn an_encrypt_only_key_is_reported_and_refused_as_a_session_key() {
 fn a_key_from_the_round_trip_check_is_not_cached_as_a_decryption_key() {
     let grants = "grants {\n secrets = true\n choose_keys = true\n}";
     let copier = component("copier", &guest("faulty/any_granted_program"), grants);
-    let (encryption_key, decryption_key) = ([1_u8; 16], [2_u8; 16]);
+    let encryption_key = [1_u8; 16];
+    let decryption_key = [2_u8; 16];
     let blocks = format!(
         r#"
         key_provider "copier" "it" {{

@@ -72,7 +72,8 @@ mod tests {
 
     #[test]
     fn concurrent_requests_share_one_value() {
-        let (cache, start) = (Cache::default(), Barrier::new(4));
+        let cache = Cache::default();
+        let start = Barrier::new(4);
         let values = threads::map(&[1, 2, 3, 4], 4, |value| {
             start.wait();
             get(&cache, 0, Ok(*value))

@@ -74,9 +74,10 @@ impl<'a> Credentials<'a> {
     /// decrypts the store's key, or creates it if there is none and the helper has no tokens.
     pub fn check(&self) -> Result<()> {
         self.services.load(self.address)?;
-        match self.services.config().has_target(&TargetName::Storage) {
-            true => self.services.sealed_for_reading(&self.bucket).map(drop),
-            false => Ok(()),
+        if self.services.config().has_target(&TargetName::Storage) {
+            self.services.sealed_for_reading(&self.bucket).map(drop)
+        } else {
+            Ok(())
         }
     }
 

@@ -89,7 +89,9 @@ pub(crate) fn decide(
             let ciphers = theirs
                 .own()
                 .filter(|it| matches!(it.method, Method::AesGcm { .. }));
-            (decision.readers).extend(ciphers.map(|it| Key::Relative(position, it.clone())));
+            decision
+                .readers
+                .extend(ciphers.map(|it| Key::Relative(position, it.clone())));
         }
     }
     match (migration, name) {
@@ -109,7 +111,8 @@ fn configured(
     name: &TargetName,
     needs_key: bool,
 ) -> Result<Decision, ConfigError> {
-    let (config, is_remote) = (providers.config, matches!(name, TargetName::Remote(_)));
+    let config = providers.config;
+    let is_remote = matches!(name, TargetName::Remote(_));
     let has_block = config.has_target(name);
     let target = match has_block {
         true => Some(config.target(name)?),
@@ -120,7 +123,9 @@ fn configured(
     };
     let enforced = target.as_ref().is_some_and(|it| it.enforced);
     let methods = target.map(|it| it.methods).unwrap_or_default();
-    let team = (methods.first()).and_then(|it| providers.blocks.team_of_method(it));
+    let team = methods
+        .first()
+        .and_then(|it| providers.blocks.team_of_method(it));
     // Without a block, OpenTofu reads unencrypted remote states. Only a team key changes that.
     let is_plaintext_implied = methods.is_empty() || is_remote && !has_block && team.is_none();
     let implied = is_plaintext_implied.then_some(Key::Other(OtherMethod::Unencrypted));

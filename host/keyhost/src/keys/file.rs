@@ -153,7 +153,8 @@ impl LockedFile {
     fn swap(&self, content: Content<'_>, access: Access) -> io::Result<(File, Vec<Warning>)> {
         let keep_access = |new: &File| {
             let created = new.metadata()?;
-            let (uid, gid) = (self.metadata.uid(), self.metadata.gid());
+            let uid = self.metadata.uid();
+            let gid = self.metadata.gid();
             if (created.uid(), created.gid()) != (uid, gid) {
                 fchown(new, Some(uid), Some(gid)).map_err(|error| {
                     io::Error::other(format!(
@@ -290,7 +291,8 @@ mod tests {
     #[test]
     fn removing_another_hard_link_is_not_a_change() {
         let directory = tempfile::tempdir().expect("directory");
-        let (path, other) = (directory.path().join("a"), directory.path().join("b"));
+        let path = directory.path().join("a");
+        let other = directory.path().join("b");
         fs::write(&path, "old").expect("write");
         fs::hard_link(&path, &other).expect("link");
         let original = LockedFile::open(&path).expect("open");
@@ -305,7 +307,8 @@ mod tests {
     #[test]
     fn replacing_a_symbolic_link_replaces_its_target() {
         let directory = tempfile::tempdir().expect("directory");
-        let (path, link) = (directory.path().join("a"), directory.path().join("link"));
+        let path = directory.path().join("a");
+        let link = directory.path().join("link");
         fs::write(&path, "old").expect("write");
         symlink("a", &link).expect("link");
         let original = LockedFile::open(&link).expect("open");

@@ -11,7 +11,8 @@ use keyhost_secrets::shown_text;
 /// The concatenated versions of a file on the usual remotes' default branches, as last fetched.
 /// Every plan waits for this, so it starts only one process.
 pub(super) fn on_default_branches(file: &Path) -> Option<String> {
-    let (directory, name) = (file.parent()?, file.file_name()?.to_str()?);
+    let directory = file.parent()?;
+    let name = file.file_name()?.to_str()?;
     if !is_in_worktree(directory) {
         return None;
     }
@@ -48,10 +49,11 @@ pub(crate) fn output(
         .output()
         .map_err(|error| message!("cannot run git: {error}"))?;
     let error = String::from_utf8_lossy(&output.stderr);
-    match output.status.success() {
-        true => Ok(output.stdout),
-        false => Err(Message::new(shown_text::sanitize(
+    if output.status.success() {
+        Ok(output.stdout)
+    } else {
+        Err(Message::new(shown_text::sanitize(
             error.lines().next().unwrap_or("git failed"),
-        ))),
+        )))
     }
 }

@@ -322,7 +322,10 @@ impl<'a> KeyProviders<'a> {
         let mut all = self.config.addresses(address.plugin());
         all.any(|other| self.blocks.is_team(other))
             && self.blocks.team_behind(address).is_none()
-            && (self.config.providers_in_use()).is_ok_and(|used| !used.contains(address))
+            && self
+                .config
+                .providers_in_use()
+                .is_ok_and(|used| !used.contains(address))
     }
 
     /// Shares the unlocked team keys and the record of PBKDF2 salts with `other`. The two
@@ -479,7 +482,8 @@ impl<'a> KeyProviders<'a> {
         strength: Strength,
     ) -> Result<Evaluation> {
         passphrase::warn_about_stray_bytes(self, chain);
-        let (request, fingerprints) = (Request::Stored(stored), chain.fingerprints(stored));
+        let request = Request::Stored(stored);
+        let fingerprints = chain.fingerprints(stored);
         chain.evaluate(request, strength, |node, inputs, graph| {
             let provide = || node.provider.provide(request, inputs, graph);
             self.keys.response(node, &fingerprints, provide)

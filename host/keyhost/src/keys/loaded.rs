@@ -98,7 +98,8 @@ impl<'a> Components<'a> {
             grants,
             ..request(configured)
         };
-        let (name, log) = (&configured.name, Arc::clone(&self.log));
+        let name = &configured.name;
+        let log = Arc::clone(&self.log);
         let component = Component::load(self.engine()?, &self.cache, name, &request, log);
         let component = component.map_err(|cause| Error::Refused {
             place: self.config.place(configured),

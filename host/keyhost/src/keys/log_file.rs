@@ -40,7 +40,8 @@ fn write(path: &Path, text: &str) -> io::Result<()> {
     if file.metadata()?.len() + line.len() as u64 > MAXIMUM_SIZE {
         // Rename the log only if it is still the file that was opened, because another process may
         // have rotated it in the meantime.
-        let (full, current) = (file.metadata()?, fs::symlink_metadata(path)?);
+        let full = file.metadata()?;
+        let current = fs::symlink_metadata(path)?;
         if (full.dev(), full.ino()) == (current.dev(), current.ino()) {
             let mut old = path.as_os_str().to_owned();
             old.push(".old");

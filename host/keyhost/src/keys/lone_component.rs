@@ -153,7 +153,8 @@ impl<'a> LoneComponent<'a> {
     ) -> Result<(String, Lease), CallError> {
         let configured = self.configured(settings)?;
         let response = self.component.open(&configured.given(), now)?;
-        let (mut opened, made) = (response.answer, response.made);
+        let mut opened = response.answer;
+        let made = response.made;
         let lease = opened.lease.clone();
         opened.lease.private = own_state(&lease.private).to_owned();
         let concealed = made

@@ -137,7 +137,8 @@ fn open_aes_gcm(
     key: impl FnOnce() -> Result<(Secret, String)>,
 ) -> Result<Secret> {
     // Check the length first, to avoid a needless key derivation.
-    let (length, minimum) = (data.len(), aead::OVERHEAD);
+    let length = data.len();
+    let minimum = aead::OVERHEAD;
     if length < minimum {
         return Err(Error::Method(
             message!(

@@ -62,7 +62,8 @@ impl Readers {
     pub fn of(metadata: &StoredMetadata) -> Self {
         let mut readers = Self {
             generation: GenerationRef::of(metadata),
-            team_providers: (metadata.get(RECOVERY_KEY))
+            team_providers: metadata
+                .get(RECOVERY_KEY)
                 .map_or(Vec::new(), |it| Trace::of_entry(it)),
             ..Self::default()
         };
@@ -88,20 +89,25 @@ impl Readers {
 
     /// Adds the recipients of the provider whose metadata has the name `provider`.
     fn extend(&mut self, provider: &str, recipients: impl IntoIterator<Item = Recipient>) {
-        (self.providers).resize(self.recipients.len(), RECOVERY_KEY.to_owned());
+        self.providers
+            .resize(self.recipients.len(), RECOVERY_KEY.to_owned());
         self.recipients.extend(recipients);
-        (self.providers).resize(self.recipients.len(), provider.to_owned());
+        self.providers
+            .resize(self.recipients.len(), provider.to_owned());
     }
 
     /// Each recipient with the metadata key of its provider.
     fn by_provider(&self) -> impl Iterator<Item = (&str, &Recipient)> {
         let providers = self.providers.iter().map(String::as_str);
-        (providers.chain(iter::repeat(RECOVERY_KEY))).zip(&self.recipients)
+        providers
+            .chain(iter::repeat(RECOVERY_KEY))
+            .zip(&self.recipients)
     }
 
     /// Separates the readers that a team key file lists from the recipients of `age` providers.
     pub(crate) fn split_team(&self) -> (Self, Self) {
-        let (mut team, mut others) = (Self::default(), Self::default());
+        let mut team = Self::default();
+        let mut others = Self::default();
         team.recovery.clone_from(&self.recovery);
         for (provider, recipient) in self.by_provider() {
             let part = if provider == RECOVERY_KEY {
@@ -153,7 +159,9 @@ impl Readers {
         };
         for (provider, one) in self.by_provider() {
             let counterpart = renamed.get(&provider).map_or(provider, |it| it);
-            if !(other.by_provider()).any(|(name, it)| name == counterpart && one.has_same_key(it))
+            if !other
+                .by_provider()
+                .any(|(name, it)| name == counterpart && one.has_same_key(it))
             {
                 missing.extend(provider, [one.clone()]);
             }
@@ -172,9 +180,10 @@ impl Readers {
     /// Describes each reader, such as `member bob (ssh-ed25519 SHA256:…)`.
     pub fn labels(&self) -> Vec<String> {
         let recipients = self.by_provider().map(|(provider, one)| {
-            match self.names_providers && provider != RECOVERY_KEY {
-                true => format!("recipient {one} of {}", sanitize(provider)),
-                false => format!("{} {one}", role(provider)),
+            if self.names_providers && provider != RECOVERY_KEY {
+                format!("recipient {one} of {}", sanitize(provider))
+            } else {
+                format!("{} {one}", role(provider))
             }
         });
         let recovery = self
@@ -191,7 +200,8 @@ impl Readers {
         if let (Some(old), Some(current)) = (self.generation, new.generation) {
             return old != current || self.split_team().1.differs_from(&new.split_team().1);
         }
-        let (removed, added) = (self.without(new), new.without(self));
+        let removed = self.without(new);
+        let added = new.without(self);
         let may_be_same = removed.recipients.len() == added.recipients.len()
             && removed
                 .recipients

@@ -91,7 +91,8 @@ impl<'a> Services<'a> {
         loaded: &Loaded,
         decoded: Decoded,
     ) -> Result<Configured> {
-        let (component, descriptor) = (&loaded.component, &loaded.descriptor);
+        let component = &loaded.component;
+        let descriptor = &loaded.descriptor;
         let reader = InputReader {
             config: self.config(),
             address,
@@ -102,9 +103,10 @@ impl<'a> Services<'a> {
         let mut graph = DerivationGraph::default();
         let keys = reader.read(&decoded, &mut graph, |provider, graph| {
             // The values of a component with storage belong to this store anyway.
-            let key = match component.grants().storage {
-                true => self.stable_key(provider)?.0,
-                false => self.key(provider)?,
+            let key = if component.grants().storage {
+                self.stable_key(provider)?.0
+            } else {
+                self.key(provider)?
             };
             Ok(graph.add_key(key, provider.to_string()))
         })?;
@@ -140,7 +142,8 @@ fn stable_key(
     storage: &SealedStorage,
     address: &Address,
 ) -> Result<(Secret, bool)> {
-    let (bucket, name) = (storage.bucket(BUCKET), address.to_string());
+    let bucket = storage.bucket(BUCKET);
+    let name = address.to_string();
     let mut record = bucket.get(&name)?;
     if record.is_none() {
         let output = providers.confirmed(address, |address| providers.new_key(address))?;

@@ -177,7 +177,9 @@ impl<'a> StateEncryption<'a> {
             // The store's key also protects new data, so `lasting_key` refuses to decrypt it with a
             // key that an attacker could know.
             TargetName::Storage => self.providers.lasting_key(address, &metadata),
-            TargetName::Plan => (self.providers.check_plan(address, &metadata))
+            TargetName::Plan => self
+                .providers
+                .check_plan(address, &metadata)
                 .and_then(|()| self.providers.decryption_key(address, &metadata)),
             _ => self.providers.decryption_key(address, &metadata),
         };
@@ -231,9 +233,10 @@ impl<'a> StateEncryption<'a> {
         let is_storage_key = plaintext
             .expose()
             .starts_with(STORAGE_KEY_PREFIX.as_bytes());
-        match is_storage_key && self.target.name != TargetName::Storage {
-            true => Err(EnvelopeError::Content(kind).into()),
-            false => Ok(()),
+        if is_storage_key && self.target.name != TargetName::Storage {
+            Err(EnvelopeError::Content(kind).into())
+        } else {
+            Ok(())
         }
     }
 

@@ -145,7 +145,8 @@ impl Team {
     /// Warns once if a remote's default branch has a removal that this file lacks. That version is
     /// not authenticated, so it must not cause a refusal.
     fn check_branch(&self, providers: &KeyProviders<'_>) -> Option<()> {
-        let (path, own) = (self.block.path.canonicalize().ok()?, &self.file.contents);
+        let path = self.block.path.canonicalize().ok()?;
+        let own = &self.file.contents;
         let version = (path.clone(), own.current().reference.id);
         let writers =
             [TargetName::State, TargetName::Plan].map(|name| providers.blocks.team_of(&name));
@@ -162,7 +163,8 @@ impl Team {
         let names = versions.find_map(|rest| {
             let text = format!("{HEADER}{rest}");
             let theirs = KeyFile::parse(text.as_bytes(), "").ok()?.contents;
-            let (mut missing, done) = (theirs.removals_since(own), own.removals_since(&theirs));
+            let mut missing = theirs.removals_since(own);
+            let done = own.removals_since(&theirs);
             missing.retain(|(_, removal)| done.iter().all(|(_, other)| other.id != removal.id));
             let names = BTreeSet::from_iter(missing.iter().map(|(_, removal)| &*removal.name));
             let names = shown_text::sanitize(&Vec::from_iter(names).join(", "));
@@ -261,10 +263,8 @@ impl TeamBlock {
         file: &KeyFile,
         max_effort: Effort,
     ) -> Result<(Secret, Secrets)> {
-        let (id, attempts) = (
-            file.contents.current().reference.id,
-            &providers.teams.attempts,
-        );
+        let id = file.contents.current().reference.id;
+        let attempts = &providers.teams.attempts;
         let attempt = (id, self.address.clone());
         if let Some(error) = lock(attempts).failed.get(&attempt) {
             return Err(error.clone().into());
@@ -286,7 +286,10 @@ impl TeamBlock {
     /// member, so its own environment could not read what it writes.
     fn require_own_access(&self, providers: &KeyProviders<'_>, file: &KeyFile) -> Result<()> {
         let is_declared = |key: &ProviderKey| {
-            (providers.config.addresses(key.address.plugin())).any(|it| *it == key.address)
+            providers
+                .config
+                .addresses(key.address.plugin())
+                .any(|it| *it == key.address)
         };
         let id = file.contents.current().reference.id;
         let _one_prompt = lock(&providers.teams.unlocked.secrets);
@@ -306,7 +309,8 @@ impl TeamBlock {
         members: &[&Member],
         max_effort: Effort,
     ) -> std::result::Result<Secret, TeamError> {
-        let (files, prompter) = (age_files(members), providers.user.prompter());
+        let files = age_files(members);
+        let prompter = providers.user.prompter();
         let mut causes = Vec::new();
         let efforts = [Effort::Silent, Effort::Prompt, Effort::Any].into_iter();
         for effort in efforts.filter(|effort| *effort <= max_effort) {
@@ -396,14 +400,17 @@ fn private_keys(block: &TeamBlock) -> PrivateKeys {
 }
 
 fn age_files<'a>(members: &[&'a Member]) -> Vec<&'a [u8]> {
-    let keys = (members.iter()).filter(|member| matches!(member.holder, Holder::Key(_)));
+    let keys = members
+        .iter()
+        .filter(|member| matches!(member.holder, Holder::Key(_)));
     keys.map(|member| &member.secret[..]).collect()
 }
 
 fn with_address(key: &ProviderKey, cause: Message) -> Message {
-    match cause.summary().starts_with(&key.address.to_string()) {
-        true => cause,
-        false => message!("{}: ", key.address, then = cause),
+    if cause.summary().starts_with(&key.address.to_string()) {
+        cause
+    } else {
+        message!("{}: ", key.address, then = cause)
     }
 }
 

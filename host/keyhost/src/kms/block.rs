@@ -54,9 +54,10 @@ impl BlockAttributes {
         values: &Map<String, Value>,
     ) -> Result<Protocol, Error> {
         let protocol = component.configure(values);
-        match component.is_described_by_block() {
-            true => http_kms::check_key_name(protocol.map_err(http_kms::for_operator)?, self),
-            false => protocol,
+        if component.is_described_by_block() {
+            http_kms::check_key_name(protocol.map_err(http_kms::for_operator)?, self)
+        } else {
+            protocol
         }
     }
 

@@ -128,7 +128,10 @@ impl KmsComponent {
             ..Given::default()
         };
         let interface = interface::of(&self.component);
-        let service = (self.component.check(&given).map_err(Error::from))
+        let service = self
+            .component
+            .check(&given)
+            .map_err(Error::from)
             .and_then(|_| interface.service(&self.component, &given, self.authentication()))
             .map_err(|error| self.mention_withheld(error))?;
         let scheme = self.scheme(&service.authentication)?;

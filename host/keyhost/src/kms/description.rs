@@ -107,7 +107,8 @@ fn check_fields(
     endpoints: &Endpoints,
     key_fields: &[&str],
 ) -> Result<(), Error> {
-    let (wrap, query) = (service.wrap_values(), endpoints.query());
+    let wrap = service.wrap_values();
+    let query = endpoints.query();
     fields::check_size(wrap.iter().map(|(_, value)| value))?;
     fields::check_size(service.fixed_unwrap_fields.iter().map(|(_, value)| value))?;
     let wrap: Vec<_> = wrap.iter().chain(&query).map(|(name, _)| name).collect();
@@ -162,9 +163,10 @@ fn expected_pairs(
 pub(super) fn either(items: impl IntoIterator<Item = String>) -> String {
     let mut items: Vec<_> = items.into_iter().collect();
     let last = items.pop().unwrap_or_default();
-    match items.is_empty() {
-        true => last,
-        false => format!("{} or {last}", items.join(", ")),
+    if items.is_empty() {
+        last
+    } else {
+        format!("{} or {last}", items.join(", "))
     }
 }
 

@@ -77,10 +77,8 @@ impl BlockGrants {
     /// belong to another workspace. Such a grant is left out, unless it is `unwrap_only` and
     /// names this block.
     pub(super) fn earlier(&self, protocol: &Protocol) -> impl Iterator<Item = &Service> {
-        let (keys, is_variable) = (
-            keys_in_body(&protocol.service),
-            self.attributes.has_variable_key(protocol),
-        );
+        let keys = keys_in_body(&protocol.service);
+        let is_variable = self.attributes.has_variable_key(protocol);
         self.own.iter().filter(move |grant| {
             let is_explicit = grant.unwrap_only && grant.block.is_some();
             !is_variable || is_explicit || keys_in_body(grant) == keys
@@ -114,11 +112,11 @@ fn usable<'a>(grants: &'a [Service], required: &Service) -> Vec<&'a Service> {
         .clone()
         .filter(|grant| grant.block_attributes == required.block_attributes)
         .collect();
-    match exact.is_empty() {
-        true => own
-            .filter(|grant| grant.block_attributes.is_none())
-            .collect(),
-        false => exact,
+    if exact.is_empty() {
+        own.filter(|grant| grant.block_attributes.is_none())
+            .collect()
+    } else {
+        exact
     }
 }
 
@@ -134,7 +132,8 @@ pub(super) fn is_unbound(grant: &Service) -> bool {
 /// this one's requests. If it has wrap fields, it stays as `unwrap_only`, since stored metadata may
 /// still have its values.
 pub(super) fn bind(grants: &[Service], used: &[Service]) -> (Vec<Service>, Vec<Service>) {
-    let (mut bound, mut withdrawn) = (Vec::new(), Vec::new());
+    let mut bound = Vec::new();
+    let mut withdrawn = Vec::new();
     for grant in grants {
         let is_user =
             |used: &&Service| is_same(grant, used) && usable(grants, used).contains(&grant);

@@ -17,9 +17,12 @@ pub(super) fn check_key_name(
     protocol: Protocol,
     block: &BlockAttributes,
 ) -> Result<Protocol, Error> {
-    let (url, keys) = (&protocol.endpoints.wrap, keys_in_body(&protocol.service));
+    let url = &protocol.endpoints.wrap;
+    let keys = keys_in_body(&protocol.service);
     let in_url = url.path().ends_with('/')
-        || (url.query_pairs()).any(|(name, value)| selects_key(&name) && value.is_empty());
+        || url
+            .query_pairs()
+            .any(|(name, value)| selects_key(&name) && value.is_empty());
     let in_body = |name: &str| {
         let fields = protocol
             .given
@@ -27,7 +30,10 @@ pub(super) fn check_key_name(
             .get(name)
             .and_then(Value::as_object);
         keys.iter().all(|key| key == "")
-            && (fields.into_iter().flatten()).any(|(name, value)| selects_key(name) && value == "")
+            && fields
+                .into_iter()
+                .flatten()
+                .any(|(name, value)| selects_key(name) && value == "")
     };
     let mut names = ["wrap_url", "fields", "wrap_fields"].into_iter();
     let Some(name) = names

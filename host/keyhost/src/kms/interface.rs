@@ -32,9 +32,10 @@ pub struct StoredParts {
 }
 
 pub(super) fn of(component: &Component) -> &'static dyn Interface {
-    match component.contents().interface.is_kms_v2() {
-        true => &Current,
-        false => &First,
+    if component.contents().interface.is_kms_v2() {
+        &Current
+    } else {
+        &First
     }
 }
 

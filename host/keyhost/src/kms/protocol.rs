@@ -163,7 +163,8 @@ impl Protocol {
     /// the compliance suite requires this, so that installed components keep working.
     #[doc(hidden)]
     pub fn check_key_is_named(&self, stored: &str) -> Result<(), Error> {
-        let (attributes, fields) = (&self.given.attributes, self.stored_parts(stored)?.0.fields);
+        let attributes = &self.given.attributes;
+        let fields = self.stored_parts(stored)?.0.fields;
         fixed::check_key_is_named(&self.service, &self.endpoints, attributes, fields)
     }
 

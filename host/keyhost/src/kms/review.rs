@@ -60,24 +60,25 @@ impl Review {
         key_fields: &[String],
     ) -> crate::Result<Self> {
         let is_upgrade = configured.sha256 != Some(component.contents().digest);
-        let (mut text, mut blocks) = (String::new(), Vec::new());
+        let mut text = String::new();
+        let mut blocks = Vec::new();
         for address in block::addresses(config, &configured.name) {
             let component = KmsComponent::new(component, declared)
                 .map_err(|error| block_error(address, error))?;
             let protocol = block::configure(config, address, &component)?;
             check_login(config, address, &component)?;
-            match component.needs_grant(&protocol) {
-                false => {
-                    text += &format!("{address} sends data keys to {}\n", protocol.destination())
-                }
-                true => blocks.push((address, component, protocol)),
+            if component.needs_grant(&protocol) {
+                blocks.push((address, component, protocol))
+            } else {
+                text += &format!("{address} sends data keys to {}\n", protocol.destination())
             }
         }
         let required = blocks
             .iter()
             .map(|(address, _, protocol)| BlockAttributes::of(config, address).grant(protocol));
         let required: Vec<_> = required.collect();
-        let (mut all, mut withdrawn) = (configured.kms_grants.clone(), Vec::new());
+        let mut all = configured.kms_grants.clone();
+        let mut withdrawn = Vec::new();
         if let Some((_, component, _)) = blocks.first() {
             all = component.without_withheld(&all);
             if grants::changed(&configured.kms_grants, &all).is_some() {
@@ -103,12 +104,11 @@ impl Review {
             }
         }
         for ((address, component, mut protocol), grant) in blocks.into_iter().zip(&required) {
-            let status = match grants::is_granted(&approved, grant) {
-                true => "already granted",
-                false => {
-                    require_confirmation(address, &protocol, key_fields)?;
-                    "new grant"
-                }
+            let status = if grants::is_granted(&approved, grant) {
+                "already granted"
+            } else {
+                require_confirmation(address, &protocol, key_fields)?;
+                "new grant"
             };
             BlockGrants::new(config, address, &component, &all)
                 .approve_earlier_values(&mut protocol);

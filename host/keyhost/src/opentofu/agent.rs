@@ -85,7 +85,8 @@ impl Agent {
     /// [`Error::Config`](crate::Error::Config) if the configuration is invalid.
     pub fn new(options: Options) -> Result<Self> {
         let lookup = Lookup::new(Environment::current(), Some(&options.path), options.lookup);
-        let (inputs, context) = (options.inputs.clone(), options.context.clone());
+        let inputs = options.inputs.clone();
+        let context = options.context.clone();
         let loader = Loader::new(&lookup, &options.path, inputs, context)?;
         let resolver = Resolver::new(lookup, loader);
         let root = Arc::new(new_session(
@@ -265,7 +266,8 @@ impl Agent {
         for secret in given_secrets(session.providers(), address)? {
             let check = || {
                 let source = |loaded: &Loaded| loaded.config.variable_source(&secret.variable);
-                let (own, all) = (source(session.loaded()), self.resolver.all());
+                let own = source(session.loaded());
+                let all = self.resolver.all();
                 let other = all
                     .iter()
                     .find(|it| source(it).is_some() && source(it) != own)?;
@@ -358,9 +360,10 @@ impl Agent {
 
     /// The variables whose `TF_VAR_…` value is set, but hidden from the command.
     pub(crate) fn hidden_variables(&self) -> Vec<String> {
-        match self.options.shares_environment {
-            true => Vec::new(),
-            false => secret_variables(self),
+        if self.options.shares_environment {
+            Vec::new()
+        } else {
+            secret_variables(self)
         }
     }
 

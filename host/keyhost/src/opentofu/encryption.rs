@@ -140,15 +140,20 @@ impl Encryption {
             // Load all configurations now, to capture their contents before the command can change
             // them, and to learn which variables are secret.
             agent.resolver.all();
-            let (lookup, top) = (&agent.resolver.lookup, directory_of(&unit.loaded.path));
-            match lookup.is_enabled {
-                true => (lookup.tree().listings.iter())
-                    .filter(|listing| listing.path.starts_with(&top))
-                    .for_each(|listing| survey.add(listing)),
-                false => (Tree::read(&canonical(&invocation.directory))
+            let lookup = &agent.resolver.lookup;
+            let top = directory_of(&unit.loaded.path);
+            if lookup.is_enabled {
+                lookup
+                    .tree()
                     .listings
-                    .iter())
-                .for_each(|listing| survey.add(listing)),
+                    .iter()
+                    .filter(|listing| listing.path.starts_with(&top))
+                    .for_each(|listing| survey.add(listing))
+            } else {
+                Tree::read(&canonical(&invocation.directory))
+                    .listings
+                    .iter()
+                    .for_each(|listing| survey.add(listing))
             }
         }
         self.write(agent, &unit, invocation, &survey)
@@ -163,7 +168,8 @@ impl Encryption {
     /// If the HCL cannot be formatted.
     #[doc(hidden)]
     pub fn probe(&self, agent: &Agent) -> Result<Option<Zeroizing<String>>> {
-        let (resolver, lookup) = (&agent.resolver, &agent.resolver.lookup);
+        let resolver = &agent.resolver;
+        let lookup = &agent.resolver.lookup;
         let is_needed = resolver.all().iter().any(|loaded| loaded.has_targets())
             || lookup.is_enabled && !lookup.tree().is_complete;
         if !is_needed {
@@ -310,5 +316,7 @@ pub fn refusal(reason: &str) -> Result<String> {
 pub fn is_unencrypted(config: &Config, name: &TargetName) -> bool {
     let providers = KeyProviders::new(config, Cache::none(), Arc::new(NoLog));
     (config.has_target(&TargetName::State) || config.has_target(&TargetName::Plan))
-        && (providers.decide(name)).is_ok_and(|decision| decision.writer().is_plaintext())
+        && providers
+            .decide(name)
+            .is_ok_and(|decision| decision.writer().is_plaintext())
 }

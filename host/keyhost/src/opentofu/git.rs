@@ -16,7 +16,8 @@ use crate::keys::git::output;
 /// `None` if the file has no conflict.
 pub(super) fn staged(file: &Path, stage: u8) -> Result<Option<Vec<u8>>, Message> {
     let file = &canonical(file);
-    let (directory, name) = (directory_of(file), file.file_name().unwrap_or_default());
+    let directory = directory_of(file);
+    let name = file.file_name().unwrap_or_default();
     let list = ["--literal-pathspecs", "ls-files", "--unmerged", "--"].map(OsStr::new);
     if !is_in_repository(file) || output(&directory, &[&list[..], &[name]].concat())?.is_empty() {
         return Ok(None);

@@ -110,7 +110,10 @@ impl Location {
     #[doc(hidden)]
     pub fn describe_among(&self, others: &[&Self]) -> String {
         let others = Vec::from_iter(others.iter().map(|it| &it.inner.site.backend));
-        (self.inner.site.backend).describe_among(&others, &self.launch.environment)
+        self.inner
+            .site
+            .backend
+            .describe_among(&others, &self.launch.environment)
     }
 
     /// A warning for the user that the module may have states in other locations too.
@@ -202,7 +205,8 @@ impl<'a> Inventory<'a> {
     /// index in [`Inventory::servers`].
     fn server(&mut self, directory: &Path) -> Result<usize> {
         let options = (self.options)(directory, self.inputs.clone())?;
-        let (config, mut servers) = (identity(&options.path), self.servers.iter());
+        let config = identity(&options.path);
+        let mut servers = self.servers.iter();
         if let Some(position) = servers.position(|it| it.agent().root().identity() == config) {
             return Ok(position);
         }
@@ -224,10 +228,8 @@ impl<'a> Inventory<'a> {
     }
 
     pub(super) fn resolve(&self, location: &Location) -> Result<Unit> {
-        let (resolver, site) = (
-            &self.servers[location.server].agent().resolver,
-            &location.inner.site,
-        );
+        let resolver = &self.servers[location.server].agent().resolver;
+        let site = &location.inner.site;
         resolver.resolve_site(&resolver.lookup, site.clone(), workspace::DEFAULT)
     }
 
@@ -242,7 +244,8 @@ impl<'a> Inventory<'a> {
                     (server, agent.resolve(&agent.caller(&entry.directory))?)
                 }
             };
-            let (agent, config) = (self.servers[server].agent(), &unit.loaded.config);
+            let agent = self.servers[server].agent();
+            let config = &unit.loaded.config;
             let is_fixed = matches!(entry.verdict, Verdict::Covered(_))
                 // A gap is about another location, which may have any of the module's keys.
                 && entry.gaps.is_empty()

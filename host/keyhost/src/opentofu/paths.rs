@@ -9,9 +9,10 @@ pub(crate) use keyhost_config::paths::{absolute, canonical, identity, target};
 
 /// The absolute directory against which a configuration's relative paths are resolved.
 pub(crate) fn directory_of(config: &Path) -> PathBuf {
-    match config.is_dir() {
-        true => canonical(config),
-        false => canonical(config.parent().unwrap_or(Path::new(""))),
+    if config.is_dir() {
+        canonical(config)
+    } else {
+        canonical(config.parent().unwrap_or(Path::new("")))
     }
 }
 

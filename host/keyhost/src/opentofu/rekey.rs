@@ -135,14 +135,17 @@ impl Module<'_> {
         let Some(copy) = LocalCopy::new(self, workspace, state, lock_timeout)? else {
             return Ok(None);
         };
-        let (goal, module) = (goal?, &copy.module);
+        let goal = goal?;
+        let module = &copy.module;
         let Some(snapshot) = take_snapshot(module, workspace, lock_timeout)? else {
             return Ok(None);
         };
         module.require_encryption(workspace, &goal)?;
         self.compare_keys(workspace, &goal, &snapshot)?;
         module.write(workspace, &goal, &snapshot, lock_timeout)?;
-        (module.read_back(workspace, &goal, lock_timeout)).map_err(RekeyError::unreadable_copy)?;
+        module
+            .read_back(workspace, &goal, lock_timeout)
+            .map_err(RekeyError::unreadable_copy)?;
         copy.check_in_source(&self.verifying(&goal))?;
         copy.commit(matches!(goal, Goal::Other(OtherMethod::Unencrypted)))?;
         self.result(workspace, &goal, Before::of(&snapshot))
@@ -158,7 +161,8 @@ impl Module<'_> {
         let Some(mut snapshot) = take_snapshot(self, workspace, lock_timeout)? else {
             return Ok(None);
         };
-        let (goal, before) = (goal?, Before::of(&snapshot));
+        let goal = goal?;
+        let before = Before::of(&snapshot);
         self.require_encryption(workspace, &goal)?;
         self.compare_keys(workspace, &goal, &snapshot)?;
         let mut attempts = 1;
@@ -212,7 +216,8 @@ impl Module<'_> {
         let goal = self.goal(workspace)?;
         let changes_key = self.compare_keys(workspace, &goal, &snapshot)?;
         warn_about_inputs(self, self.session(workspace)?.providers(), changes_key);
-        (self.result(workspace, &goal, Before::of(&snapshot))).map(Some)
+        self.result(workspace, &goal, Before::of(&snapshot))
+            .map(Some)
     }
 
     /// Whether the state gets a first or another key from keyhost. Warns if one value of a variable
@@ -223,9 +228,12 @@ impl Module<'_> {
             _ => matches!(goal, Goal::Key(_)),
         };
         let session = self.session(workspace)?;
-        let (agent, providers) = (self.runner.agent(), session.providers());
-        let (site, listed) = (&self.location.site, &self.location.workspaces);
-        let (config, address) = (session.config(), writer(providers, &TargetName::State));
+        let agent = self.runner.agent();
+        let providers = session.providers();
+        let site = &self.location.site;
+        let listed = &self.location.workspaces;
+        let config = session.config();
+        let address = writer(providers, &TargetName::State);
         for name in shared_variables(providers, &site.working, address.as_slice()) {
             let own = VariableUse {
                 name: name.to_owned(),
@@ -271,7 +279,10 @@ impl Module<'_> {
         };
         let session = self.session(workspace)?;
         let providers = session.providers();
-        let team = (providers.decide(&TargetName::State)?.team).filter(|_| migrated_to.is_none());
+        let team = providers
+            .decide(&TargetName::State)?
+            .team
+            .filter(|_| migrated_to.is_none());
         let team = team
             .map(|address| Team::load(providers, &address))
             .transpose()?;
@@ -291,13 +302,12 @@ impl Module<'_> {
     /// Determines the encryption that the state must get. A new key is created here, before `tofu`
     /// takes the lock, because creating it may prompt the user.
     fn goal(&self, workspace: &str) -> Result<Goal> {
-        let (agent, migration, unit) = (
-            self.runner.agent(),
-            &self.runner.migration,
-            self.unit(workspace)?,
-        );
+        let agent = self.runner.agent();
+        let migration = &self.runner.migration;
+        let unit = self.unit(workspace)?;
         let session = agent.session(&unit.loaded);
-        let (providers, alone) = (session.providers(), Circumstances::default());
+        let providers = session.providers();
+        let alone = Circumstances::default();
         let named = match decide(providers, &TargetName::State, &alone, migration)?.writer() {
             Key::Own(named) if !matches!(named.method, Method::Unencrypted) => named.clone(),
             Key::Other(method) => return Ok(Goal::Other(method.clone())),
@@ -344,7 +354,8 @@ impl Module<'_> {
         let timeout = format!("-lock-timeout={}ms", lock_timeout.as_millis());
         // `-lock` overrides an option that a wrapper of `tofu` adds.
         let arguments = ["state", "rm", "-no-color", "-lock=true", &timeout, &address];
-        let (agent, watch) = (self.runner.agent(), Watch::Allow(snapshot.fields.clone()));
+        let agent = self.runner.agent();
+        let watch = Watch::Allow(snapshot.fields.clone());
         let (write, _) = agent
             .journal
             .watching(&self.directory(), workspace, watch, || {
@@ -406,10 +417,8 @@ pub(crate) fn uncommitted_generation(
     address: &Address,
 ) -> Option<Message> {
     let team = unrecoverable(providers, address)?;
-    let (path, current) = (
-        team.block.path.canonicalize().ok()?,
-        team.file.contents.current().reference,
-    );
+    let path = team.block.path.canonicalize().ok()?;
+    let current = team.file.contents.current().reference;
     let has_current =
         |bytes: Vec<u8>| KeyFile::parse(&bytes, "").is_ok_and(|it| it.contents.has(&current));
     if !git::is_in_repository(&path) || git::committed(&path).is_some_and(has_current) {

@@ -152,9 +152,10 @@ impl Module<'_> {
         }
         let decision = session.providers().decide(&TargetName::State)?;
         if status.encrypted == decision.writer().is_plaintext() {
-            let problem = match status.encrypted {
-                true => "the configuration leaves states unencrypted",
-                false => "anyone with access to the backend can read it",
+            let problem = if status.encrypted {
+                "the configuration leaves states unencrypted"
+            } else {
+                "anyone with access to the backend can read it"
             };
             status.problems.push(problem.to_owned());
         }
@@ -220,7 +221,8 @@ impl Module<'_> {
 
     fn examine(&self, workspace: &str) -> Result<(Status, Observed)> {
         let encryption = &self.encryption(Access::ReadOnly, Migration::None);
-        let (read, location) = (self.read(workspace, encryption)?, self.location(workspace));
+        let read = self.read(workspace, encryption)?;
+        let location = self.location(workspace);
         if read.has_no_state() {
             return Ok((
                 Status {
@@ -298,9 +300,14 @@ impl Status {
             generation: reference.number,
             current: contents.current().reference.number,
             accepted: contents.accepted().map(|it| it.reference.number).collect(),
-            providers: (contents.providers().map(|it| it.address.to_string())).collect(),
+            providers: contents
+                .providers()
+                .map(|it| it.address.to_string())
+                .collect(),
             member_versions: Vec::new(),
-            is_retired: (contents.generations.iter())
+            is_retired: contents
+                .generations
+                .iter()
                 .any(|it| it.reference == reference && it.is_retired),
         });
     }

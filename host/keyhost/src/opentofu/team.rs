@@ -110,12 +110,16 @@ impl<'a> TeamKey<'a> {
     /// Whether the block's `file` attribute depends on a variable or the workspace.
     pub fn varies(&self) -> bool {
         let config = self.providers.config;
-        (config.varying_attributes(&self.block.address)).contains(&"file")
+        config
+            .varying_attributes(&self.block.address)
+            .contains(&"file")
     }
 
     /// Whether the block's `file` attribute depends on `variable`.
     pub fn depends_on(&self, variable: &str) -> bool {
-        (self.providers.config).attribute_uses(&self.block.address, "file", variable)
+        self.providers
+            .config
+            .attribute_uses(&self.block.address, "file", variable)
     }
 
     /// The path of the key file.
@@ -155,7 +159,12 @@ pub fn describe_for_fuzzing(bytes: &[u8]) -> String {
         Err(error) => return error.to_string(),
     };
     let _ = file.open(&[0; 32][..].into());
-    let secrets: Vec<_> = (file.contents.members.iter().map(|it| &it.secret[..])).collect();
+    let secrets: Vec<_> = file
+        .contents
+        .members
+        .iter()
+        .map(|it| &it.secret[..])
+        .collect();
     PrivateKeys::of_user(Some([][..].into()), None).fit(&secrets);
     let summary = Summary::of(&file, false);
     let services = summary.members.into_iter().flat_map(|it| it.services);

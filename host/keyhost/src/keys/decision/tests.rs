@@ -98,10 +98,13 @@ fn name(key: &Key) -> &str {
 
 /// The key that writes and the keys that read, as the table shows them.
 fn decision(data: &str, targets: &str, command: &str) -> [String; 2] {
-    let (own, parent) = (targets.split_once("; parent ")).unwrap_or((targets, "`state: parent`"));
+    let (own, parent) = targets
+        .split_once("; parent ")
+        .unwrap_or((targets, "`state: parent`"));
     let configs = [own, parent, "`state: earlier`"].map(config);
-    let [own, parent, earlier] =
-        (configs.each_ref()).map(|it| KeyProviders::new(it, Cache::none(), Arc::new(NoLog)));
+    let [own, parent, earlier] = configs
+        .each_ref()
+        .map(|it| KeyProviders::new(it, Cache::none(), Arc::new(NoLog)));
     let relatives = [(&parent, false), (&earlier, true)];
     let relatives = relatives.map(|(providers, is_own)| Relative { providers, is_own });
     let mut unit = Circumstances {
@@ -161,9 +164,10 @@ fn in_words(targets: &str) -> String {
         format!("`{name}` uses `{methods}`")
     });
     let text = Vec::from_iter(blocks).join("; ");
-    match targets.ends_with("(enforced)") {
-        true => format!("{text} and is `enforced`"),
-        false => text,
+    if targets.ends_with("(enforced)") {
+        format!("{text} and is `enforced`")
+    } else {
+        text
     }
 }
 

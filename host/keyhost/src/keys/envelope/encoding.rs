@@ -22,7 +22,8 @@ fn engine() -> impl Engine {
 }
 
 pub(super) fn encode(bytes: &[u8], writer: &mut (impl Write + ?Sized)) -> io::Result<()> {
-    let (engine, mut encoded) = (engine(), vec![0; CHUNK]);
+    let engine = engine();
+    let mut encoded = vec![0; CHUNK];
     for chunk in bytes.chunks(CHUNK / 4 * 3) {
         let length = engine.encode_slice(chunk, &mut encoded);
         writer.write_all(&encoded[..length.map_err(io::Error::other)?])?;
@@ -33,7 +34,8 @@ pub(super) fn encode(bytes: &[u8], writer: &mut (impl Write + ?Sized)) -> io::Re
 /// Decodes the base64 in `bytes[range]`, and replaces all of `bytes` with the result. For invalid
 /// base64, it returns `None` and leaves `bytes` partly overwritten.
 pub(super) fn decode_in_place(bytes: &mut Vec<u8>, range: Range<usize>) -> Option<()> {
-    let (engine, mut decoded) = (engine(), vec![0; CHUNK / 4 * 3]);
+    let engine = engine();
+    let mut decoded = vec![0; CHUNK / 4 * 3];
     let mut length = 0;
     let mut from = range.start;
     while from < range.end {

@@ -129,7 +129,8 @@ impl<'a> Document<'a> {
 
     /// Takes the serial and lineage, if either is present.
     fn identity(&mut self) -> Option<Identity> {
-        let (serial, lineage) = (self.serial.take(), self.lineage.take());
+        let serial = self.serial.take();
+        let lineage = self.lineage.take();
         (serial.is_some() || lineage.is_some()).then(|| Identity {
             serial: serial.flatten(),
             lineage: lineage
@@ -244,9 +245,10 @@ impl<'de> Visitor<'de> for DataVisitor {
     }
 
     fn visit_bytes<E: Error>(self, unescaped: &[u8]) -> Result<Data<'de>, E> {
-        match unescaped.len() > MAXIMUM_COPY_SIZE {
-            true => Err(E::custom("too large")),
-            false => Ok(Data(unescaped.to_vec().into())),
+        if unescaped.len() > MAXIMUM_COPY_SIZE {
+            Err(E::custom("too large"))
+        } else {
+            Ok(Data(unescaped.to_vec().into()))
         }
     }
 }
@@ -301,17 +303,21 @@ enum EncodedData {
 }
 
 fn parse(bytes: &[u8]) -> Result<Parsed, EnvelopeError> {
-    let mut document = Document::read(bytes).map_err(|error| match has_conflict_marker(bytes) {
-        true => conflict(),
-        false => malformed(error),
+    let mut document = Document::read(bytes).map_err(|error| {
+        if has_conflict_marker(bytes) {
+            conflict()
+        } else {
+            malformed(error)
+        }
     })?;
     let version = document.encryption_version.take().unwrap_or_default();
     if version.0.is_empty() {
-        return match document.has_version {
-            true => Ok(Parsed::State(
+        return if document.has_version {
+            Ok(Parsed::State(
                 document.into_state(bytes).map_err(malformed)?,
-            )),
-            false => Err(EnvelopeError::NotAState),
+            ))
+        } else {
+            Err(EnvelopeError::NotAState)
         };
     }
     if version.0 != VERSION {

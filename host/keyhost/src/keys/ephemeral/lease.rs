@@ -135,6 +135,8 @@ impl OpenResource {
 
 /// Corrects a lease that asks to be renewed after it has ended.
 fn in_time(lease: Lease) -> Lease {
-    let renew_at = (lease.renew_at).map(|at| lease.ends_at.map_or(at, |end| at.min(end)));
+    let renew_at = lease
+        .renew_at
+        .map(|at| lease.ends_at.map_or(at, |end| at.min(end)));
     Lease { renew_at, ..lease }
 }

@@ -25,7 +25,8 @@ impl Outputs {
         strings: &SecretStrings,
     ) -> Result<Self, String> {
         let mut outputs = Self::default();
-        let (mut values, secrets) = (opened.values, opened.secrets);
+        let mut values = opened.values;
+        let secrets = opened.secrets;
         for output in &descriptor.outputs {
             let name = &output.name;
             if output.is_secret {

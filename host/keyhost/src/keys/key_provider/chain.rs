@@ -95,7 +95,8 @@ impl<'a> Chain<'a> {
         let mut level_of: BTreeMap<Address, usize> = BTreeMap::new();
         let mut owners = BTreeMap::new();
         for node in order.iter().filter_map(|address| nodes.remove(address)) {
-            let (key, second) = (&node.metadata_key, &node.address);
+            let key = &node.metadata_key;
+            let second = &node.address;
             if let Some(first) = owners.insert(key.clone(), second.clone()) {
                 let message = message!(
                     "{first} and {second} both store metadata under \"{key}\"",
@@ -254,7 +255,8 @@ impl Evaluation {
         inputs: &[Input],
         response: Arc<Response>,
     ) -> Result<()> {
-        let (address, trust) = (node.address.clone(), node.provider.trust());
+        let address = node.address.clone();
+        let trust = node.provider.trust();
         let key = response.key.add_to(&mut self.graph, inputs, trust);
         // A third-party component without `secrets` or `choose_keys` must use every input in its
         // decryption key. Otherwise forged metadata could select the one input that an attacker

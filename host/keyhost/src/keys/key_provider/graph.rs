@@ -158,14 +158,16 @@ impl DerivationGraph {
             entry.sources = entry.sources.xor(&Sources::one(self.entries.len()));
         }
         let key = self.add(entry.origin, entry.weakness, entry.sources);
-        match chooses_keys {
-            true => self.allow(key),
-            false => self.require_all_inputs(key, inputs),
+        if chooses_keys {
+            self.allow(key)
+        } else {
+            self.require_all_inputs(key, inputs)
         }
     }
 
     fn add_xor(&mut self, a: usize, b: usize) -> KeyHandle {
-        let (one, other) = (&self.entries[a], &self.entries[b]);
+        let one = &self.entries[a];
+        let other = &self.entries[b];
         let overlaps = one.sources.overlaps(&other.sources);
         let weakness = one.weakness.clone().or_else(|| other.weakness.clone());
         let weakness = weakness.or(overlaps.then_some(Weakness::Twice));
@@ -233,7 +235,8 @@ impl DerivationGraph {
 
     /// Every derivation that a key depends on.
     pub(super) fn derivations(&self, key: KeyHandle) -> Vec<&Kdf> {
-        let (mut seen, mut pending) = (BTreeSet::new(), vec![key.0]);
+        let mut seen = BTreeSet::new();
+        let mut pending = vec![key.0];
         let mut derivations = Vec::new();
         while let Some(entry) = pending.pop() {
             match &self.entries[entry].origin {
@@ -361,7 +364,8 @@ impl DerivationGraph {
 
     /// Describes a key precisely enough to compare it with another without deriving either.
     pub(crate) fn outline(&self, key: KeyHandle) -> Outline {
-        let (mut summaries, mut work) = (Vec::<Summary>::new(), 0_u64);
+        let mut summaries = Vec::<Summary>::new();
+        let mut work = 0_u64;
         let mut size = size_of_val(&self.entries[..]);
         for entry in &self.entries {
             summaries.push(match &entry.origin {
@@ -388,14 +392,17 @@ impl DerivationGraph {
                     }
                 }
                 Origin::Xor(a, b) => {
-                    let (a, b) = (summaries[*a], summaries[*b]);
+                    let a = summaries[*a];
+                    let b = summaries[*b];
                     Summary {
                         // The order of the operands changes neither the key nor its digest.
                         digest: std::array::from_fn(|index| a.digest[index] ^ b.digest[index]),
                         length: a.length,
                         has_chosen_bytes: a.has_chosen_bytes || b.has_chosen_bytes,
                         meets_minimums: a.meets_minimums && b.meets_minimums,
-                        unequal_lengths: (a.unequal_lengths.or(b.unequal_lengths))
+                        unequal_lengths: a
+                            .unequal_lengths
+                            .or(b.unequal_lengths)
                             .or((a.length != b.length).then_some((a.length, b.length))),
                     }
                 }

@@ -67,7 +67,9 @@ impl KeyVersion {
 }
 
 fn transit_version(ciphertext: &str) -> Option<String> {
-    let decoded = (STANDARD.decode(ciphertext)).unwrap_or_else(|_| ciphertext.into());
+    let decoded = STANDARD
+        .decode(ciphertext)
+        .unwrap_or_else(|_| ciphertext.into());
     let rest = str::from_utf8(&decoded).ok()?.strip_prefix("vault:v")?;
     Some(rest.split_once(':')?.0.to_owned())
 }
@@ -112,7 +114,8 @@ pub(crate) struct CurrentVersions(Arc<Cache<String, Result<String, Unchecked>>>)
 impl CurrentVersions {
     pub(crate) fn get(&self, provider: Arc<NativeProvider>) -> Result<String, Unchecked> {
         let service = provider.inner.service();
-        (self.0).get_or_try_insert(&service, || Ok::<_, Unchecked>(ask(provider)))?
+        self.0
+            .get_or_try_insert(&service, || Ok::<_, Unchecked>(ask(provider)))?
     }
 }
 
@@ -145,14 +148,23 @@ fn ask(provider: Arc<NativeProvider>) -> Result<String, Unchecked> {
         drop(provider);
         let _ = sender.send(version);
     };
-    (thread::Builder::new().spawn(request)).map_err(|error| Unchecked::failed(&error))?;
-    (receiver.recv_timeout(DEADLINE)).unwrap_or(Err(Unchecked::TimedOut))
+    thread::Builder::new()
+        .spawn(request)
+        .map_err(|error| Unchecked::failed(&error))?;
+    receiver
+        .recv_timeout(DEADLINE)
+        .unwrap_or(Err(Unchecked::TimedOut))
 }
 
 /// The key is discarded, so it needs no round-trip check.
 fn version_of_new_key(provider: &NativeProvider) -> Result<String, Unchecked> {
-    let new = (provider.inner.new_key()).map_err(|error| Unchecked::failed(&error))?;
-    (KeyVersion::of(&new.metadata).recorded()).ok_or(Unchecked::Unnamed)
+    let new = provider
+        .inner
+        .new_key()
+        .map_err(|error| Unchecked::failed(&error))?;
+    KeyVersion::of(&new.metadata)
+        .recorded()
+        .ok_or(Unchecked::Unnamed)
 }
 
 #[cfg(test)]

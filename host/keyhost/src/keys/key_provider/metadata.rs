@@ -234,7 +234,8 @@ fn parse(key: &str, text: &str, limits: &Limits) -> Result<Value, MetadataError>
         } else {
             "not valid JSON"
         };
-        let (line, column) = (error.line(), error.column());
+        let line = error.line();
+        let column = error.column();
         malformed(format!("{reason} at line {line} column {column}"))
     })?;
     if !value.is_object() {

@@ -20,7 +20,8 @@ pub(crate) fn prefetch(
     address: &Address,
     guess: &StoredMetadata,
 ) -> Option<()> {
-    let (chain, request) = (pure_chain(providers, address)?, Request::Stored(guess));
+    let chain = pure_chain(providers, address)?;
+    let request = Request::Stored(guess);
     let evaluation = chain.evaluate(request, Strength::Any, |node, inputs, graph| {
         node.provider.provide(request, inputs, graph).map(Arc::new)
     });

@@ -69,7 +69,8 @@ pub(crate) struct Selection<'a> {
 /// The inputs of these providers, and of those that they take keys from. A team key does not
 /// depend on its members.
 pub(crate) fn of<'a>(providers: &KeyProviders<'a>, addresses: &[Address]) -> Selection<'a> {
-    let (config, mut selection) = (providers.config, Selection::default());
+    let config = providers.config;
+    let mut selection = Selection::default();
     let chains = addresses.iter().flat_map(|it| config.providers_behind(it));
     for address in BTreeSet::from_iter(chains) {
         let (attributes, mut settings) = selectors(providers, &address);
@@ -84,11 +85,15 @@ pub(crate) fn of<'a>(providers: &KeyProviders<'a>, addresses: &[Address]) -> Sel
             }
         }
         let selects = |name: &str| attributes.is_empty() || attributes.contains(&name);
-        (selection.variables).extend(config.variables_of(&address, selects));
+        selection
+            .variables
+            .extend(config.variables_of(&address, selects));
         let is_replaced =
             |it: &Setting| it.attributes.iter().any(|it| sets(providers, &address, it));
         let settings = settings.iter().filter(|it| !is_replaced(it));
-        (selection.settings).extend(settings.map(|it| (address.clone(), it)));
+        selection
+            .settings
+            .extend(settings.map(|it| (address.clone(), it)));
     }
     selection
 }
@@ -157,7 +162,9 @@ pub(crate) fn plain_variables<'a>(
     addresses: &[Address],
 ) -> Vec<&'a str> {
     let names = of(providers, addresses).variables.into_iter();
-    (names.filter(|name| !is_secret(providers.config, name))).collect()
+    names
+        .filter(|name| !is_secret(providers.config, name))
+        .collect()
 }
 
 /// Advice for data that does not match an attribute, if the command may have given one of the

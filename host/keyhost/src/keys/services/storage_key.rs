@@ -39,9 +39,10 @@ pub(super) fn open(
         // Retry with `TF_ENCRYPTION` merged in if the configuration file is incomplete without it,
         // or if the store already has a key, which may have been encrypted with the merged
         // settings.
-        match error.blame() == Blame::Configuration || storage.exists(LOCATION.0, LOCATION.1)? {
-            true => open_with(providers, storage).map_err(|_| error),
-            false => Err(error),
+        if error.blame() == Blame::Configuration || storage.exists(LOCATION.0, LOCATION.1)? {
+            open_with(providers, storage).map_err(|_| error)
+        } else {
+            Err(error)
         }
     })
 }

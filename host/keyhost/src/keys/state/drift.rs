@@ -71,15 +71,19 @@ impl Drift {
         // permission to create such a key. A team's members come from its key file instead.
         let is_team = team.as_ref() == Some(address);
         let has_recipients = !is_team && !stored.split_team().1.recipients.is_empty();
-        let new = match !has_recipients && old.is_empty() {
-            true => StoredMetadata::new(),
-            false => providers.provide(address, &Purpose::Encrypt)?.metadata,
+        let new = if !has_recipients && old.is_empty() {
+            StoredMetadata::new()
+        } else {
+            providers.provide(address, &Purpose::Encrypt)?.metadata
         };
         let configured = match team {
             Some(team) => {
                 let team = Team::load(providers, &team)?;
                 team::recovery::check_block(providers.config, &team)?;
-                (team.file.contents.readers()).with_providers_of(&Readers::of(&new))
+                team.file
+                    .contents
+                    .readers()
+                    .with_providers_of(&Readers::of(&new))
             }
             None => Readers {
                 recovery: recovery::recipients(providers.config)?,
@@ -122,7 +126,11 @@ impl Drift {
                 "it uses generation {}, but the current one is {}",
                 stored.number, current.number
             ));
-            lines.extend((extra.iter()).map(|it| format!("{it} was removed, but can read it")));
+            lines.extend(
+                extra
+                    .iter()
+                    .map(|it| format!("{it} was removed, but can read it")),
+            );
         }
         lines.extend(describe_recipients(&others, &configured_others));
         lines
@@ -130,7 +138,8 @@ impl Drift {
 }
 
 fn describe_recipients(stored: &Readers, configured: &Readers) -> Vec<String> {
-    let (extra, missing) = (stored.without(configured), configured.without(stored));
+    let extra = stored.without(configured);
+    let missing = configured.without(stored);
     let extra = extra.labels();
     if !extra.is_empty() && !stored.differs_from(configured) {
         return vec!["the metadata does not identify its age recipients".to_owned()];

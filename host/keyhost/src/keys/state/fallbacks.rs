@@ -44,13 +44,16 @@ pub(crate) struct Obsolete {
 }
 
 pub(crate) fn obsolete(providers: &KeyProviders<'_>) -> Result<Obsolete> {
-    let (config, mut kept, mut unused) = (providers.config, BTreeSet::new(), Vec::new());
+    let config = providers.config;
+    let mut kept = BTreeSet::new();
+    let mut unused = Vec::new();
     for name in config.targets() {
         let forgeable = forgeable_in(providers, &name);
         for named in config.target(&name)?.methods {
-            match forgeable.contains(&named.address) {
-                true => unused.push(named),
-                false => kept.extend([named.address]),
+            if forgeable.contains(&named.address) {
+                unused.push(named)
+            } else {
+                kept.extend([named.address])
             }
         }
     }

@@ -86,7 +86,9 @@ fn parse<'a, T: Deserialize<'a>>(value: &'a RawValue) -> Option<T> {
 
 fn is_empty(value: &RawValue) -> bool {
     let text = value.get();
-    let inside = (text.strip_prefix(['[', '{'])).and_then(|it| it.strip_suffix([']', '}']));
+    let inside = text
+        .strip_prefix(['[', '{'])
+        .and_then(|it| it.strip_suffix([']', '}']));
     EMPTY.contains(&text) || inside.is_some_and(|it| it.trim_start().is_empty())
 }
 

@@ -20,8 +20,10 @@ pub fn write_indented(json: &[u8], writer: &mut dyn Write) -> io::Result<()> {
         return writer.write_all(json);
     }
     let mut writer = io::BufWriter::new(writer);
-    let (mut indent, mut previous) = (0, b' ');
-    let (mut in_string, mut escaped) = (false, false);
+    let mut indent = 0;
+    let mut previous = b' ';
+    let mut in_string = false;
+    let mut escaped = false;
     for &byte in json {
         if in_string {
             in_string = escaped || byte != b'"';
@@ -29,7 +31,8 @@ pub fn write_indented(json: &[u8], writer: &mut dyn Write) -> io::Result<()> {
         } else if byte.is_ascii_whitespace() {
             continue;
         } else {
-            let (opened, closes) = (matches!(previous, b'{' | b'['), matches!(byte, b'}' | b']'));
+            let opened = matches!(previous, b'{' | b'[');
+            let closes = matches!(byte, b'}' | b']');
             indent = indent + 2 * usize::from(opened) - 2 * usize::from(closes);
             if opened != closes || previous == b',' {
                 write!(writer, "\n{:1$}", "", MAXIMUM_INDENT.min(indent))?;

@@ -106,8 +106,11 @@ impl Inspection {
             .is_some_and(|(_, found)| found.is_altered);
         // Another program can write an entry under a metadata key that the agent also uses. Such
         // an entry duplicates nothing, so it is shown.
-        let is_foreign =
-            |key: &str| (unwrapped.as_ref()).is_some_and(|(all, _)| all.contains_key(key));
+        let is_foreign = |key: &str| {
+            unwrapped
+                .as_ref()
+                .is_some_and(|(all, _)| all.contains_key(key))
+        };
         let has_recipients = unwraps_recipients
             && unwrapped
                 .as_ref()

@@ -65,12 +65,15 @@ impl Contents {
 
     /// Whether the two files have a generation in common, and so are versions of one key file.
     pub(crate) fn is_related_to(&self, other: &Self) -> bool {
-        (self.generations.iter()).any(|it| other.has(&it.reference))
+        self.generations.iter().any(|it| other.has(&it.reference))
     }
 
     /// The removals in the generations that `other` lacks, each with its generation's number.
     pub(crate) fn removals_since(&self, other: &Self) -> Vec<(u32, &Removal)> {
-        let newer = (self.generations.iter()).filter(|it| !other.has(&it.reference));
+        let newer = self
+            .generations
+            .iter()
+            .filter(|it| !other.has(&it.reference));
         let removals = newer.flat_map(|it| iter::repeat(it.reference.number).zip(&it.removed));
         removals.collect()
     }

@@ -58,7 +58,8 @@ impl KeptCopy {
 
     /// The copies below a directory, newest first.
     fn below(directory: &Path) -> impl Iterator<Item = Self> + use<> {
-        let (mut pending, mut files) = (vec![directory.to_owned()], Vec::new());
+        let mut pending = vec![directory.to_owned()];
+        let mut files = Vec::new();
         while let Some(directory) = pending.pop() {
             for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
                 match entry.metadata() {

@@ -65,9 +65,10 @@ impl KeyFile {
         // earlier secret cannot create a file that lists that generation.
         let ids = all.iter().map(secrets::id).collect::<Result<Vec<_>>>()?;
         let generations = self.contents.generations.iter();
-        match generations.map(|it| it.reference.id).eq(ids) {
-            true => Ok(all),
-            false => Err(modified().into()),
+        if generations.map(|it| it.reference.id).eq(ids) {
+            Ok(all)
+        } else {
+            Err(modified().into())
         }
     }
 
@@ -96,11 +97,16 @@ impl KeyFile {
         }
         let numbered = (1..).zip(text.split('\n').map(trim));
         let mut parser = Parser {
-            lines: (numbered.filter(|(_, line)| !line.is_empty() && !line.starts_with('#')))
+            lines: numbered
+                .filter(|(_, line)| !line.is_empty() && !line.starts_with('#'))
                 .peekable(),
             number: 0,
         };
-        if (parser.lines.peek()).is_some_and(|(_, line)| is_other_version(line)) {
+        if parser
+            .lines
+            .peek()
+            .is_some_and(|(_, line)| is_other_version(line))
+        {
             return Err(invalid(
                 "its version is not supported",
                 Some("upgrade keyhost"),
@@ -135,10 +141,8 @@ pub(crate) fn format(contents: &Contents, secrets: &[Secret]) -> Result<String> 
     let (current, earlier) = secrets.split_last().ok_or_else(|| failure("no secret"))?;
     let mut text = format!("{HEADER}\n{COMMENT}\n\n");
     for generation in &contents.generations {
-        let (number, id) = (
-            generation.reference.number,
-            hex::encode(generation.reference.id),
-        );
+        let number = generation.reference.number;
+        let id = hex::encode(generation.reference.id);
         text += &format!("generation {number} {id} {}\n", contents.status(generation));
         for removal in &generation.removed {
             text += &format!("  removed {} {}\n", removal.id, removal.name);
@@ -211,7 +215,9 @@ impl<'a, I: Iterator<Item = (usize, &'a str)>> Parser<'a, I> {
         // The limits are checked after each entry, so that an oversized file is refused before all
         // of its keys are parsed.
         let check = |contents: &Contents| {
-            (contents.exceeded_limit()).map_or(Ok(()), |excess| Err(format!("it has {excess}")))
+            contents
+                .exceeded_limit()
+                .map_or(Ok(()), |excess| Err(format!("it has {excess}")))
         };
         while self.generation(&mut contents.generations)? {
             check(&contents)?;
@@ -227,7 +233,8 @@ impl<'a, I: Iterator<Item = (usize, &'a str)>> Parser<'a, I> {
             contents.recovery.push(self.key(fields)?);
             check(&contents)?;
         }
-        let (history, mac) = (self.base64("history")?, self.base64("mac")?);
+        let history = self.base64("history")?;
+        let mac = self.base64("mac")?;
         if self.lines.peek().is_some() {
             return Err(self.expected("the end of the file"));
         }
@@ -251,10 +258,8 @@ impl<'a, I: Iterator<Item = (usize, &'a str)>> Parser<'a, I> {
         else {
             return Err(self.invalid("expected a number, an ID and a status"));
         };
-        let (previous, is_current) = (
-            all.last().map(|it| it.reference.number),
-            status == "current",
-        );
+        let previous = all.last().map(|it| it.reference.number);
+        let is_current = status == "current";
         if previous > Some(reference.number) || is_current && previous == Some(reference.number) {
             return Err(self.invalid("the generations are out of order"));
         }
@@ -266,7 +271,8 @@ impl<'a, I: Iterator<Item = (usize, &'a str)>> Parser<'a, I> {
             if id.is_empty() {
                 return Err(self.invalid("expected a key and a name"));
             }
-            let (id, name) = (id.to_owned(), name.to_owned());
+            let id = id.to_owned();
+            let name = name.to_owned();
             removed.push(Removal { id, name });
         }
         all.push(Generation {
@@ -325,9 +331,10 @@ impl<'a, I: Iterator<Item = (usize, &'a str)>> Parser<'a, I> {
 
     /// Refuses control characters, because reports show this text and reviewers must see all of it.
     fn printable(&self, text: &'a str) -> Parsed<&'a str> {
-        match text.chars().all(is_harmless) {
-            true => Ok(text),
-            false => Err(self.invalid("it has a control character")),
+        if text.chars().all(is_harmless) {
+            Ok(text)
+        } else {
+            Err(self.invalid("it has a control character"))
         }
     }
 
@@ -341,7 +348,8 @@ impl<'a, I: Iterator<Item = (usize, &'a str)>> Parser<'a, I> {
     }
 
     fn require(&mut self, keyword: &str) -> Parsed<&'a str> {
-        (self.take(keyword)).ok_or_else(|| self.expected(&format!("a `{keyword}` line")))
+        self.take(keyword)
+            .ok_or_else(|| self.expected(&format!("a `{keyword}` line")))
     }
 
     fn expected(&mut self, what: &str) -> String {
@@ -361,12 +369,18 @@ fn is_number(text: &str) -> bool {
 }
 
 fn check_unique(contents: &Contents) -> Parsed<()> {
-    let (mut generations, mut keys) = (BTreeSet::new(), BTreeSet::new());
-    if !(contents.generations.iter()).all(|it| generations.insert(it.reference.id)) {
+    let mut generations = BTreeSet::new();
+    let mut keys = BTreeSet::new();
+    if !contents
+        .generations
+        .iter()
+        .all(|it| generations.insert(it.reference.id))
+    {
         return Err("it lists a generation twice".to_owned());
     }
-    match contents.ids().all(|id| keys.insert(id)) {
-        true => Ok(()),
-        false => Err("it lists a key twice".to_owned()),
+    if contents.ids().all(|id| keys.insert(id)) {
+        Ok(())
+    } else {
+        Err("it lists a key twice".to_owned())
     }
 }

@@ -93,9 +93,10 @@ pub(crate) fn describe_services(
         let is_plain = (1..=MAXIMUM_SERVICE_LENGTH).contains(&text.len())
             && text.chars().all(is_harmless)
             && text.trim() == text;
-        match is_plain {
-            true => format!("{} {text}", node.address),
-            false => format!("{} sha256:{}", node.address, Digest::of(text.as_bytes())),
+        if is_plain {
+            format!("{} {text}", node.address)
+        } else {
+            format!("{} sha256:{}", node.address, Digest::of(text.as_bytes()))
         }
     });
     let mut services: Vec<_> = services.collect();
@@ -119,7 +120,8 @@ impl Holder {
     }
 
     pub(crate) fn removal(&self) -> Removal {
-        let (id, name) = (self.id(), self.name());
+        let id = self.id();
+        let name = self.name();
         Removal { id, name }
     }
 

@@ -91,9 +91,10 @@ impl Entry {
 
     pub(super) fn verify(&self, secret: &Secret, stored: &StoredMetadata) -> Result<()> {
         let recovery = stored.get(RECOVERY_KEY).map(String::as_str);
-        match Label::Metadata.verifies(secret, &self.message(recovery), &self.mac)? {
-            true => Ok(()),
-            false => Err(TeamError::ModifiedMetadata.into()),
+        if Label::Metadata.verifies(secret, &self.message(recovery), &self.mac)? {
+            Ok(())
+        } else {
+            Err(TeamError::ModifiedMetadata.into())
         }
     }
 
@@ -102,7 +103,8 @@ impl Entry {
     }
 
     fn message(&self, recovery: Option<&str>) -> String {
-        let (id, salt) = (hex::encode(self.reference.id), STANDARD.encode(&self.salt));
+        let id = hex::encode(self.reference.id);
+        let salt = STANDARD.encode(&self.salt);
         let recovery = recovery.unwrap_or_default();
         format!("{}\n{id}\n{salt}\n{recovery}", self.reference.number)
     }

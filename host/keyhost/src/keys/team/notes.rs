@@ -28,10 +28,15 @@ pub(crate) struct Notes {
 
 impl Notes {
     pub(super) fn format(&self) -> String {
-        let unknown = (self.unknown_to.iter()).map(|id| format!("{UNKNOWN_TO}{}", hex::encode(id)));
+        let unknown = self
+            .unknown_to
+            .iter()
+            .map(|id| format!("{UNKNOWN_TO}{}", hex::encode(id)));
         let notes = unknown.chain(self.is_pending.then(|| PENDING.to_owned()));
-        let replaced =
-            (self.replaced.iter()).map(|it| format!("{REPLACED}{}", STANDARD.encode(it)));
+        let replaced = self
+            .replaced
+            .iter()
+            .map(|it| format!("{REPLACED}{}", STANDARD.encode(it)));
         notes
             .chain(replaced)
             .map(|note| format!("  {note}\n"))
@@ -41,16 +46,21 @@ impl Notes {
 
 /// Gives each of the generations that were parsed from `text` the notes below its line.
 pub(super) fn read(text: &str, generations: &mut [Generation]) {
-    let (mut generations, mut last) = (generations.iter_mut(), None);
+    let mut generations = generations.iter_mut();
+    let mut last = None;
     for line in lines(text) {
         if line.starts_with("generation ") {
             last = generations.next();
         } else if let Some(Generation { notes, .. }) = &mut last {
             let id = line.strip_prefix(UNKNOWN_TO).map(hex::decode);
-            (notes.unknown_to).extend(id.and_then(|id| Id::try_from(id.ok()?).ok()));
+            notes
+                .unknown_to
+                .extend(id.and_then(|id| Id::try_from(id.ok()?).ok()));
             notes.is_pending |= line == PENDING;
             let entry = line.strip_prefix(REPLACED);
-            (notes.replaced).extend(entry.and_then(|it| STANDARD.decode(it).ok()));
+            notes
+                .replaced
+                .extend(entry.and_then(|it| STANDARD.decode(it).ok()));
         }
     }
 }

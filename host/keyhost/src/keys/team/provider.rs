@@ -34,9 +34,10 @@ impl<'a> TeamProvider<'a> {
     /// Refuses the metadata of a plan unless it uses the current generation.
     pub(crate) fn check_plan(&self, stored: &StoredMetadata) -> Result<()> {
         let reference = self.entry(stored)?.0.reference;
-        match reference == self.team.file.contents.current().reference {
-            true => Ok(()),
-            false => Err(TeamError::OldPlan(reference.number).into()),
+        if reference == self.team.file.contents.current().reference {
+            Ok(())
+        } else {
+            Err(TeamError::OldPlan(reference.number).into())
         }
     }
 
@@ -47,8 +48,10 @@ impl<'a> TeamProvider<'a> {
             let address = self.team.block.address.clone();
             Error::Metadata { address, cause }
         })?;
-        let (entry, contents) = (Entry::parse(text)?, &self.team.file.contents);
-        let (number, current) = (entry.reference.number, contents.current().reference.number);
+        let entry = Entry::parse(text)?;
+        let contents = &self.team.file.contents;
+        let number = entry.reference.number;
+        let current = contents.current().reference.number;
         let file = self.team.block.name();
         let error = match contents.position(&entry.reference) {
             Some(it)
@@ -83,7 +86,8 @@ impl<'a> TeamProvider<'a> {
     }
 
     fn response(&self, key: Secret, metadata: Option<String>) -> Response {
-        let (contents, file) = (&self.team.file.contents, self.team.block.name());
+        let contents = &self.team.file.contents;
+        let file = self.team.block.name();
         let description = match contents.members.len() {
             1 => format!("a key derived from {file}, which has 1 member"),
             count => format!("a key derived from {file}, which has {count} members"),

@@ -34,14 +34,15 @@ pub(crate) fn add_entry(
             "a key cannot come from both this block and {}",
             node.address
         );
-        return Err((providers
+        return Err(providers
             .config
-            .attribute_error(&other.address, "", message))
-        .into());
+            .attribute_error(&other.address, "", message)
+            .into());
     }
     let provider = TeamProvider::new(providers, &node.address)?;
     let include_members = includes_members(chain);
-    let (contents, key) = (&provider.team.file.contents, &output.keys.encryption_key);
+    let contents = &provider.team.file.contents;
+    let key = &output.keys.encryption_key;
     let mut recovery = contents.recovery_entry(key, include_members, &prompter)?;
     if include_members {
         recovery = Trace::record(&Trace::of_members(contents), recovery)?;
@@ -84,7 +85,8 @@ pub(crate) fn check_block(config: &Config, team: &Team) -> Result<()> {
     let Some(key) = keys.iter().find(|key| !is_listed(key)) else {
         return Ok(());
     };
-    let (file, key) = (team.block.name(), key.description().to_string());
+    let file = team.block.name();
+    let key = key.description().to_string();
     Err(TeamError::RecoveryBlock { file, key }.into())
 }
 

@@ -61,9 +61,12 @@ pub(crate) fn generation_of(
         let sealed = hex::decode(entry.secret).ok()?;
         Some(key.unwrap_secret(providers, &sealed).is_ok())
     };
-    let (id, mut own, mut other) = (address.to_string(), None, None);
+    let id = address.to_string();
+    let mut own = None;
+    let mut other = None;
     for (generation, secret) in contents.generations.iter().zip(secrets) {
-        let (number, notes) = (generation.reference.number, &generation.notes.replaced);
+        let number = generation.reference.number;
+        let notes = &generation.notes.replaced;
         let opened = Vec::from_iter(notes.iter().filter_map(|note| opens(note, secret)));
         let is_removal = generation.removed.iter().any(|it| it.id == id);
         if opened.contains(&true) {

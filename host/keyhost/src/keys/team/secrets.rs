@@ -72,7 +72,8 @@ pub(crate) fn generate() -> Result<Secret> {
 }
 
 pub(crate) fn id(secret: &Secret) -> Result<Id> {
-    let (key, mut id) = (Label::Id.derive(secret)?, Id::default());
+    let key = Label::Id.derive(secret)?;
+    let mut id = Id::default();
     let length = id.len();
     id.copy_from_slice(&key.expose()[..length]);
     Ok(id)

@@ -60,9 +60,10 @@ impl KeyProvider for KmsClient {
 
     fn stored_key(&self, _: &str) -> keyhost_native::Result<Secret> {
         self.0.decryptions.fetch_add(1, SeqCst);
-        match self.0.is_down.load(SeqCst) {
-            true => Err(keyhost_native::Error::Failed("it is down".to_owned())),
-            false => Ok(self.new_key()?.key),
+        if self.0.is_down.load(SeqCst) {
+            Err(keyhost_native::Error::Failed("it is down".to_owned()))
+        } else {
+            Ok(self.new_key()?.key)
         }
     }
 
@@ -131,7 +132,8 @@ impl Checkout {
         let directory = self.directory.path();
         let config = Config::parse(source, Syntax::Hcl, directory, &Inputs::default());
         let config = config.expect("configuration");
-        let (mut registry, kms) = (Registry::default(), Arc::clone(&self.kms));
+        let mut registry = Registry::default();
+        let kms = Arc::clone(&self.kms);
         registry.register("kms", Vec::new(), move |_| {
             Ok(Box::new(KmsClient(Arc::clone(&kms))))
         });

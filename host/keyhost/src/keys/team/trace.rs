@@ -27,13 +27,16 @@ pub(crate) struct Trace {
 
 impl Trace {
     pub(super) fn of_members(contents: &Contents) -> Vec<Self> {
-        let providers = (contents.members.iter()).filter_map(|member| match &member.holder {
-            Holder::Key(_) => None,
-            Holder::Provider(key) => Some(Self {
-                address: key.address.to_string(),
-                entry: hex::encode(&Digest::of(&member.secret).as_bytes()[..16]),
-            }),
-        });
+        let providers = contents
+            .members
+            .iter()
+            .filter_map(|member| match &member.holder {
+                Holder::Key(_) => None,
+                Holder::Provider(key) => Some(Self {
+                    address: key.address.to_string(),
+                    entry: hex::encode(&Digest::of(&member.secret).as_bytes()[..16]),
+                }),
+            });
         providers.collect()
     }
 
@@ -67,9 +70,10 @@ impl Trace {
     pub(crate) fn unlisted(stored: &[Self], listed: &[Self]) -> Vec<String> {
         let unlisted = stored.iter().filter(|it| !listed.contains(it));
         let labels = unlisted.map(|Self { address, .. }| {
-            match listed.iter().any(|it| it.address == *address) {
-                true => format!("another key of member {address}"),
-                false => format!("member {}", sanitize(&cut(address))),
+            if listed.iter().any(|it| it.address == *address) {
+                format!("another key of member {address}")
+            } else {
+                format!("member {}", sanitize(&cut(address)))
             }
         });
         labels.collect()

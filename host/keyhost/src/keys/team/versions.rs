@@ -40,16 +40,18 @@ pub struct MemberVersion {
 impl MemberVersion {
     /// Names the member and, if that is another block, the KMS.
     pub fn subject(&self) -> String {
-        match self.member == self.provider {
-            true => self.member.clone(),
-            false => format!("{} (through {})", self.member, self.provider),
+        if self.member == self.provider {
+            self.member.clone()
+        } else {
+            format!("{} (through {})", self.member, self.provider)
         }
     }
 
     /// Describes the problem if the entry needs another version than the current one. Versions are
     /// not ordered, because Azure's and Oracle's are random.
     pub fn problem(&self) -> Option<String> {
-        let (version, current) = (self.version.as_ref()?, self.current.as_ref()?);
+        let version = self.version.as_ref()?;
+        let current = self.current.as_ref()?;
         (version != current).then(|| {
             let subject = self.subject();
             format!("the entry for {subject} needs key version {version}, but the KMS now encrypts with version {current}")
@@ -82,7 +84,8 @@ fn member_version(
     key: &ProviderKey,
     name: &str,
 ) -> Option<MemberVersion> {
-    let (config, blocks) = (providers.config, &providers.blocks);
+    let config = providers.config;
+    let blocks = &providers.blocks;
     let mut chain = config.providers_behind(&key.address).into_iter();
     let block = chain.find(|it| config.metadata_key(it).is_ok_and(|other| other == name));
     let stored = KeyVersion::of(&key.metadata[name]);
@@ -109,7 +112,10 @@ fn member_version(
         member: key.address.to_string(),
         provider: sanitize(name),
         version,
-        unchecked: (current.as_ref().err()).map(|reason| sanitize(&reason.to_string())),
+        unchecked: current
+            .as_ref()
+            .err()
+            .map(|reason| sanitize(&reason.to_string())),
         current: current.ok().flatten(),
     })
 }
@@ -123,8 +129,9 @@ fn current_version(
     let provider = silent_provider(providers, block)?;
     // Another key's version would say nothing about the entry.
     let services = describe_services(providers, block)?;
-    match services.iter().all(|it| key.services.contains(it)) {
-        true => answers.get(provider),
-        false => Err(Unchecked::Changed),
+    if services.iter().all(|it| key.services.contains(it)) {
+        answers.get(provider)
+    } else {
+        Err(Unchecked::Changed)
     }
 }

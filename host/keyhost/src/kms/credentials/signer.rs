@@ -72,7 +72,8 @@ pub(crate) fn check_requests(service: &Service, endpoints: &Endpoints) -> Result
     };
     let refused =
         |what: String| Err(Rule::Signer.violated(format!("the scheme `{scheme}` signs {what}")));
-    let (expected, actual) = (api.path.split('/'), endpoints.wrap.path().split('/'));
+    let expected = api.path.split('/');
+    let actual = endpoints.wrap.path().split('/');
     let is_path = expected.clone().count() == actual.clone().count()
         && expected
             .zip(actual)
@@ -90,7 +91,8 @@ pub(crate) fn check_requests(service: &Service, endpoints: &Endpoints) -> Result
             api.path.replace('*', "KEY")
         ));
     }
-    let (wrap, fixed) = (service.wrap_values(), &service.fixed_unwrap_fields);
+    let wrap = service.wrap_values();
+    let fixed = &service.fixed_unwrap_fields;
     let names = wrap.iter().chain(fixed).map(|(name, _)| name);
     let mut names = names.chain(&service.unwrap_field_names);
     if let Some(name) = names.find(|name| !api.fields.contains(&name.as_str())) {
@@ -100,11 +102,12 @@ pub(crate) fn check_requests(service: &Service, endpoints: &Endpoints) -> Result
         && service.wrap_object.is_none()
         && service.wrap_media_type.is_none()
         && service.headers.is_empty();
-    match is_plain {
-        true => Ok(()),
-        false => refused(
+    if is_plain {
+        Ok(())
+    } else {
+        refused(
             "only flat JSON with the key in `plaintext`, and no header of the component".to_owned(),
-        ),
+        )
     }
 }
 

@@ -36,7 +36,8 @@ pub struct Endpoints {
 impl Endpoints {
     /// Validates the wrap and unwrap URLs of a service description.
     pub fn new(wrap: &str, unwrap: &str) -> Result<Self, Error> {
-        let (wrap, template) = (parse(wrap)?, parse(unwrap)?);
+        let wrap = parse(wrap)?;
+        let template = parse(unwrap)?;
         let wrap_path: Vec<_> = wrap.path().split('/').collect();
         let mut path: Vec<_> = template.path().split('/').collect();
         let has_version = remove_placeholder(&wrap_path, &mut path)?;
@@ -183,9 +184,10 @@ fn remove_placeholder<'a>(wrap: &[&'a str], path: &mut Vec<&'a str>) -> Result<b
     // The verb after `{version}` must be the segment in which the URLs differ. If both URLs end in
     // the same segment, the real verb comes earlier, and the last segment is a key name that only
     // looks like a verb.
-    match wrap.last() == path.last() && wrap.iter().any(|segment| opposite(segment).is_some()) {
-        true => Err(misplaced()),
-        false => Ok(true),
+    if wrap.last() == path.last() && wrap.iter().any(|segment| opposite(segment).is_some()) {
+        Err(misplaced())
+    } else {
+        Ok(true)
     }
 }
 
@@ -205,9 +207,10 @@ fn parse_origin(text: &str) -> Result<Url, Error> {
     if !url.username().is_empty() || url.password().is_some() {
         return Err(Rule::Headers.violated("the URL must not contain a user name or password"));
     }
-    match is_confidential(&url) {
-        true => Ok(url),
-        false => Err(Rule::Urls.violated("the address must start with https://, because requests contain the data key; http:// is allowed only on loopback")),
+    if is_confidential(&url) {
+        Ok(url)
+    } else {
+        Err(Rule::Urls.violated("the address must start with https://, because requests contain the data key; http:// is allowed only on loopback"))
     }
 }
 
@@ -242,9 +245,10 @@ fn parse(text: &str) -> Result<Url, Error> {
     }
     // The parser percent-encodes braces only in the path, so a literal `{version}` must be in the
     // host name or the query.
-    match url.as_str().contains(PLACEHOLDER) {
-        true => Err(Rule::Version.violated("{version} must be a segment of the URL's path")),
-        false => Ok(url),
+    if url.as_str().contains(PLACEHOLDER) {
+        Err(Rule::Version.violated("{version} must be a segment of the URL's path"))
+    } else {
+        Ok(url)
     }
 }
 

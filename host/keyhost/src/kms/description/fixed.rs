@@ -32,9 +32,12 @@ pub(crate) fn check_description(service: &Service, endpoints: &Endpoints) -> Res
         }
     }
     let keys = keys_in_body(service);
-    let is_wrap_key = |id: &Value| match keys.is_empty() {
-        true => id.as_str().is_some_and(|id| endpoints.mentions(id)),
-        false => keys.contains(id),
+    let is_wrap_key = |id: &Value| {
+        if keys.is_empty() {
+            id.as_str().is_some_and(|id| endpoints.mentions(id))
+        } else {
+            keys.contains(id)
+        }
     };
     for (name, value) in &service.fixed_unwrap_fields {
         if in_wrap(name).is_some_and(|other| other != value)
@@ -117,7 +120,8 @@ pub(crate) fn check_key_is_named(
 
 /// The last path segment of each attribute that names a key.
 fn key_names(attributes: &Map<String, Value>) -> impl Iterator<Item = &str> {
-    (attributes.iter())
+    attributes
+        .iter()
         .filter(|(name, _)| names_key(name) || name.ends_with("key"))
         .filter_map(|(_, value)| value.as_str()?.rsplit('/').next())
 }
@@ -203,7 +207,10 @@ impl ApprovedValues {
         let Some(name) = declared.find(|name| self.restricts_key(name)) else {
             return Ok(Vec::new());
         };
-        let mut keys = (self.of(name).into_iter()).map(|key| (name.clone(), key.to_owned()));
+        let mut keys = self
+            .of(name)
+            .into_iter()
+            .map(|key| (name.clone(), key.to_owned()));
         // A block that now uses the service's default key has no current name to send.
         if !keys_in_body(service).is_empty() {
             fields.extend(keys.next());

@@ -37,7 +37,8 @@ pub(crate) fn in_response(service: &Service) -> &str {
 
 /// Validates the names of the key's fields. `unwrap_fields` are all fields of the unwrap request.
 pub(super) fn check(service: &Service, unwrap_fields: &[&String]) -> Result<(), Error> {
-    let (response, object) = (in_response(service), service.response_enclosure());
+    let response = in_response(service);
+    let object = service.response_enclosure();
     // The names are written to the wrap request and to messages without escaping.
     for name in [service.key_field.as_str(), response]
         .into_iter()

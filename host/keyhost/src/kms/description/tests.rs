@@ -195,7 +195,8 @@ fn any_accepted_description_sends_the_key_once_and_round_trips_as_a_grant() {
         json!({ "key_field": "n" }),
         json!({ "key_field": "a\":\"KEY\",\"b" }),
     ];
-    let (mut random, mut accepted) = (Random::new(Some(1)), 0);
+    let mut random = Random::new(Some(1));
+    let mut accepted = 0;
     for _ in 0..500 {
         let chosen = random.bytes(3).expect("seeded").into_iter();
         let changes =

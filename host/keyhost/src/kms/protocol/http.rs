@@ -83,9 +83,10 @@ impl HttpTransport {
             .chain(certificate)
             .chain(headers)
             .collect();
-        match parts.is_empty() {
-            true => "anonymous (the credentials are unset or empty)".to_owned(),
-            false => parts.join(" and "),
+        if parts.is_empty() {
+            "anonymous (the credentials are unset or empty)".to_owned()
+        } else {
+            parts.join(" and ")
         }
     }
 
@@ -140,9 +141,10 @@ impl HttpTransport {
     /// The headers that hold no secret. A later header replaces an earlier one of the same name, so
     /// the operator's headers come last.
     fn public_headers(&self, url: &str) -> Vec<(String, String)> {
-        let media_type = match url == self.wrap_url {
-            true => &self.service.wrap_media_type,
-            false => &self.service.unwrap_media_type,
+        let media_type = if url == self.wrap_url {
+            &self.service.wrap_media_type
+        } else {
+            &self.service.unwrap_media_type
         };
         let mut headers = vec![
             (

@@ -113,7 +113,8 @@ pub(super) fn redactions<'a>(secrets: impl IntoIterator<Item = &'a Secret>) -> R
 fn safe_beginning(words: &[&str], service: &Service) -> Option<String> {
     let description = Value::from_iter(service.attributes()).to_string();
     let public = BTreeSet::from_iter(parts(&description));
-    let (mut shown, mut opaque) = (Vec::new(), Vec::new());
+    let mut shown = Vec::new();
+    let mut opaque = Vec::new();
     for clause in words.split_inclusive(|it| it.ends_with(['.', ':'])) {
         // A key's ID often precedes the cause.
         let clause = clause
@@ -259,9 +260,12 @@ mod tests {
         for _ in 0..200 {
             let key = random.bytes(32).expect("seeded");
             let escaped = |escape: fn(u8) -> String| {
-                let shown = |byte: &u8| match byte.is_ascii_graphic() {
-                    true => char::from(*byte).to_string(),
-                    false => escape(*byte),
+                let shown = |byte: &u8| {
+                    if byte.is_ascii_graphic() {
+                        char::from(*byte).to_string()
+                    } else {
+                        escape(*byte)
+                    }
                 };
                 String::from_iter(key.iter().map(shown))
             };
@@ -285,9 +289,12 @@ mod tests {
         for length in [16, 32].repeat(50) {
             let key = random.bytes(length).expect("seeded");
             let escaped = |escape: fn(u8) -> String| {
-                let shown = |byte: &u8| match byte.is_ascii_graphic() {
-                    true => char::from(*byte).to_string(),
-                    false => escape(*byte),
+                let shown = |byte: &u8| {
+                    if byte.is_ascii_graphic() {
+                        char::from(*byte).to_string()
+                    } else {
+                        escape(*byte)
+                    }
                 };
                 String::from_iter(key.iter().map(shown))
             };
@@ -314,7 +321,8 @@ mod tests {
                     forms.push(String::from_utf8(grouped).expect("ASCII"));
                 }
             }
-            let (key, service) = (Secret::new(key), Service::default());
+            let key = Secret::new(key);
+            let service = Service::default();
             for text in forms {
                 for hidden in [Hidden::AnyKey(&service), Hidden::Key(&key)] {
                     let shown = reason(&format!("cannot decrypt: got {text}"), hidden);
@@ -329,7 +337,8 @@ mod tests {
 
     #[test]
     fn a_uuid_does_not_hide_the_cause_and_is_shown_if_the_key_is_known() {
-        let (key, service) = (Secret::new(vec![7; 32]), Service::default());
+        let key = Secret::new(vec![7; 32]);
+        let service = Service::default();
         let text = "Key 5f0c9a1e-7b3d-4c62-9e84-d21a6b70f3c5 is disabled (code 409)";
         let shown = reason(text, Hidden::AnyKey(&service));
         assert_eq!(
@@ -370,13 +379,12 @@ mod tests {
 
     #[test]
     fn a_plain_text_body_is_shown_and_redacted_like_a_json_reason() {
-        let (key, token) = (
-            Secret::new(vec![7; 32]),
-            Secret::from("swordfish".to_owned()),
-        );
+        let key = Secret::new(vec![7; 32]);
+        let token = Secret::from("swordfish".to_owned());
         let encoded = encode(&key, Encoding::Base64);
         let encoded = str::from_utf8(encoded.expose()).expect("ASCII");
-        let (service, echo) = (Service::default(), format!("bad key {encoded}"));
+        let service = Service::default();
+        let echo = format!("bad key {encoded}");
         for (body, hidden, expected) in [
             ("no such\nkey\n", Hidden::Key(&key), Some("no such key")),
             (r#""no such key""#, Hidden::Key(&key), Some("no such key")),

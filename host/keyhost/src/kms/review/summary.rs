@@ -30,9 +30,10 @@ impl Row {
 
 /// Lists a block's requests, with warnings.
 pub(super) fn review(component: &KmsComponent, protocol: &Protocol) -> String {
-    let mut text = match component.is_described_by_block() {
-        true => rows(protocol).iter().map(Row::text).collect(),
-        false => compare_with_attributes(component, protocol),
+    let mut text = if component.is_described_by_block() {
+        rows(protocol).iter().map(Row::text).collect()
+    } else {
+        compare_with_attributes(component, protocol)
     };
     if let Some(name) = protocol.unknown_key_field() {
         text +=
@@ -77,14 +78,16 @@ pub(super) fn rows(protocol: &Protocol) -> Vec<Row> {
     let service = &protocol.service;
     let mut rows = Vec::new();
     let mut add = |label: &str, value: &str, is_markable| {
-        let (label, value) = (label.to_owned(), shown_text::sanitize(value));
+        let label = label.to_owned();
+        let value = shown_text::sanitize(value);
         rows.push(Row {
             label,
             value,
             is_markable,
         });
     };
-    let (wrap, unwrap) = (&service.wrap_object, &service.unwrap_object);
+    let wrap = &service.wrap_object;
+    let unwrap = &service.unwrap_object;
 
     add("wrap", &service.wrap_url, true);
     service

@@ -44,7 +44,9 @@ impl Upgrade {
         new: &KmsComponent,
     ) -> crate::Result<Self> {
         let current = &configured.kms_grants;
-        let (mut upgrade, mut used, mut required) = (Self::default(), Vec::new(), Vec::new());
+        let mut upgrade = Self::default();
+        let mut used = Vec::new();
+        let mut required = Vec::new();
         for address in block::addresses(config, &configured.name) {
             let describe = |component| {
                 let mut protocol = block::configure(config, address, component)?;
@@ -52,10 +54,8 @@ impl Upgrade {
                 grants.approve_earlier_values(&mut protocol);
                 crate::Result::Ok((protocol, grants))
             };
-            let (before, attributes) = (
-                old.and_then(|old| describe(old).ok()),
-                BlockAttributes::of(config, address),
-            );
+            let before = old.and_then(|old| describe(old).ok());
+            let attributes = BlockAttributes::of(config, address);
             used.extend(
                 before
                     .iter()
@@ -133,8 +133,10 @@ fn lines(protocol: &Protocol) -> Vec<String> {
 /// A line diff of the request summaries before and after the upgrade. Unchanged lines are kept, to
 /// show which request a changed field belongs to.
 fn diff(before: &Protocol, after: &Protocol) -> String {
-    let (old, new) = (lines(before), lines(after));
-    let (mut old, mut new) = (&old[..], &new[..]);
+    let old = lines(before);
+    let new = lines(after);
+    let mut old = &old[..];
+    let mut new = &new[..];
     let mut text = String::new();
     loop {
         let (sign, line);

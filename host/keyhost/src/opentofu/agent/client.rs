@@ -41,7 +41,8 @@ pub struct Client {
 /// Omits `caller`, whose variables can be secret.
 impl fmt::Debug for Client {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        (formatter.debug_struct("Client"))
+        formatter
+            .debug_struct("Client")
             .field("socket", &self.socket)
             .field("config", &self.config)
             .finish_non_exhaustive()
@@ -133,7 +134,8 @@ impl Client {
         helper: Option<&str>,
         action: &CredentialsAction,
     ) -> Result<Option<Zeroizing<String>>> {
-        let (helper, action) = (helper.map(str::to_owned), action.clone());
+        let helper = helper.map(str::to_owned);
+        let action = action.clone();
         match self.send(Operation::Credentials { helper, action })? {
             None => Ok(None),
             Some(Response::Text(text)) => Ok(Some(text)),

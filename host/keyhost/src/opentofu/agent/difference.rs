@@ -68,7 +68,8 @@ impl<'a> Comparison<'a> {
         command: Option<&CommandLine>,
         addresses: &[Address],
     ) -> Doubts {
-        let (config, mut doubts) = (self.providers.config, Doubts::default());
+        let config = self.providers.config;
+        let mut doubts = Doubts::default();
         let carries_variables = command.is_some_and(CommandLine::evaluates_module);
         // A `tofu` that keyhost starts does not inherit `TF_CLI_ARGS…`.
         let usual = |name: &str| {
@@ -79,11 +80,13 @@ impl<'a> Comparison<'a> {
             || vec![usual("apply"), usual("plan")],
             |own| vec![own.clone()],
         );
-        let mut each =
-            (commands.iter()).map(|command| self.differences(Some((module, command)), addresses));
+        let mut each = commands
+            .iter()
+            .map(|command| self.differences(Some((module, command)), addresses));
         doubts.differences = each.find(|found| !found.is_empty()).unwrap_or_default();
 
-        let (command, options) = (&commands[0], commands[0].assignments());
+        let command = &commands[0];
+        let options = commands[0].assignments();
         for name in shared_variables(self.providers, module, addresses) {
             let value = self.their_value(&format!("TF_VAR_{name}"));
             let theirs = config.tofu_origin(name, Some(module), value, &options);
@@ -134,7 +137,10 @@ impl<'a> Comparison<'a> {
     /// a passphrase need not be marked as sensitive. For `tofu`, which can be asked, aliases are left out.
     pub(crate) fn differences(&self, tofu: Tofu<'_>, addresses: &[Address]) -> Vec<Message> {
         let selection = selection::of(self.providers, addresses);
-        let variables = (selection.variables.iter()).filter_map(|name| self.variable(tofu, name));
+        let variables = selection
+            .variables
+            .iter()
+            .filter_map(|name| self.variable(tofu, name));
         let mut settings = selection.settings.iter();
         let setting = settings.find_map(|(address, setting)| self.setting(address, setting));
         let mut aliases = selection.aliases.iter().filter(|_| tofu.is_none());
@@ -143,7 +149,8 @@ impl<'a> Comparison<'a> {
     }
 
     fn variable(&self, tofu: Tofu<'_>, name: &str) -> Option<Message> {
-        let (config, variable) = (self.providers.config, format!("TF_VAR_{name}"));
+        let config = self.providers.config;
+        let variable = format!("TF_VAR_{name}");
         let own = config.variable_origin(name);
         let own = own.filter(|it| !matches!(it, Origin::Given(_)))?;
         let is_hidden = self.hidden.iter().any(|it| it == name);
@@ -171,14 +178,16 @@ impl<'a> Comparison<'a> {
         if guessing.is_some() {
             thread::sleep(GUESS_DELAY);
         }
-        let theirs = match theirs == *own {
-            true => format!("the {theirs} that a wrapper or Terragrunt set"),
-            false => theirs.to_string(),
+        let theirs = if theirs == *own {
+            format!("the {theirs} that a wrapper or Terragrunt set")
+        } else {
+            theirs.to_string()
         };
         // Other users can see a command line.
-        let option = match config.sensitive_variables().any(|it| it == name) {
-            true => "--var-file".to_owned(),
-            false => format!("--var {name}=VALUE"),
+        let option = if config.sensitive_variables().any(|it| it == name) {
+            "--var-file".to_owned()
+        } else {
+            format!("--var {name}=VALUE")
         };
         Some(message!(
             "keyhost has var.{name} from {own}, but tofu {verb} another value from {theirs}",
@@ -230,9 +239,10 @@ impl<'a> Comparison<'a> {
     /// The client's value of an environment variable. A leased value that `exec` set is meant for
     /// the backend or the module, and not for the key.
     fn their_value(&self, name: &str) -> Option<&str> {
-        match self.theirs.is_leased(name) {
-            true => self.own.value(name),
-            false => self.theirs.value(name),
+        if self.theirs.is_leased(name) {
+            self.own.value(name)
+        } else {
+            self.theirs.value(name)
         }
     }
 }

@@ -72,9 +72,10 @@ impl Invocation {
             _ => Mode::Wrapper,
         };
         let mut arguments = line.arguments().iter();
-        let directory = match is_tofu {
-            true => line.values("chdir").pop(),
-            false => arguments.find_map(|word| Some(word.strip_prefix("-chdir=")?.to_owned())),
+        let directory = if is_tofu {
+            line.values("chdir").pop()
+        } else {
+            arguments.find_map(|word| Some(word.strip_prefix("-chdir=")?.to_owned()))
         };
         // A wrapper may create the directory, or start `tofu` somewhere else.
         let directory = directory.filter(|it| mode != Mode::Wrapper || Path::new(it).is_dir());
@@ -122,9 +123,10 @@ impl Invocation {
     /// itself.
     pub(crate) fn unit(&self, agent: &Agent) -> Result<Unit> {
         let caller = agent.caller(&self.directory);
-        agent.resolve(&match self.is_tofu() {
-            true => caller.running(self.command.clone()),
-            false => caller,
+        agent.resolve(&if self.is_tofu() {
+            caller.running(self.command.clone())
+        } else {
+            caller
         })
     }
 
@@ -151,7 +153,8 @@ impl Invocation {
     /// The module's variables that select the key, and for which keyhost has only its default.
     #[doc(hidden)]
     pub fn guessed_variables(&self, session: &Session) -> Vec<String> {
-        let (providers, module) = (session.providers(), self.directory.join("."));
+        let providers = session.providers();
+        let module = self.directory.join(".");
         let address = writer(providers, &TargetName::State);
         let mut names = plain_variables(providers, address.as_slice());
         // A wrapper can start `tofu` in any module.

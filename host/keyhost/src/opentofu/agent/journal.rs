@@ -36,7 +36,8 @@ impl Journal {
     }
 
     pub(crate) fn emit(&self, caller: &Caller, target: &TargetName, kind: EventKind) {
-        let (directory, workspace) = (caller.directory().to_owned(), caller.workspace().to_owned());
+        let directory = caller.directory().to_owned();
+        let workspace = caller.workspace().to_owned();
         let event = Event {
             directory,
             workspace,

@@ -68,10 +68,8 @@ pub(super) fn remember(agent: &Agent, invocation: &Invocation) {
 fn remote_state(agent: &Agent, invocation: &Invocation) -> Option<RemoteState> {
     let unit = invocation.is_tofu().then(|| invocation.unit(agent))?;
     let unit = unit.ok().filter(|unit| !unit.site.backend.is_local())?;
-    let (caller, session) = (
-        agent.caller(&invocation.directory),
-        agent.session(&unit.loaded),
-    );
+    let caller = agent.caller(&invocation.directory);
+    let session = agent.session(&unit.loaded);
     let decision = session.providers().decide(&TargetName::State).ok()?;
     let provider = decision.writer().own_provider()?.clone();
     Some(RemoteState {

@@ -266,9 +266,10 @@ impl Response {
     /// the error's type.
     pub(crate) fn failed(error: &Error, reads_messages: bool) -> Self {
         let message = error.explain().or_help(error.help());
-        match reads_messages {
-            true => Self::Explained(message, error.blame()),
-            false => Self::Failed(message.to_string(), error.blame()),
+        if reads_messages {
+            Self::Explained(message, error.blame())
+        } else {
+            Self::Failed(message.to_string(), error.blame())
         }
     }
 
@@ -331,11 +332,13 @@ pub(crate) fn read<T: DeserializeOwned>(stream: impl Read) -> io::Result<(T, Pay
         )));
     }
     // Discard the parser's error message, because it could quote a secret.
-    let header =
-        serde_json::from_slice(&bytes[..length]).map_err(|error| match error.is_eof() {
-            true => io::ErrorKind::UnexpectedEof.into(),
-            false => invalid(message!("the message is malformed")),
-        })?;
+    let header = serde_json::from_slice(&bytes[..length]).map_err(|error| {
+        if error.is_eof() {
+            io::ErrorKind::UnexpectedEof.into()
+        } else {
+            invalid(message!("the message is malformed"))
+        }
+    })?;
     bytes.drain(..length);
     Ok((header, bytes))
 }

@@ -28,7 +28,8 @@ const SETTING: &str = "refuse_reader_changes";
 
 /// How a `new` key would change the age recipients, recovery keys or context of stored data.
 pub(crate) fn access_changes(stored: &StoredMetadata, new: &StoredMetadata) -> Vec<String> {
-    let (mut before, mut after) = (Readers::of(stored), Readers::of(new));
+    let mut before = Readers::of(stored);
+    let mut after = Readers::of(new);
     // A team key's members do not count, because it refuses a state that is newer than its key file.
     if before.generation.and(after.generation).is_some() {
         (before, after) = (before.split_team().1, after.split_team().1);
@@ -36,7 +37,8 @@ pub(crate) fn access_changes(stored: &StoredMetadata, new: &StoredMetadata) -> V
     let mut changes = before.changes(&after);
     let parse = |entry: &str| serde_json::from_str::<Value>(entry).unwrap_or_default();
     for (name, entry) in new.iter().filter(|(name, _)| stored.contains_key(*name)) {
-        let (before, after) = (parse(&stored[name]), parse(entry));
+        let before = parse(&stored[name]);
+        let after = parse(entry);
         let fields = CONTEXTS.iter().map(|(_, field)| field);
         let changed = fields.filter(|field| before[field] != after[field]);
         changes.extend(changed.map(|field| format!("changed the {field} of {name}")));
@@ -131,7 +133,9 @@ impl KeyProviders<'_> {
         }
         // The block of an earlier release does not say whether a request is for the plan. So the
         // plan's stricter rule applies, unless the plan itself has the current generation.
-        let plan = (command().words().last())
+        let plan = command()
+            .words()
+            .last()
             .and_then(|path| file::read(path.as_ref(), MAXIMUM_STATE_SIZE).ok());
         let target = match plan.map(Contents::of) {
             Some(Ok(Contents::Encrypted(plan)))
@@ -194,7 +198,8 @@ pub(crate) fn check_saved_plan(
         let cause = "the configuration has no `plan` block, so the plan has no key to compare";
         return Err(UnitError::SavedPlan(cause.to_owned()).into());
     }
-    let (mut stored, new) = (stored.map(Readers::of), Readers::of(new));
+    let mut stored = stored.map(Readers::of);
+    let new = Readers::of(new);
     // The plan's generation identifies the key file, so its state may still have an earlier one.
     if *target == TargetName::State
         && let Some(generation) = stored.as_mut().and_then(|it| it.generation.as_mut())
@@ -205,10 +210,9 @@ pub(crate) fn check_saved_plan(
     {
         *generation = contents.current().reference;
     }
-    match stored.is_some_and(|stored| stored.differs_from(&new)) {
-        true => {
-            Err(UnitError::SavedPlan("the plan or its state has other readers".to_owned()).into())
-        }
-        false => Ok(()),
+    if stored.is_some_and(|stored| stored.differs_from(&new)) {
+        Err(UnitError::SavedPlan("the plan or its state has other readers".to_owned()).into())
+    } else {
+        Ok(())
     }
 }

@@ -31,7 +31,8 @@ pub(crate) fn relatives_among(
     migration: &Migration,
     may_be_elsewhere: bool,
 ) -> Relatives {
-    let (session, own) = (agent.session(&unit.loaded), &unit.loaded.variant);
+    let session = agent.session(&unit.loaded);
+    let own = &unit.loaded.variant;
     let others = Vec::from_iter(others.iter().map(|other| agent.session(other)));
     let relatives = Vec::from_iter(others.iter().map(|other| Relative {
         providers: other.providers(),

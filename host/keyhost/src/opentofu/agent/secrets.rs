@@ -59,7 +59,9 @@ fn is_sensitive(configs: &[&Config], variable: &str) -> bool {
 pub(super) fn secret_variables(agent: &Agent) -> Vec<String> {
     let loaded = agent.resolver.loader.loaded();
     let configs: Vec<_> = loaded.iter().map(|loaded| &loaded.config).collect();
-    (agent.environment().iter())
+    agent
+        .environment()
+        .iter()
         .filter_map(|(name, _)| Some(sensitive_variable(&configs, name.to_str()?)?.to_owned()))
         .collect()
 }
@@ -71,10 +73,11 @@ pub(crate) fn check_hidden(
     command: &CommandLine,
     theirs: &Environment,
 ) -> Result<()> {
-    let (loaded, options) = (agent.resolver.loader.loaded(), command.assignments());
+    let loaded = agent.resolver.loader.loaded();
+    let options = command.assignments();
     let takes_default = |name: &String| {
         let variable = format!("TF_VAR_{name}");
-        let mut origins = (loaded.iter()).filter_map(|one| {
+        let mut origins = loaded.iter().filter_map(|one| {
             one.config
                 .tofu_origin(name, Some(module), theirs.value(&variable), &options)
         });
@@ -106,11 +109,10 @@ pub(crate) fn check_hidden(
 
 /// Describes the inputs that this agent has and its clients lack.
 pub(crate) fn enclosing(agent: &Agent) -> Enclosing {
-    let (resolver, root) = (&agent.resolver, agent.root());
-    let (inputs, outer) = (
-        &resolver.loader.inputs,
-        resolver.loader.enclosing.clone().unwrap_or_default(),
-    );
+    let resolver = &agent.resolver;
+    let root = agent.root();
+    let inputs = &resolver.loader.inputs;
+    let outer = resolver.loader.enclosing.clone().unwrap_or_default();
     let loaded = resolver.loader.loaded();
     let configs: Vec<_> = loaded.iter().map(|loaded| &loaded.config).collect();
     let is_inherited = |name: &str, rank: Rank| match rank {
@@ -119,7 +121,8 @@ pub(crate) fn enclosing(agent: &Agent) -> Enclosing {
         }
         _ => rank == Rank::Environment && agent.options.shares_environment,
     };
-    let (mut variables, mut outranked) = (outer.variables, outer.outranked);
+    let mut variables = outer.variables;
+    let mut outranked = outer.outranked;
     for (name, mut sources) in given_values(inputs, root.config()) {
         let winner = sources.pop();
         let Some((rank, value)) = winner.filter(|(rank, _)| !is_inherited(&name, *rank)) else {
@@ -149,9 +152,14 @@ fn given_values<'a>(
     config: &Config,
 ) -> BTreeMap<String, Vec<(Rank, Option<&'a str>)>> {
     let of = |rank: Rank, values: &'a [(String, String)]| {
-        (values.iter()).map(move |(name, value)| (name.clone(), (rank, Some(value.as_str()))))
+        values
+            .iter()
+            .map(move |(name, value)| (name.clone(), (rank, Some(value.as_str()))))
     };
-    let in_files = (inputs.files.iter()).flat_map(|path| config.context().variables_in(path));
+    let in_files = inputs
+        .files
+        .iter()
+        .flat_map(|path| config.context().variables_in(path));
     let all = of(Rank::ModuleEnvironment, &inputs.module_environment)
         .chain(of(Rank::Environment, &inputs.environment))
         .chain(in_files.flatten().map(|name| (name, (Rank::File, None))))

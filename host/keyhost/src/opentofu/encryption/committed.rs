@@ -138,13 +138,19 @@ fn guessed_names<'a>(
     let state = providers.decide(&TargetName::State).ok();
     let is_foreign = |method: &&AesGcm| {
         matches!(target.name, TargetName::Remote(_))
-            && (state.iter().flat_map(|it| it.own_providers())).all(|it| *it != method.provider)
+            && state
+                .iter()
+                .flat_map(|it| it.own_providers())
+                .all(|it| *it != method.provider)
     };
     let Some(method) = target.ciphers().find(is_foreign) else {
         return Vec::new();
     };
-    let is_free =
-        |name: &&str| (target.ciphers()).all(|it| metadata_key(&it.address) != metadata_key(name));
+    let is_free = |name: &&str| {
+        target
+            .ciphers()
+            .all(|it| metadata_key(&it.address) != metadata_key(name))
+    };
     let names = ["main", "team", ANY_METHOD].into_iter().filter(is_free);
     names.map(|name| (method, name)).collect()
 }

@@ -94,7 +94,10 @@ pub(super) fn targets(
         .into_iter()
         .map(|name| Target::new(providers, name, migration));
     let targets = targets.collect::<Result<Vec<_>>>()?;
-    if (targets.iter()).all(|target| matches!(target.name, TargetName::Remote(_))) {
+    if targets
+        .iter()
+        .all(|target| matches!(target.name, TargetName::Remote(_)))
+    {
         let message = message!(
             "the configuration encrypts neither states nor plans",
             help = "add a `state` block to the `encryption` block"
@@ -163,11 +166,11 @@ pub(super) fn other_sources(
         });
     // Those that a module below the starting configuration uses come first.
     let ranked = BTreeSet::from_iter(names.map(|name| (!survey.sources.contains(&name), name)));
-    (ranked
+    ranked
         .into_iter()
         .take(MAXIMUM_OTHER_SOURCES)
-        .map(|(_, name)| name))
-    .collect()
+        .map(|(_, name)| name)
+        .collect()
 }
 
 /// Describes the unencrypted data that `tofu` accepts with these targets.
@@ -179,7 +182,8 @@ pub(super) fn plaintext(
     other_sources: &BTreeSet<String>,
 ) -> Plaintext {
     let find = |name: TargetName| targets.iter().find(|target| target.name == name);
-    let (state, plan) = (find(TargetName::State), find(TargetName::Plan));
+    let state = find(TargetName::State);
+    let plan = find(TargetName::Plan);
     let default = find(TargetName::Remote(String::new()));
     let is_leaving = matches!(migration, Migration::To(_));
     let own_sources = targets.iter().filter_map(|target| match &target.name {

@@ -45,7 +45,8 @@ impl Writer<'_> {
         migration: &Migration,
         module_has_fallback: bool,
     ) -> Result<()> {
-        let (name, is_read_only) = (&target.name, self.access == Access::ReadOnly);
+        let name = &target.name;
+        let is_read_only = self.access == Access::ReadOnly;
         let is_migrating_away = matches!(migration, Migration::To(_));
         let writes = !(is_read_only || is_migrating_away || matches!(name, TargetName::Remote(_)));
         // A generated fallback would replace the module's own, so none is added in normal operation
@@ -89,18 +90,21 @@ impl Writer<'_> {
                     copies.remove(&key);
                     let is_checked =
                         may_write && *name == TargetName::State && migration.keeps_own_block();
-                    let role = match writes && methods.is_empty() {
-                        true => Role::Write {
+                    let role = if writes && methods.is_empty() {
+                        Role::Write {
                             aad: method.aad.clone(),
                             decryption,
-                            written_keys: ([key].into_iter().chain(copies.iter().cloned()))
+                            written_keys: [key]
+                                .into_iter()
+                                .chain(copies.iter().cloned())
                                 .filter(|_| is_checked)
                                 .collect(),
-                        },
-                        false => Role::Read {
+                        }
+                    } else {
+                        Role::Read {
                             config: self.loaded.variant.identity.clone(),
                             provider: method.provider.to_string(),
-                        },
+                        }
                     };
                     let copies = match role {
                         Role::Write { .. } => std::mem::take(&mut copies),
@@ -139,8 +143,9 @@ impl Writer<'_> {
             // When `tofu` starts, it runs the key provider of each target's first method. This
             // method has none.
             let commands = ["encrypt_command", "decrypt_command"].map(|name| (name, fail()));
-            let first =
-                (self.blocks).declare(["method", "external", "keyhost-skip"], commands.into())?;
+            let first = self
+                .blocks
+                .declare(["method", "external", "keyhost-skip"], commands.into())?;
             let last = self.agent_method(&name, fail(), recorders.cloned())?;
             self.blocks
                 .target(&name, false, [&[first], default, &[last]].concat());
@@ -158,7 +163,9 @@ impl Writer<'_> {
             ("keys", check),
         ];
         let name = self.blocks.unique_name();
-        let method = (self.blocks).declare(["method", "external", &name], attributes)?;
+        let method = self
+            .blocks
+            .declare(["method", "external", &name], attributes)?;
         self.blocks.target(&TargetName::State, false, vec![method]);
         Ok(())
     }
@@ -185,16 +192,18 @@ impl Writer<'_> {
         for key in copies {
             providers.push(self.provider(target, Role::Copy, key)?);
         }
-        let keys = match copies.is_empty() {
-            true => providers.remove(0),
-            false => first_of(providers),
+        let keys = if copies.is_empty() {
+            providers.remove(0)
+        } else {
+            first_of(providers)
         };
         // The method that encrypts the state gets a predictable name, so that a module can refer to
         // it. All other methods get generated names, so that a module never refers to a method that
         // cannot encrypt.
-        let name = match writes && *target == TargetName::State {
-            true => names::provider_name(&method.address),
-            false => self.blocks.unique_name(),
+        let name = if writes && *target == TargetName::State {
+            names::provider_name(&method.address)
+        } else {
+            self.blocks.unique_name()
         };
         self.blocks.aes_gcm(&name, keys, &method.aad)
     }
@@ -268,7 +277,8 @@ impl Writer<'_> {
     }
 
     fn command(&self, target: &TargetName, role: Role) -> Result<Expression> {
-        let (migration, mut plaintext) = (&self.encryption.migration, self.plaintext.clone());
+        let migration = &self.encryption.migration;
+        let mut plaintext = self.plaintext.clone();
         if !role.lists_sources(target) {
             plaintext.sources.clear();
         }

@@ -19,17 +19,17 @@ pub(super) fn keep_unused(candidates: &mut [&mut Candidate], top: &Path) {
     for file in candidates.iter().flat_map(|it| declared(it)) {
         *users.entry(file).or_default() += 1;
     }
-    let (mut searched, mut reported) = (BTreeMap::new(), BTreeSet::new());
+    let mut searched = BTreeMap::new();
+    let mut reported = BTreeSet::new();
     for candidate in candidates {
-        let (source, own) = (&candidate.source, declared(candidate));
+        let source = &candidate.source;
+        let own = declared(candidate);
         let files = candidate.backend_files.iter();
         let mut unused = Vec::from_iter(files.map(|file| absolute(source, file)));
         let mut shared = Vec::new();
         for file in own.iter().filter(|file| file.starts_with(top)) {
-            let (names, kind) = (
-                location_settings(file),
-                file.extension().map(ToOwned::to_owned),
-            );
+            let names = location_settings(file);
+            let kind = file.extension().map(ToOwned::to_owned);
             let similar = searched.entry((file.with_file_name(""), kind, names.clone()));
             for other in similar.or_insert_with(|| look_alikes(file, &names)) {
                 match users.contains_key(other) {

@@ -157,7 +157,8 @@ impl Search<'_> {
             };
             // The search can also start at a link, or behind one.
             if candidate.listing.is_unit() || candidate.listing.is_stack() {
-                (self.lookup).check_link(&candidate.logical_path(&self.lookup.environment))?;
+                self.lookup
+                    .check_link(&candidate.logical_path(&self.lookup.environment))?;
             }
             self.found
                 .insert(path.to_owned(), Found::Directory(candidate));
@@ -244,12 +245,13 @@ impl Candidate {
     /// state's location and its download directory from it.
     pub(crate) fn logical_path(&self, environment: &Environment) -> PathBuf {
         let path = &self.listing.path;
-        match path.components().any(|part| part == Component::ParentDir) {
-            true => to_logical_path(&self.source, environment),
-            false => to_logical_path(&canonical("".as_ref()), environment)
+        if path.components().any(|part| part == Component::ParentDir) {
+            to_logical_path(&self.source, environment)
+        } else {
+            to_logical_path(&canonical("".as_ref()), environment)
                 .join(path)
                 .components()
-                .collect(),
+                .collect()
         }
     }
 
@@ -274,7 +276,8 @@ impl Candidate {
     /// Whether the module is set up to encrypt a state, which only a root module can have.
     pub(crate) fn encrypts_state(&self) -> bool {
         self.listing.has(GUARD_FILE)
-            || (Outline::read(&self.source, &Inputs::default()).state_provider)
+            || Outline::read(&self.source, &Inputs::default())
+                .state_provider
                 .is_some_and(|provider| provider.keyhost_address.is_some())
     }
 

@@ -55,7 +55,8 @@ impl Evidence<'_> {
     /// Every location of the module. A module without a `backend` block gets the default local one,
     /// even if it has no state. Also returns the signs that it has others.
     pub(crate) fn locations(&self) -> Result<(Vec<Location>, Vec<Gap>)> {
-        let (module, declared) = (&self.module, &self.declared.locations);
+        let module = &self.module;
+        let declared = &self.declared.locations;
         let data_directory = self.environment.data_directory(module.working);
         let saved = Backend::saved(module.working, &data_directory);
         let mut locations = Vec::new();
@@ -82,7 +83,9 @@ impl Evidence<'_> {
         }
         let is_chosen = inferred.chosen.is_some();
         let is_covered = |saved: &Backend| {
-            (locations.iter()).any(|it| it.site.backend.is_at(saved, self.environment))
+            locations
+                .iter()
+                .any(|it| it.site.backend.is_at(saved, self.environment))
         };
         if let Some(saved) = saved.clone().filter(|saved| !is_covered(saved)) {
             // Refuse a backend saved by `tofu init` if it contradicts the one that Terragrunt or
@@ -129,7 +132,9 @@ impl Evidence<'_> {
     }
 
     fn apply_saved(&self, locations: &mut [Location], saved: &Backend) {
-        let is_known = (locations.iter()).any(|it| it.site.backend.is_at(saved, self.environment));
+        let is_known = locations
+            .iter()
+            .any(|it| it.site.backend.is_at(saved, self.environment));
         for location in locations {
             let backend = &mut location.site.backend;
             if backend.is_at(saved, self.environment) {
@@ -147,7 +152,8 @@ impl Evidence<'_> {
     /// The local states beside the module, if `tofu init` has yet to move them to its backend, or
     /// Terragrunt copies them into each new working directory.
     fn unmigrated(&self, locations: &[Location], is_initialized: bool) -> Result<Option<Location>> {
-        let (module, local) = (&self.module, Backend::implicit(self.module.source));
+        let module = &self.module;
+        let local = Backend::implicit(self.module.source);
         let has = |backend: &Backend| {
             let path = backend.state_path(workspace::DEFAULT);
             let mut paths = locations
@@ -155,9 +161,10 @@ impl Evidence<'_> {
                 .map(|it| it.site.backend.state_path(workspace::DEFAULT));
             paths.any(|other| other == path)
         };
-        let is_live = match self.is_unit {
-            true => has(&Backend::implicit(module.working)),
-            false => !is_initialized,
+        let is_live = if self.is_unit {
+            has(&Backend::implicit(module.working))
+        } else {
+            !is_initialized
         };
         let has_state = local
             .local_workspaces()
@@ -272,12 +279,17 @@ impl Evidence<'_> {
     /// leave the default workspace unused, so a state in any workspace is enough, unless one is
     /// declared.
     fn absence(&self, location: &Location) -> Option<Gap> {
-        let (backend, suggestion) = (&location.site.backend, self.suggest(Block::Empty));
+        let backend = &location.site.backend;
+        let suggestion = self.suggest(Block::Empty);
         let workspaces = backend.local_workspaces();
         let has_none = !workspaces.iter().any(|it| backend.has_local_state(it));
-        let expected = (location.workspaces.iter()).chain(workspaces.last().filter(|_| has_none));
+        let expected = location
+            .workspaces
+            .iter()
+            .chain(workspaces.last().filter(|_| has_none));
         let absent = expected.filter(|it| !backend.has_local_state(it));
-        let path = (absent.filter_map(|it| backend.state_path(it)))
+        let path = absent
+            .filter_map(|it| backend.state_path(it))
             .find(|it| !self.declared.excludes(it))?;
         // `Suggestion::exclude` says with a declaration that the top module has no state.
         let is_waived = location.is_declared && suggestion.is_top();
@@ -303,7 +315,9 @@ impl Evidence<'_> {
 
     fn other_locations(&self, locations: &[Location], cause: String) -> Gap {
         let backends = Vec::from_iter(locations.iter().map(|it| &it.site.backend));
-        let covered = (backends.iter()).map(|it| it.describe_among(&backends, self.environment));
+        let covered = backends
+            .iter()
+            .map(|it| it.describe_among(&backends, self.environment));
         let sign = Sign::OtherLocations {
             covered: covered.collect(),
             cause,
@@ -327,11 +341,15 @@ impl Evidence<'_> {
     fn unsettled(&self, declaration: &Declaration, error: Error) -> Error {
         let mut complete = declaration.clone();
         complete.backend = Some("local".to_owned());
-        let has_files =
-            (declaration.var_files.iter()).all(|it| self.module.source.join(it).exists());
-        match has_files && self.module.backend(&complete).is_ok() {
-            true => (self.unknown(cause_of(&error), self.suggest(Block::Everything))).into(),
-            false => error,
+        let has_files = declaration
+            .var_files
+            .iter()
+            .all(|it| self.module.source.join(it).exists());
+        if has_files && self.module.backend(&complete).is_ok() {
+            self.unknown(cause_of(&error), self.suggest(Block::Everything))
+                .into()
+        } else {
+            error
         }
     }
 
@@ -341,9 +359,10 @@ impl Evidence<'_> {
         self.suggest(match (pattern_of(self.backend_files), evaluated) {
             (Some(files), _) => Block::BackendFile(files),
             (_, Ok((backend, variables))) if variables.is_empty() => {
-                match backend.is_completed_by(self.environment) {
-                    true => Block::Empty,
-                    false => Block::BackendFile(placeholder()),
+                if backend.is_completed_by(self.environment) {
+                    Block::Empty
+                } else {
+                    Block::BackendFile(placeholder())
                 }
             }
             (_, Ok((backend, _))) if backend.missing.is_some() => Block::BackendFile(placeholder()),
@@ -355,7 +374,8 @@ impl Evidence<'_> {
     }
 
     fn has_backend_variables(&self) -> bool {
-        let (working, block) = (self.module.working, BackendBlock::read(self.module.working));
+        let working = self.module.working;
+        let block = BackendBlock::read(self.module.working);
         block.is_ok_and(|block| block.is_some_and(|it| !it.variables(working).is_empty()))
     }
 
@@ -390,7 +410,7 @@ impl Evidence<'_> {
                 _ => other.backend_config.push((*file).clone()),
             }
             let mut known = locations.iter().filter(|it| it.is_declared);
-            !(self.module.backend(&other)).is_ok_and(|(other, _)| {
+            !self.module.backend(&other).is_ok_and(|(other, _)| {
                 known.any(|it| it.site.backend.is_at(&other, self.environment))
             })
         };
@@ -402,7 +422,8 @@ impl Evidence<'_> {
                 }
                 _ => Block::Like(first.place.clone()),
             };
-            let (file, suggestion) = (absolute(self.module.source, file), self.suggest(block));
+            let file = absolute(self.module.source, file);
+            let suggestion = self.suggest(block);
             Gap::new(
                 self.module.source,
                 Sign::UnusedFile {
@@ -418,7 +439,9 @@ impl Evidence<'_> {
             (self.shared_files, FileKind::Shared),
             (&variables, FileKind::Variables),
         ];
-        let files = (files.iter()).flat_map(|(files, kind)| files.iter().map(|it| (it, *kind)));
+        let files = files
+            .iter()
+            .flat_map(|(files, kind)| files.iter().map(|it| (it, *kind)));
         files.filter(leads_elsewhere).map(gap).collect()
     }
 
@@ -428,7 +451,7 @@ impl Evidence<'_> {
         let leads_elsewhere = |file: &&String| {
             let mut declaration = Declaration::default();
             declaration.backend_config.push((*file).clone());
-            !(self.module.backend(&declaration)).is_ok_and(|(other, _)| {
+            !self.module.backend(&declaration).is_ok_and(|(other, _)| {
                 locations
                     .iter()
                     .any(|it| other.is_part_of(&it.site.backend))
@@ -447,7 +470,8 @@ impl Evidence<'_> {
 
     /// The module's own files beside its declared `var_files` that set a variable of the backend.
     fn unused_variables_files(&self, first: &Declaration) -> Vec<String> {
-        let (source, context) = (self.module.source, self.module.context);
+        let source = self.module.source;
+        let context = self.module.context;
         let paths =
             |it: &Declaration| Vec::from_iter(it.var_files.iter().map(|it| absolute(source, it)));
         let used = Vec::from_iter(self.declared.locations.iter().flat_map(paths));

@@ -106,7 +106,8 @@ impl<'a> Module<'a> {
             program: None,
             key_versions: CurrentVersions::default(),
         };
-        let (resolver, source) = (&server.agent().resolver, canonical(directory));
+        let resolver = &server.agent().resolver;
+        let source = canonical(directory);
         let candidate = Candidate {
             listing: Listing::read(directory)
                 .map_err(|error| UnitError::unreadable(directory, &error))?,

@@ -24,9 +24,10 @@ pub fn find_modules(directory: &Path) -> Result<Vec<PathBuf>> {
     if is_module && !found.iter().any(|path| path == directory) {
         found.insert(0, directory.to_owned());
     }
-    match found.is_empty() {
-        true => Err(UnitError::NoModule.into()),
-        false => Ok(found),
+    if found.is_empty() {
+        Err(UnitError::NoModule.into())
+    } else {
+        Ok(found)
     }
 }
 
@@ -82,7 +83,10 @@ pub fn find_unused_modules(directory: &Path) -> Vec<PathBuf> {
 /// The absolute paths in a directory's `source` arguments. Interpolations are not evaluated.
 fn local_sources(listing: &Listing) -> Vec<PathBuf> {
     let mut sources = Vec::new();
-    let names = (listing.files.iter()).filter(|it| is_module_file(it) || it.ends_with(".hcl"));
+    let names = listing
+        .files
+        .iter()
+        .filter(|it| is_module_file(it) || it.ends_with(".hcl"));
     for bytes in names.flat_map(|name| file::read(&listing.path.join(name), 16 << 20)) {
         let text = String::from_utf8_lossy(&bytes);
         let lines = text.lines().filter(|line| {

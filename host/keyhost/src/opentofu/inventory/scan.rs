@@ -39,7 +39,8 @@ impl Inventory<'_> {
             self.generate_stacks(searched);
         }
         let named = named_configuration(&searches);
-        let (mut progress, mut entries) = (Progress::default(), Vec::new());
+        let mut progress = Progress::default();
+        let mut entries = Vec::new();
         for searched in searches {
             let top = searched.top;
             for (path, mut judged) in self.verdicts(searched, &mut progress) {
@@ -83,7 +84,8 @@ impl Inventory<'_> {
     }
 
     fn generate_stacks(&mut self, searched: &mut Searched<'_>) {
-        let (mut generated, mut others) = (Vec::<&PathBuf>::new(), Vec::new());
+        let mut generated = Vec::<&PathBuf>::new();
+        let mut others = Vec::new();
         for (path, found) in &searched.found {
             let stack = found.candidate().filter(|it| it.listing.is_stack());
             // Terragrunt generates nested stacks together with their parent, so they are skipped.
@@ -121,14 +123,20 @@ impl Inventory<'_> {
         // An excluded or unreadable directory may hold units too.
         let hidden = others.iter().filter(|(_, it)| it.candidate().is_none());
         let generated = hidden.filter(|(path, _)| path.iter().any(|it| it == STACK_DIRECTORY));
-        let parents =
-            (units.iter().chain(generated)).flat_map(|(path, _)| path.ancestors().skip(1));
+        let parents = units
+            .iter()
+            .chain(generated)
+            .flat_map(|(path, _)| path.ancestors().skip(1));
         let parents: BTreeSet<_> = parents.map(Path::to_owned).collect();
-        let (mut verdicts, mut has_root) = (BTreeMap::new(), false);
+        let mut verdicts = BTreeMap::new();
+        let mut has_root = false;
         let skipped = |reason| Ok(Judged::from(Verdict::Skipped(reason)));
-        let identify = |it: &Candidate| match it.listing.is_unit() {
-            true => it.logical_path(&lookup.environment),
-            false => it.source.clone(),
+        let identify = |it: &Candidate| {
+            if it.listing.is_unit() {
+                it.logical_path(&lookup.environment)
+            } else {
+                it.source.clone()
+            }
         };
         // Terragrunt units come first, because a module that only serves as a unit's source is
         // skipped.
@@ -160,13 +168,17 @@ impl Inventory<'_> {
                     skipped(Skipped::Source)
                 }
                 Found::Directory(it) if !it.is_root_module(&lookup.environment) => {
-                    let judged = match path == top {
-                        true => self.module(&path, &it),
-                        false => skipped(Skipped::NoState),
+                    let judged = if path == top {
+                        self.module(&path, &it)
+                    } else {
+                        skipped(Skipped::NoState)
                     };
-                    judged.map(|judged| match it.encrypts_state() {
-                        true => judged.with_gap(&it, Sign::NoBackend),
-                        false => judged,
+                    judged.map(|judged| {
+                        if it.encrypts_state() {
+                            judged.with_gap(&it, Sign::NoBackend)
+                        } else {
+                            judged
+                        }
                     })
                 }
                 Found::Directory(it) => self.module(&path, &it),
@@ -204,7 +216,8 @@ impl Inventory<'_> {
         parents: &BTreeSet<PathBuf>,
         progress: &mut Progress,
     ) -> BTreeMap<PathBuf, Result<Judged>> {
-        let (mut judged, mut served) = (BTreeMap::new(), Vec::new());
+        let mut judged = BTreeMap::new();
+        let mut served = Vec::new();
         for (path, candidate) in candidates {
             match self.server(path) {
                 Ok(server) => served.push((path, candidate, server)),
@@ -282,7 +295,8 @@ impl Inventory<'_> {
                 let mut others = users.iter().filter(|other| user.shares_location(other));
                 let variant = &user.unit.loaded.variant;
                 if let Some(other) = others.clone().find(|it| it.unit.loaded.variant != *variant) {
-                    let (other, location) = (other.unit.site.source().to_owned(), location.clone());
+                    let other = other.unit.site.source().to_owned();
+                    let location = location.clone();
                     let error = UnitError::SharedState { other, location };
                     entry.verdict = Verdict::Unknown(error.into());
                 } else if let Some(first) = others.find(|it| it.position < user.position) {
@@ -363,7 +377,8 @@ struct User {
 impl User {
     /// Both have the same description already.
     fn shares_location(&self, other: &Self) -> bool {
-        let (first, second) = (&self.unit.site.backend, &other.unit.site.backend);
+        let first = &self.unit.site.backend;
+        let second = &other.unit.site.backend;
         // Local backends with the same `path` share the default workspace's state. `covers` would
         // miss that if they differ in `workspace_dir`.
         first.is_local() || first.covers(second) && second.covers(first)

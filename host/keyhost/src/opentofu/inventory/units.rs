@@ -37,7 +37,8 @@ pub(super) enum Evaluated {
 
 impl Unit<'_> {
     fn evaluate(&self, outputs: &Outputs) -> Result<Evaluated> {
-        let (candidate, terragrunt) = (self.candidate, self.candidate.terragrunt(&self.runner));
+        let candidate = self.candidate;
+        let terragrunt = self.candidate.terragrunt(&self.runner);
         let is_own_unit = candidate.listing.is_module() || !candidate.declared.locations.is_empty();
         if self.has_units_below && !is_own_unit && terragrunt.is_included()? {
             return Ok(Evaluated::Skipped(Skipped::Included));
@@ -92,7 +93,8 @@ fn dependencies(top: &Path, units: &[Unit<'_>], working: &Unit<'_>) -> Vec<Optio
     let paths = units
         .iter()
         .map(|it| it.candidate.listing.path.strip_prefix(top).ok());
-    let (top, paths) = (canonical(top), Vec::from_iter(paths));
+    let top = canonical(top);
+    let paths = Vec::from_iter(paths);
     let terragrunt = working.candidate.terragrunt(&working.runner);
     // After a failure, the units take turns, and each reports its own error.
     let listed = terragrunt
@@ -121,7 +123,10 @@ fn is_complete(top: &Path, unit: &Listed) -> bool {
     let own = BTreeSet::from_iter(unit.include.values().chain([&config]));
     let declared: Option<usize> = own.iter().copied().map(count).sum();
     declared.is_some_and(|it| it <= unit.dependencies.len())
-        && (unit.reading.iter()).all(|it| own.contains(it) || count(it) == Some(0))
+        && unit
+            .reading
+            .iter()
+            .all(|it| own.contains(it) || count(it) == Some(0))
 }
 
 /// The sets of units that dependencies connect, except those in which some dependencies are unknown.

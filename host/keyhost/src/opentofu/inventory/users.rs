@@ -59,7 +59,8 @@ impl<'a> SelectedFile<'a> {
         if unit.loaded.config.is_overridden() {
             return Use::Unseen;
         }
-        let (resolver, source) = (&agent.resolver, canonical(unit.site.source()));
+        let resolver = &agent.resolver;
+        let source = canonical(unit.site.source());
         let mut parents = resolver.predecessors(&resolver.lookup, unit);
         parents.retain(|other| {
             let identity = &other.variant.identity;
@@ -68,7 +69,10 @@ impl<'a> SelectedFile<'a> {
         let is_used_with = |migration: Migration| {
             let found =
                 relatives_among(agent, &parents, unit, &TargetName::State, &migration, false);
-            (found.admitted.iter()).any(|(session, methods)| is_used(session, methods))
+            found
+                .admitted
+                .iter()
+                .any(|(session, methods)| is_used(session, methods))
         };
         if is_used_with(Migration::None) {
             Use::Inherited
@@ -85,7 +89,8 @@ impl<'a> SelectedFile<'a> {
 
     /// Whether a method takes its keys from this key file. Returns `true` if that is unknown.
     fn is_used_by(self, session: &Session, named: &NamedMethod, in_any_variant: bool) -> bool {
-        let (blocks, config) = (&session.providers().blocks, session.config());
+        let blocks = &session.providers().blocks;
+        let config = session.config();
         blocks.team_of_method(named).is_some_and(|team| {
             in_any_variant && config.varying_attributes(&team).contains(&"file")
                 || TeamBlock::evaluate(blocks, &team).map_or(true, |it| self.has_path(&it.path))

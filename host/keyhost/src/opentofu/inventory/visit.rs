@@ -57,11 +57,14 @@ impl Inventory<'_> {
         let runners: Vec<_> = (0..self.servers.len()).map(|it| self.runner(it)).collect();
         // To use a method that the module declares, `tofu` must run in the module's own directory.
         // All locations share one `.terraform` there, so only one job can run at a time.
-        let jobs = match self.migration.uses_module_method() {
-            true => 1,
-            false => schedule.jobs.get(),
+        let jobs = if self.migration.uses_module_method() {
+            1
+        } else {
+            schedule.jobs.get()
         };
-        let can_prompt = (runners.iter()).any(|it| it.agent().options.callbacks.can_prompt());
+        let can_prompt = runners
+            .iter()
+            .any(|it| it.agent().options.callbacks.can_prompt());
         let visit = Visit {
             slots: Slots::new(jobs),
             runners,
@@ -72,7 +75,8 @@ impl Inventory<'_> {
             work: &work,
             schedule,
         };
-        let (mut batch, mut seen) = (Vec::new(), BTreeSet::new());
+        let mut batch = Vec::new();
+        let mut seen = BTreeSet::new();
         for (number, Entry { verdict, .. }) in entries.into_iter().enumerate() {
             // The first state that may cause a particular prompt runs alone, so that the user can
             // tell which state the prompt is for.
@@ -94,7 +98,10 @@ impl Inventory<'_> {
     /// because they share the same prompts: those of the user's private keys and of backends.
     fn config_with_command(&self, location: &Location) -> Option<PathBuf> {
         let loaded = self.resolve(location).ok()?.loaded;
-        (loaded.config.has_secret_command()).then(|| loaded.variant.identity.clone())
+        loaded
+            .config
+            .has_secret_command()
+            .then(|| loaded.variant.identity.clone())
     }
 }
 
@@ -120,7 +127,8 @@ struct Visit<'a, T> {
 
 impl<'a, T: Send> Visit<'a, T> {
     fn in_parallel(&self, entries: Vec<(usize, Verdict)>) {
-        let (count, queue) = (entries.len(), Mutex::new(entries.into_iter()));
+        let count = entries.len();
+        let queue = Mutex::new(entries.into_iter());
         let next = || lock(&queue).next();
         threads::map(&vec![(); count], self.jobs, |()| {
             next().map(|(entry, verdict)| self.entry(entry, verdict))

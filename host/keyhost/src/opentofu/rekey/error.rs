@@ -63,9 +63,10 @@ impl Explain for RekeyError {
                 fields,
                 is_encrypted,
             } => message!("this tofu would drop fields of the state: {fields}").help(
-                match is_encrypted {
-                    true => "use a later tofu",
-                    false => "use a later tofu; to move a state from Terraform without those fields, run `keyhost exec --migrate-from unencrypted -- tofu apply`",
+                if is_encrypted {
+                    "use a later tofu"
+                } else {
+                    "use a later tofu; to move a state from Terraform without those fields, run `keyhost exec --migrate-from unencrypted -- tofu apply`"
                 },
             ),
             Self::RequiredVersion(constraint) => message!(

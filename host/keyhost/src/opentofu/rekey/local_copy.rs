@@ -69,23 +69,29 @@ impl<'m, 'a> LocalCopy<'m, 'a> {
         }
         let state = format!("-state={}", self.path.display());
         let list = ["state", "list", "-no-color", &state];
-        let read = (self.source).observe(self.workspace, encryption, &list, Duration::ZERO)?;
-        match read.process.succeeded {
-            true => Ok(()),
-            false => Err((read.process)
+        let read = self
+            .source
+            .observe(self.workspace, encryption, &list, Duration::ZERO)?;
+        if read.process.succeeded {
+            Ok(())
+        } else {
+            Err(read
+                .process
                 .error("tofu failed to read the rewritten state in the module")
-                .into()),
+                .into())
         }
     }
 
     /// Replaces the state with the copy.
     pub(crate) fn commit(self, is_plaintext: bool) -> Result<()> {
-        let (original, name) = (&self.original, &self.name);
+        let original = &self.original;
+        let name = &self.name;
         let content =
             |writer: &mut dyn Write| io::copy(&mut File::open(&self.path)?, writer).map(drop);
-        let replaced = match is_plaintext {
-            true => original.replace_with_plaintext(&content),
-            false => original.replace(&content, Access::Kept(0o600)),
+        let replaced = if is_plaintext {
+            original.replace_with_plaintext(&content)
+        } else {
+            original.replace(&content, Access::Kept(0o600))
         };
         let warnings =
             replaced.map_err(|error| failed("failed to replace the state", name, &error))?;

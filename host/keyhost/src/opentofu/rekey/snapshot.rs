@@ -50,7 +50,8 @@ pub(super) fn take_snapshot(
     workspace: &str,
     timeout: Duration,
 ) -> Result<Option<Snapshot>> {
-    let (agent, reading) = (module.runner.agent(), module.read_only());
+    let agent = module.runner.agent();
+    let reading = module.read_only();
     let (snapshot, decrypted) =
         agent
             .journal
@@ -129,7 +130,9 @@ fn check_required_version(module: &Module<'_>, workspace: &str) -> Result<()> {
     let module = module.with_temporary_backend()?;
     for (number, (extension, constraint)) in required.iter().enumerate() {
         // The extension is kept, because later versions ignore the setting in `.tf` files.
-        let path = (module.directory()).join(format!("required_version_{number}.{extension}.json"));
+        let path = module
+            .directory()
+            .join(format!("required_version_{number}.{extension}.json"));
         let code = json!({ "terraform": { "required_version": constraint } });
         fs::write(path, code.to_string()).map_err(TofuError::temporary)?;
     }
@@ -141,11 +144,12 @@ fn check_required_version(module: &Module<'_>, workspace: &str) -> Result<()> {
             RekeyError::RequiredVersion(shown_text::sanitize(&constraints.join(", "))).into(),
         );
     }
-    match check.process.succeeded {
-        true => Ok(()),
-        false => Err(check
+    if check.process.succeeded {
+        Ok(())
+    } else {
+        Err(check
             .error("tofu failed to check the module's required_version")
-            .into()),
+            .into())
     }
 }
 
@@ -175,9 +179,10 @@ fn parse(pull: &Observed, may_be_encrypted: bool) -> Option<Snapshot> {
 
 /// The first JSON object that starts a line. A wrapper of `tofu` may print other lines around it.
 pub(crate) fn find_state(output: &[u8]) -> Option<Range<usize>> {
-    let start = match output.starts_with(b"{") {
-        true => 0,
-        false => memchr::memmem::find(output, b"\n{")? + 1,
+    let start = if output.starts_with(b"{") {
+        0
+    } else {
+        memchr::memmem::find(output, b"\n{")? + 1
     };
     let mut values = Deserializer::from_slice(&output[start..]).into_iter::<IgnoredAny>();
     values.next()?.ok()?;

@@ -71,10 +71,8 @@ impl SpareCopy {
             &read.ok_or(RekeyError::NotVerified)?.fields,
             snapshot.may_be_encrypted,
         )?;
-        let (copy, written) = (
-            Self::empty()?,
-            module.location.site.backend.state_path(workspace),
-        );
+        let copy = Self::empty()?;
+        let written = module.location.site.backend.state_path(workspace);
         fs::rename(written.unwrap_or_default(), copy.path()).map_err(TofuError::temporary)?;
         Ok(copy)
     }

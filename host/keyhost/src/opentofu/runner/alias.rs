@@ -38,8 +38,10 @@ pub(crate) fn is_same_key(
     module: &Path,
     address: &Address,
 ) -> Option<bool> {
-    let (providers, theirs) = (comparison.providers, comparison.theirs);
-    let (encryption, mut environment) = (encryption(providers, address)?, Vec::new());
+    let providers = comparison.providers;
+    let theirs = comparison.theirs;
+    let encryption = encryption(providers, address)?;
+    let mut environment = Vec::new();
     for (name, value) in theirs.iter() {
         let text = name.to_string_lossy();
         // A leased identity is not meant for the key.
@@ -58,7 +60,9 @@ pub(crate) fn is_same_key(
     command.env(TF_ENCRYPTION, encryption);
     command.arg(scratch.chdir_option());
     start_quickly(command.args(["plan", "-out"]).arg(&plan));
-    (process::start(&mut command, Stdio::null()).ok()?).finish_by(Instant::now() + TIMEOUT)?;
+    process::start(&mut command, Stdio::null())
+        .ok()?
+        .finish_by(Instant::now() + TIMEOUT)?;
 
     let Ok(Contents::Encrypted(plan)) = Contents::of(file::read(&plan, MAXIMUM_STATE_SIZE).ok()?)
     else {

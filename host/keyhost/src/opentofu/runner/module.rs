@@ -103,9 +103,10 @@ impl<'a> Module<'a> {
     /// directory.
     pub(crate) fn with_temporary_backend(&self) -> Result<Self> {
         let mut site = self.location.site.clone();
-        let scratch = match self.runs_in_place() {
-            true => Scratch::mirror(&site)?,
-            false => Scratch::without_backend(&site.working)?,
+        let scratch = if self.runs_in_place() {
+            Scratch::mirror(&site)?
+        } else {
+            Scratch::without_backend(&site.working)?
         };
         site.backend = Backend::implicit(&scratch.module());
         let module = Self {
@@ -121,7 +122,9 @@ impl<'a> Module<'a> {
             module.initialize()?;
             let site = &module.location.site;
             let data_directory = self.launch.environment.data_directory(&site.working);
-            (mirror.link_child_modules(&data_directory)).map_err(TofuError::temporary)?;
+            mirror
+                .link_child_modules(&data_directory)
+                .map_err(TofuError::temporary)?;
         }
         Ok(module)
     }
@@ -153,7 +156,8 @@ impl<'a> Module<'a> {
     /// Fails if the `backend` block has changed since `tofu init`. Only `tofu` can detect that, so
     /// this runs `tofu workspace list` in the module.
     fn confirm_saved_backend(&self) -> Result<()> {
-        let (site, workspace) = (&self.location.site, workspace::DEFAULT);
+        let site = &self.location.site;
+        let workspace = workspace::DEFAULT;
         let mut command = self.command_in(None, workspace, &self.read_only(), &LIST_WORKSPACES)?;
         let list = process::run(&mut command, Stdio::null())?;
         self.take_refusals(&site.working, workspace)?;
@@ -162,11 +166,12 @@ impl<'a> Module<'a> {
             let location = site.backend.describe(workspace, &self.launch.environment);
             return Err(UnitError::StaleBackend { location }.into());
         }
-        match list.succeeded || later_errors.any(|phrase| list.failed_with(phrase)) {
-            true => Ok(()),
-            false => Err(list
+        if list.succeeded || later_errors.any(|phrase| list.failed_with(phrase)) {
+            Ok(())
+        } else {
+            Err(list
                 .error("tofu failed to confirm the module's backend")
-                .into()),
+                .into())
         }
     }
 
@@ -204,18 +209,20 @@ impl<'a> Module<'a> {
         let arguments = Vec::from_iter(arguments.arguments().iter().map(String::as_str));
         let mut command = self.command(workspace::DEFAULT, &self.read_only(), &arguments)?;
         let init = self.run_for_backend(&mut command, Stdio::null())?;
-        match init.succeeded {
-            true => self.check_backend(&Backend::current(&self.launch.environment, &site.working)),
-            false => Err(init.error("tofu failed to initialize the unit").into()),
+        if init.succeeded {
+            self.check_backend(&Backend::current(&self.launch.environment, &site.working))
+        } else {
+            Err(init.error("tofu failed to initialize the unit").into())
         }
     }
 
     /// Fails unless `tofu init` saved this location. A wrapper may add settings, such as
     /// credentials, because it adds them to the user's commands too.
     fn check_backend(&self, saved: &Backend) -> Result<()> {
-        match self.location.site.backend.is_part_of(saved) {
-            true => Ok(()),
-            false => Err(self.overridden("the backend, perhaps with TF_CLI_ARGS_init")),
+        if self.location.site.backend.is_part_of(saved) {
+            Ok(())
+        } else {
+            Err(self.overridden("the backend, perhaps with TF_CLI_ARGS_init"))
         }
     }
 
@@ -337,14 +344,19 @@ impl<'a> Module<'a> {
     ) -> Result<Command> {
         let unit = self.unit(workspace)?;
         let working: &Path = &unit.site.working;
-        let directory = (scratch.filter(|it| !it.is_mirror))
+        let directory = scratch
+            .filter(|it| !it.is_mirror)
             .map_or_else(|| working.to_owned(), Scratch::module);
         // The `TF_CLI_ARGS` variables are removed, because their arguments could turn off locking,
         // or make the `state rm` of a rekey remove a real resource.
-        let environment = (self.launch.environment.iter())
+        let environment = self
+            .launch
+            .environment
+            .iter()
             .filter(|(name, _)| !name.as_encoded_bytes().starts_with(b"TF_CLI_ARGS"))
             .map(|(name, value)| (name, make_absolute(value, working)));
-        let (program, mut encryption) = (&self.launch.program, encryption.clone());
+        let program = &self.launch.program;
+        let mut encryption = encryption.clone();
         let own_data = || self.launch.environment.data_directory(working);
         encryption.expected = Some(Box::new(Expected {
             directory: scratch
@@ -370,7 +382,9 @@ impl<'a> Module<'a> {
         // Options have to follow the subcommand, and precede the operands.
         let words = arguments.iter().take_while(|word| !word.starts_with('-'));
         let (subcommand, rest) = arguments.split_at(words.count());
-        let variables = (self.variables.iter())
+        let variables = self
+            .variables
+            .iter()
             .map(|directory| directory.path().join(VARIABLES_FILE))
             .map(|file| OsString::from_iter(["-var-file=".as_ref(), file.as_os_str()]));
         command.args(subcommand).args(variables).args(rest);
@@ -418,7 +432,8 @@ impl<'a> Module<'a> {
     /// The workspaces that `tofu` lists, and whether the bucket refused to list any others. Returns
     /// `None` if the backend does not support workspaces.
     fn ask_for_workspaces(&self) -> Result<Option<(Vec<String>, bool)>> {
-        let (known, backend_type) = (&self.runner.agent().without_workspaces, self.backend_type());
+        let known = &self.runner.agent().without_workspaces;
+        let backend_type = self.backend_type();
         if lock(known).contains(&backend_type) {
             return Ok(None);
         }
@@ -499,9 +514,13 @@ impl<'a> Module<'a> {
         arguments: &[&str],
         lock_timeout: Duration,
     ) -> Result<Observed> {
-        let (agent, start) = (self.runner.agent(), Instant::now());
+        let agent = self.runner.agent();
+        let start = Instant::now();
         let mut command = self.command(workspace, encryption, arguments)?;
-        if (self.state_size(workspace)).is_some_and(|size| size <= SMALL_STATE) {
+        if self
+            .state_size(workspace)
+            .is_some_and(|size| size <= SMALL_STATE)
+        {
             start_quickly(&mut command);
         }
         let take_events = || agent.journal.take_events_of(&self.directory(), workspace);
@@ -557,7 +576,9 @@ impl<'a> Module<'a> {
             return Some(fs::metadata(path).ok()?.len());
         }
         let activity = lock(&self.runner.agent().journal.activity);
-        (activity.get(&(self.directory(), workspace.to_owned())))?.state_size
+        activity
+            .get(&(self.directory(), workspace.to_owned()))?
+            .state_size
     }
 
     /// Fails if the program has run in a workspace without calling the agent.
@@ -574,7 +595,8 @@ impl<'a> Module<'a> {
 
 impl Drop for Module<'_> {
     fn drop(&mut self) {
-        let (agent, directory) = (self.runner.agent(), self.directory());
+        let agent = self.runner.agent();
+        let directory = self.directory();
         lock(&agent.resolver.scratch).remove(&directory);
         if self.scratch.is_some() {
             agent.journal.forget(&directory);

@@ -172,9 +172,10 @@ impl Finished {
     /// Converts the failure into an error that quotes the program's diagnostic below `summary`. An
     /// unencrypted state gets keyhost's own message instead.
     pub(crate) fn error(&self, summary: &'static str) -> TofuError {
-        match self.failed_with(UNENCRYPTED) {
-            true => TofuError::Unencrypted(summary),
-            false => self.quoted_error(summary),
+        if self.failed_with(UNENCRYPTED) {
+            TofuError::Unencrypted(summary)
+        } else {
+            self.quoted_error(summary)
         }
     }
 
@@ -189,12 +190,13 @@ impl Finished {
         let diagnostic =
             Vec::from_iter(lines.take(MAXIMUM_LINES).map(shown_text::sanitize)).join("\n  ");
         let is_locked = before_advice.is_some() && !self.blames_free_lock();
-        match is_locked || self.was_locked_on_opening() {
-            true => TofuError::Locked {
+        if is_locked || self.was_locked_on_opening() {
+            TofuError::Locked {
                 summary,
                 diagnostic,
-            },
-            false => TofuError::failed(summary, diagnostic),
+            }
+        } else {
+            TofuError::failed(summary, diagnostic)
         }
     }
 }

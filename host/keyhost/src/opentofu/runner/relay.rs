@@ -136,7 +136,8 @@ esac
 
 /// Creates the stand-in's empty file, and checks that it can be executed there.
 fn create_program(directory: &Path) -> io::Result<()> {
-    let (path, mut options) = (directory.join(SCRIPT_NAME), fs::File::options());
+    let path = directory.join(SCRIPT_NAME);
+    let mut options = fs::File::options();
     options
         .write(true)
         .create_new(true)

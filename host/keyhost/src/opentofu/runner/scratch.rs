@@ -84,7 +84,8 @@ impl Scratch {
             .map_err(TofuError::temporary)?;
         link_entries(&site.working, &scratch.module, is_written_by_tofu)?;
         // The paths of child modules lead through a `TF_DATA_DIR` such as `.terraform/prod`.
-        let (real, own) = (site.working.join(DATA_DIRECTORY), scratch.data_directory());
+        let real = site.working.join(DATA_DIRECTORY);
+        let own = scratch.data_directory();
         if real.is_dir() {
             fs::create_dir(&own).map_err(TofuError::temporary)?;
             link_entries(&real, &own, |name| {
@@ -114,9 +115,10 @@ impl Scratch {
     /// Gives an initialized mirror the child modules that are installed in `data_directory`.
     pub(super) fn link_child_modules(&self, data_directory: &Path) -> io::Result<()> {
         let installed = data_directory.join("modules");
-        match installed.exists() {
-            true => symlink(installed, self.data_directory().join("modules")),
-            false => Ok(()),
+        if installed.exists() {
+            symlink(installed, self.data_directory().join("modules"))
+        } else {
+            Ok(())
         }
     }
 
@@ -208,8 +210,9 @@ fn link_entries(from: &Path, to: &Path, is_omitted: impl Fn(&str) -> bool) -> Re
 /// Makes an environment variable's value absolute if it names a file above the module, so that it
 /// also works in the scratch directory.
 pub(crate) fn make_absolute(value: OsString, module: &Path) -> OsString {
-    match Path::new(&value).starts_with("..") && module.join(&value).exists() {
-        true => module.join(value).into(),
-        false => value,
+    if Path::new(&value).starts_with("..") && module.join(&value).exists() {
+        module.join(value).into()
+    } else {
+        value
     }
 }

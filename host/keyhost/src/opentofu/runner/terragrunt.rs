@@ -119,11 +119,11 @@ impl<'a> Terragrunt<'a> {
     /// `values` that no other stack has supplied.
     pub(crate) fn generate(&self) -> Result<bool> {
         let finished = process::run(&mut self.command(&["stack", "generate"])?, Stdio::null())?;
-        match finished.succeeded
-            || finished.failed_with(NO_VALUES) && self.lacks_values(&[STACK_FILE])
+        if finished.succeeded || finished.failed_with(NO_VALUES) && self.lacks_values(&[STACK_FILE])
         {
-            true => Ok(finished.succeeded),
-            false => Err(self.error(&finished, "Terragrunt failed to generate the stack")),
+            Ok(finished.succeeded)
+        } else {
+            Err(self.error(&finished, "Terragrunt failed to generate the stack"))
         }
     }
 
@@ -165,7 +165,8 @@ impl<'a> Terragrunt<'a> {
     fn find(&self, command: &mut Command) -> Result<Vec<Listed>> {
         let finished = process::run(command, Stdio::piped())?;
         let units = json(&finished).and_then(|it| serde_json::from_value::<Option<_>>(it).ok());
-        (units.map(Option::unwrap_or_default))
+        units
+            .map(Option::unwrap_or_default)
             .ok_or_else(|| self.error(&finished, "Terragrunt failed to list the units"))
     }
 
@@ -194,9 +195,10 @@ impl<'a> Terragrunt<'a> {
         let own = config["terraform_binary"].as_str();
         let own = own.filter(|name| !name.is_empty() && named.is_none());
         let program = own.map_or(program, OsString::from);
-        let program = match Path::new(&program).components().count() > 1 {
-            true => canonical(&self.directory).join(program).into(),
-            false => program,
+        let program = if Path::new(&program).components().count() > 1 {
+            canonical(&self.directory).join(program).into()
+        } else {
+            program
         };
         let state = &config["remote_state"];
         let bucket = (state["backend"] == "s3").then(|| state["config"].clone());
@@ -292,8 +294,10 @@ impl<'a> Terragrunt<'a> {
         if mode != RelayMode::Render {
             command.env(PROGRAM, program);
         }
-        let (mut inits, mut markers) = (BTreeMap::new(), Vec::new());
-        let (mut prepared, mut cause) = (None, None);
+        let mut inits = BTreeMap::new();
+        let mut markers = Vec::new();
+        let mut prepared = None;
+        let mut cause = None;
         let finished = relay.run(&mut command, |call| {
             if call.command.words().first() == Some(&"init") {
                 inits.insert(call.directory.clone(), call.command.clone());
@@ -335,7 +339,8 @@ impl<'a> Terragrunt<'a> {
     }
 
     fn command(&self, subcommand: &[&str]) -> Result<Command> {
-        let (runner, agent) = (self.runner, self.runner.agent());
+        let runner = self.runner;
+        let agent = self.runner.agent();
         let unit = agent.resolve(&agent.caller(&self.directory))?;
         let encryption = runner.encryption.clone().access(Access::ReadOnly);
         let encryption = encryption.migration(runner.migration.clone());
@@ -412,9 +417,10 @@ fn shorten(diagnostic: &str) -> String {
     }
     // A hook or `run_cmd` says why it failed before Terragrunt does.
     let before = lines().take_while(|it| !it.starts_with("Error: ") && !it.ends_with(" occurred:"));
-    match kept.is_empty() {
-        true => kept.extend(lines()),
-        false => drop(kept.splice(..0, before.take(MAXIMUM_LINES / 2))),
+    if kept.is_empty() {
+        kept.extend(lines())
+    } else {
+        drop(kept.splice(..0, before.take(MAXIMUM_LINES / 2)))
     }
     kept.truncate(MAXIMUM_LINES);
     kept.join("\n  ")
@@ -445,7 +451,8 @@ impl Outputs {
             site.variables = StateVariables::of(&module, &declared, Some(&backend))?;
             site.backend = backend;
         }
-        let (backend, workspace) = (&site.backend, caller.workspace());
+        let backend = &site.backend;
+        let workspace = caller.workspace();
         let place = backend.describe(workspace, &call.environment);
         let key = format!("{place} {workspace} {:?}", backend.settings);
         // Cached outputs are not used for a partial backend, because the environment supplies its

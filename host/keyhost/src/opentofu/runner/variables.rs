@@ -55,8 +55,10 @@ pub(super) fn variables_file(module: &Module<'_>) -> Result<Option<TempDir>> {
 
 /// The values that `tofu` would not find itself, from the lowest precedence to the highest.
 fn given_values(module: &Module<'_>) -> Result<Map<String, Value>> {
-    let (site, unit) = (&module.location.site, module.unit(workspace::DEFAULT)?);
-    let (config, context) = (&unit.loaded.config, &unit.loaded.config.context().fork());
+    let site = &module.location.site;
+    let unit = module.unit(workspace::DEFAULT)?;
+    let config = &unit.loaded.config;
+    let context = &unit.loaded.config.context().fork();
     let mut all = Map::new();
     let mut add = |inputs: Inputs, is_for_keyhost: bool| -> Result<()> {
         let pairs = inputs.environment.iter().chain(&inputs.values);
@@ -104,7 +106,8 @@ fn given_values(module: &Module<'_>) -> Result<Map<String, Value>> {
 /// Reports the variables that select the new key, but were not given. The user's own commands
 /// may pass other values, and certainly do if other locations or an enclosing `exec` have one.
 fn check_defaults(module: &Module<'_>, values: &Map<String, Value>) -> Result<()> {
-    let (site, agent) = (&module.location.site, module.runner.agent());
+    let site = &module.location.site;
+    let agent = module.runner.agent();
     let enclosing = agent
         .resolver
         .loader
@@ -120,7 +123,8 @@ fn check_defaults(module: &Module<'_>, values: &Map<String, Value>) -> Result<()
         .iter()
         .filter(|it| !values.contains_key(*it) && !inherits(module, it))
     {
-        let (is_doubtful, name) = (doubtful.contains(name), sanitize(name));
+        let is_doubtful = doubtful.contains(name);
+        let name = sanitize(name);
         if is_doubtful {
             return Err(failure(message!(
                 "the module's `encryption` block uses the variable {name}, whose value for this state is unknown",

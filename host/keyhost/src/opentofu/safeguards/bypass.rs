@@ -75,8 +75,10 @@ impl Check {
     /// # Errors
     /// If one has an unencrypted state that its configuration does not allow.
     pub fn after(&self, agent: &Agent) -> Result<()> {
-        let (lookup, deadline) = (&agent.resolver.lookup, Instant::now() + BACKEND_TIMEOUT);
-        let (mut guarded, mut others) = (BTreeSet::new(), BTreeSet::new());
+        let lookup = &agent.resolver.lookup;
+        let deadline = Instant::now() + BACKEND_TIMEOUT;
+        let mut guarded = BTreeSet::new();
+        let mut others = BTreeSet::new();
         for directory in self.modules(agent) {
             if !self.has_plaintext(agent, &directory, deadline) {
                 continue;

@@ -101,9 +101,12 @@ impl Finding {
                     .map_or(path, Path::new),
             )
         };
-        let tofu = |directory: &Path| match is_beside || directory.as_os_str().is_empty() {
-            true => "tofu".to_owned(),
-            false => format!("tofu -chdir={}", quote(directory)),
+        let tofu = |directory: &Path| {
+            if is_beside || directory.as_os_str().is_empty() {
+                "tofu".to_owned()
+            } else {
+                format!("tofu -chdir={}", quote(directory))
+            }
         };
         let message = match self {
             Self::UnencryptedState(path) => {
@@ -129,7 +132,8 @@ impl Finding {
             }
             Self::ErroredState(directory) => {
                 let path = directory.join(ERRORED_STATE);
-                let (file, tofu) = (file(&path), tofu(directory));
+                let file = file(&path);
+                let tofu = tofu(directory);
                 message!(
                     "{} is encrypted, and `tofu state push` accepts only unencrypted input",
                     shown(&path),

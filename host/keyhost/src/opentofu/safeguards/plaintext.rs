@@ -64,7 +64,9 @@ fn run_init(
     let mut site = agent.resolve(&caller).ok()?.site;
     site.backend = backend;
     let scratch = Scratch::new(&site).ok()?;
-    let environment = (agent.environment().iter())
+    let environment = agent
+        .environment()
+        .iter()
         .filter(|(name, _)| {
             let name = name.as_encoded_bytes();
             !name.starts_with(b"TF_CLI_ARGS") && !name.starts_with(b"TF_LOG")

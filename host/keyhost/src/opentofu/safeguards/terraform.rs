@@ -37,9 +37,10 @@ pub fn refuse_terraform(invocation: &Invocation, program: &OsStr) -> Result<()> 
 /// # Errors
 /// As for [`refuse_terraform`].
 pub fn refuse_in_wrapper(invocation: &Invocation, command: Command) -> Result<()> {
-    match invocation.stores_data() {
-        true => refuse(invocation, command),
-        false => Ok(()),
+    if invocation.stores_data() {
+        refuse(invocation, command)
+    } else {
+        Ok(())
     }
 }
 

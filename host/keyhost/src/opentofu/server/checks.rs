@@ -23,12 +23,13 @@ use crate::opentofu::unit::survey::Survey;
 /// forge.
 pub(super) fn check_dependency(agent: &Agent, unit: &Unit) -> Result<()> {
     let has_team = |loaded: &Arc<Loaded>| agent.session(loaded).has_team();
-    match unit.site.origin == Origin::Dependency
+    if unit.site.origin == Origin::Dependency
         && !has_team(&unit.loaded)
         && agent.resolver.all().iter().any(has_team)
     {
-        true => Err(UnitError::UnknownDependency.into()),
-        false => Ok(()),
+        Err(UnitError::UnknownDependency.into())
+    } else {
+        Ok(())
     }
 }
 
@@ -59,7 +60,8 @@ pub(super) fn check_plaintext(
     caller: &Caller,
     call: &Call,
 ) -> Result<()> {
-    let (session, allowed) = (agent.session(&unit.loaded), &call.plaintext);
+    let session = agent.session(&unit.loaded);
+    let allowed = &call.plaintext;
     let error = |rule: String| UnitError::Unencrypted {
         config: unit.loaded.path.clone(),
         rule,
@@ -94,7 +96,11 @@ pub(super) fn check_plaintext(
     for name in unencrypted_sources(agent, unit, call) {
         // An exception for one data source is never meant for another configuration's modules.
         let is_exception = !name.is_empty()
-            && (agent.root().config().targets()).any(|it| it == TargetName::Remote(name.clone()));
+            && agent
+                .root()
+                .config()
+                .targets()
+                .any(|it| it == TargetName::Remote(name.clone()));
         let decision = session.providers().decide(&TargetName::Remote(name))?;
         if !decision.accepts_plaintext() {
             let error = error("requires encrypted remote states".to_owned());
@@ -178,7 +184,9 @@ pub(crate) fn check_own_block(
 fn saves_unencrypted_plan(unit: &Unit, caller: &Caller, allowed: &Plaintext) -> bool {
     let is_encrypted_by_module = || {
         let methods = Outline::read(&unit.site.working, &Inputs::default()).plan;
-        (methods.first()).is_some_and(|method| !method.starts_with("method.unencrypted."))
+        methods
+            .first()
+            .is_some_and(|method| !method.starts_with("method.unencrypted."))
     };
     (caller.command.has("out") || caller.command.words().is_empty())
         && match allowed.new_plans {

@@ -82,12 +82,18 @@ pub(super) fn decrypt(
         .journal
         .record(caller, |activity| activity.candidates(&call.target));
     let report = |source: &Session, named: &NamedMethod, is_current: bool| {
-        let (target, method) = (&call.target, &named.address);
+        let target = &call.target;
+        let method = &named.address;
         let text = format!(
             "{method} of {} decrypted the {target}",
             shown(source.path())
         );
-        (source.providers().blocks.components.log).decision(&shown(unit.site.source()), &text);
+        source
+            .providers()
+            .blocks
+            .components
+            .log
+            .decision(&shown(unit.site.source()), &text);
         let event = EventKind::Decrypted {
             method: named.address.clone(),
             config: source.path().to_owned(),
@@ -107,10 +113,8 @@ pub(super) fn decrypt(
         Err(causes) => causes,
     };
     causes.extend(own.err().map(|error| (String::new(), error)));
-    let (subject, config) = (
-        subject(unit, &call.target),
-        shown_text::path(session.path()),
-    );
+    let subject = subject(unit, &call.target);
+    let config = shown_text::path(session.path());
     let relatives = relatives(agent, resolved);
     for (other, methods) in &relatives.admitted {
         let methods = Vec::from_iter(methods);
@@ -308,7 +312,10 @@ impl Undecryptable<'_> {
     /// For a `terraform_remote_state` that has no method of its own.
     fn for_unnamed_source(&self, message: Message) -> Message {
         let is_named = |name| matches!(name, TargetName::Remote(it) if !it.is_empty());
-        let has_team_key = (self.candidates.iter()).any(|it| GenerationRef::of(it).is_some());
+        let has_team_key = self
+            .candidates
+            .iter()
+            .any(|it| GenerationRef::of(it).is_some());
         let help = if self.session.config().targets().any(is_named) {
             "no `remote_state_data_source` applied; give the block the data source's exact name, such as `NAME[0]` or `MODULE.NAME`, and if it has that name, start `keyhost exec` in the module's directory"
         } else if has_team_key {
@@ -316,9 +323,10 @@ impl Undecryptable<'_> {
         } else {
             "check the passphrase or key; if the other module has another key, declare it here, set its `encrypted_metadata_alias` to the other provider's address, and give the data source its method in `remote_state_data_sources`"
         };
-        match self.has_other_key() {
-            true => message.without_help().help(help),
-            false => message.or_help(Some(help)),
+        if self.has_other_key() {
+            message.without_help().help(help)
+        } else {
+            message.or_help(Some(help))
         }
     }
 
@@ -348,14 +356,17 @@ impl Undecryptable<'_> {
             (false, true) => "check the passphrase or key; if it was changed, add the old method as a fallback",
             (false, false) => "check the passphrase or key; if it was changed, add the old method as a fallback, or run `keyhost rekey --migrate-from method.TYPE.NAME` for a method of the module",
         }));
-        let lacks_own_key = (self.causes.iter())
+        let lacks_own_key = self
+            .causes
+            .iter()
             .any(|(_, error)| matches!(error, Error::Team(TeamError::Locked { .. })));
         if !self.excludes_parent || lacks_own_key || self.resolved.call.keys != Keys::Usual {
             return message;
         }
-        let reason = match self.session.has_team() {
-            true => "has a team key",
-            false => "is enforced",
+        let reason = if self.session.has_team() {
+            "has a team key"
+        } else {
+            "is enforced"
         };
         message.help(format!(
             "the state {reason}, so no parent's key was tried; to allow that once, pass `--migrate-from parent`"
@@ -382,12 +393,13 @@ impl Undecryptable<'_> {
                 GenerationRef::of(&[(key.clone(), text.clone())].into())?,
             ))
         })?;
-        let (tree, module) = (
-            self.resolved.lookup.tree(),
-            self.resolved.unit.site.source(),
-        );
+        let tree = self.resolved.lookup.tree();
+        let module = self.resolved.unit.site.source();
         // The key files above the module are its own, or those that `--migrate-from parent` tries.
-        let listings = (tree.listings.iter()).filter(|it| !module.starts_with(&it.path));
+        let listings = tree
+            .listings
+            .iter()
+            .filter(|it| !module.starts_with(&it.path));
         let file = listings
             .flat_map(|it| it.files.iter().map(|name| it.path.join(name)))
             .filter(|path| path.extension().is_some_and(|it| it == "team") && path.is_file())

@@ -89,7 +89,9 @@ fn plan_changes<'a>(
     let mut names = plain_variables(providers, addresses);
     names.retain(|name| !providers.config.is_set_by_location(name));
     let used = plain_variables(providers, slice::from_ref(&address));
-    let first = (names.first()).filter(|_| names.iter().all(|name| used.contains(name)))?;
+    let first = names
+        .first()
+        .filter(|_| names.iter().all(|name| used.contains(name)))?;
     let bytes = file::read(&module.join(command.words().last()?), MAXIMUM_STATE_SIZE).ok()?;
     let Ok(Contents::Encrypted(mut plan)) = Contents::of(bytes) else {
         return None;
@@ -112,7 +114,8 @@ pub(super) fn refusal(module: &Path, causes: Vec<Message>, obstacle: Option<Mess
 pub(super) fn warnings(module: &Path, doubts: Doubts) -> impl Iterator<Item = String> {
     let differences = doubts.differences.into_iter().map(|cause| {
         let help = cause.advice().first().cloned().unwrap_or_default();
-        (cause.without_help())
+        cause
+            .without_help()
             .help(help + "; if that changes the state's key, add the old one as a fallback")
     });
     let all = differences.chain(doubts.guesses).chain(doubts.overrides);

@@ -97,7 +97,8 @@ pub(super) fn provide(
                 None => (new(), Ok(None)),
             };
             let new = new.inspect_err(|_| agent.suggest_workspace(unit, &caller.command));
-            let (old, new) = (old?, new?);
+            let old = old?;
+            let new = new?;
             let has_other_readers = session.keys_for(target)?.readers.len() > 1
                 || call.plaintext.is_migration
                 || call.keys == Keys::WithParents;

@@ -105,7 +105,8 @@ fn respond(agent: &Agent, request: Request, payload: &mut Payload) -> Result<Res
         return Ok(Response::Declined);
     };
     let session = agent.session(&loaded);
-    let (caller, providers) = (&request.caller, session.providers());
+    let caller = &request.caller;
+    let providers = session.providers();
     let parse = |address: String| address.parse::<Address>().map_err(plain_failure);
     let new = |output: Output| (output.keys.encryption_key, output.metadata);
     let (key, metadata) = match request.operation {
@@ -232,7 +233,8 @@ fn served_config(agent: &Agent, request: &Request) -> Result<Option<Arc<Loaded>>
         operation,
         ..
     } = request;
-    let (resolver, is_root) = (&agent.resolver, *config == agent.root().identity());
+    let resolver = &agent.resolver;
+    let is_root = *config == agent.root().identity();
     if is_root && matches!(operation, Operation::Tofu(..)) {
         return Ok(Some(Arc::clone(&resolver.loader.root)));
     }
@@ -309,7 +311,8 @@ fn selects_other_keys(agent: &Agent, loaded: &Arc<Loaded>, caller: &Caller) -> b
 /// For a credentials helper, a variable counts even if the client could read it from the
 /// variable's `command` or `file`.
 fn needs_agent_inputs(agent: &Agent, loaded: &Loaded, is_helper: bool) -> bool {
-    let (config, names) = (&loaded.config, enclosing(agent).variables);
+    let config = &loaded.config;
+    let names = enclosing(agent).variables;
     names.iter().any(|name| {
         config.has_variable(name) && (is_helper || config.variable_source(name).is_none())
     })
@@ -416,7 +419,9 @@ fn respond_to_tofu(
             *payload = plaintext.into_bytes();
             if call.target == TargetName::State {
                 let size = Some(payload.len() as u64);
-                (agent.journal).record(resolved.caller, |activity| activity.state_size = size);
+                agent
+                    .journal
+                    .record(resolved.caller, |activity| activity.state_size = size);
             }
             Ok(Response::Plaintext)
         }

@@ -102,7 +102,8 @@ pub(super) fn check_inputs(
     let Some(backend) = written_backend(unit, caller) else {
         return Ok(());
     };
-    let (site, command) = (&unit.site, &caller.command);
+    let site = &unit.site;
+    let command = &caller.command;
     let typed = (!is_own).then_some(command);
     let comparison = agent.comparison(providers, theirs);
     let mut doubts = doubts(
@@ -202,7 +203,8 @@ fn log_selection(agent: &Agent, unit: &Unit, providers: &KeyProviders<'_>, addre
         return;
     }
     let note = |text: String| log.decision(&shown(unit.site.source()), &text);
-    let (config, workspace) = (shown(&unit.loaded.path), &unit.workspace);
+    let config = shown(&unit.loaded.path);
+    let workspace = &unit.workspace;
     note(format!("configuration {config}, workspace {workspace}"));
     let selection = selection::of(providers, addresses);
     for name in selection.variables {
@@ -230,7 +232,9 @@ pub(crate) fn warn_about_inputs(
     providers: &KeyProviders<'_>,
     changes_key: bool,
 ) {
-    let (agent, site, launch) = (module.runner.agent(), &module.location.site, &module.launch);
+    let agent = module.runner.agent();
+    let site = &module.location.site;
+    let launch = &module.launch;
     let tofu = [(program::VARIABLE.into(), launch.program.clone())];
     let environment = tofu.into_iter().chain(launch.environment.iter()).collect();
     let comparison = agent.comparison(providers, &environment);
@@ -264,7 +268,8 @@ impl KeyProviders<'_> {
         module: &Path,
         metadata: Option<(&StoredMetadata, &StoredMetadata)>,
     ) -> Result<()> {
-        let (address, environment) = (writer(self, &TargetName::State), Environment::current());
+        let address = writer(self, &TargetName::State);
+        let environment = Environment::current();
         let comparison = Comparison::within(self, &environment);
         let mut doubts = doubts(&comparison, [module; 2], None, address.as_slice())?;
         let own = |metadata: &StoredMetadata| unwrap(metadata.clone()).0;
@@ -289,9 +294,11 @@ impl KeyProviders<'_> {
         address: &Address,
         options: impl FnOnce() -> Result<Options>,
     ) -> Result<()> {
-        let (addresses, environment) = (slice::from_ref(address), Environment::current());
+        let addresses = slice::from_ref(address);
+        let environment = Environment::current();
         let caller = Caller::started_by_tofu(&environment).with_environment(&environment);
-        let (comparison, module) = (Comparison::within(self, &environment), caller.directory());
+        let comparison = Comparison::within(self, &environment);
+        let module = caller.directory();
         if doubts(&comparison, [module; 2], Some(&caller.command), addresses)? == Doubts::default()
         {
             return Ok(());
@@ -314,7 +321,8 @@ fn obstacle(
     environment: &Environment,
     command: &CommandLine,
 ) -> Result<Option<Obstacle>> {
-    let (workspace, session) = (&unit.workspace, agent.session(&unit.loaded));
+    let workspace = &unit.workspace;
+    let session = agent.session(&unit.loaded);
     let Some((state, stored)) = read_with_own_key(agent, unit, backend, environment)? else {
         return Ok(Some(Obstacle::Unconfirmed(message!(
             "the state of the workspace {workspace} does not have keyhost's key yet"
@@ -348,7 +356,8 @@ fn obstacle(
 
 /// The backend whose state a command may encrypt, or plans to. `None` if it encrypts nothing.
 fn written_backend(unit: &Unit, caller: &Caller) -> Option<Backend> {
-    let (site, command) = (&unit.site, &caller.command);
+    let site = &unit.site;
+    let command = &caller.command;
     let next = site.next_backend.as_ref().unwrap_or(&site.backend);
     let is_default = unit.workspace == keyhost_config::workspace::DEFAULT;
     let writes = match command.words()[..] {

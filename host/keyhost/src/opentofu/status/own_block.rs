@@ -66,7 +66,8 @@ fn missing_targets(
     module: &Survey,
     unit: &Unit,
 ) -> Vec<(TargetName, Vec<OwnMethod>)> {
-    let (default, unencrypted) = (TargetName::Remote(String::new()), [OwnMethod::Unencrypted]);
+    let default = TargetName::Remote(String::new());
+    let unencrypted = [OwnMethod::Unencrypted];
     let remote = methods_of(outline, &default).unwrap_or(&unencrypted);
     // A named target does not cover the instances of its data source, so any data source needs the
     // default.

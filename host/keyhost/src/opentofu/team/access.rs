@@ -91,8 +91,10 @@ impl Module<'_> {
     /// If the configuration cannot be used.
     #[doc(hidden)]
     pub fn access(&self, workspace: &str, status: &Status) -> Result<Access> {
-        let (agent, unit) = (self.runner.agent(), self.unit(workspace)?);
-        let (mut access, session) = (Access::default(), agent.session(&unit.loaded));
+        let agent = self.runner.agent();
+        let unit = self.unit(workspace)?;
+        let mut access = Access::default();
+        let session = agent.session(&unit.loaded);
         access.add_config(agent, &session, status.exists);
         let team = access.teams.iter().find(|it| it.is_for_states);
         let decision = session.providers().decide(&TargetName::State)?;
@@ -117,7 +119,9 @@ impl Module<'_> {
             }
         }
         if session.config().is_overridden() {
-            (access.gaps).push(Gap::new(unit.site.source(), Sign::Overridden).explain());
+            access
+                .gaps
+                .push(Gap::new(unit.site.source(), Sign::Overridden).explain());
         }
         Ok(access)
     }
@@ -148,13 +152,13 @@ impl Access {
         self.gaps.extend(incomplete_checkout(top));
         let source = canonical(top);
         if repository(&source).is_some_and(|root| root != source) {
-            (self.limits).insert(
+            self.limits.insert(
                 "the rest of the repository, since the search did not start at its root".to_owned(),
             );
         }
         for module in find_unused_modules(top).iter().filter(|it| *it != top) {
             let module = shown(&canonical(module));
-            (self.limits).insert(format!(
+            self.limits.insert(format!(
                 "{module}, which may have a local state in another checkout"
             ));
         }
@@ -162,7 +166,8 @@ impl Access {
             if !self.shared.contains_key(&identity(path))
                 && let Err(error) = self.add_unused_config(inventory, path)
             {
-                (self.gaps).push(message!("cannot examine {}", shown(path), cause = error));
+                self.gaps
+                    .push(message!("cannot examine {}", shown(path), cause = error));
             }
         }
     }
@@ -179,21 +184,25 @@ impl Access {
             .next()
         {
             let variables = StateVariables::default();
-            let loaded = (agent.resolver.loader).load(&path?, workspace::DEFAULT, &variables)?;
+            let loaded = agent
+                .resolver
+                .loader
+                .load(&path?, workspace::DEFAULT, &variables)?;
             self.add_config(agent, &agent.session(&loaded), false);
         }
         Ok(())
     }
 
     fn add_config(&mut self, agent: &Agent, session: &Session, has_state: bool) {
-        let (config, name) = (session.config(), shown(session.identity()));
+        let config = session.config();
+        let name = shown(session.identity());
         for address in config.addresses(PluginKind::KeyProvider) {
             match self.add_block(agent, session, address) {
                 Ok(()) => {}
                 // Nothing says that these variables and this workspace are ever used.
                 Err(_) if !has_state && !config.varying_attributes(address).is_empty() => {}
                 Err(error) => {
-                    (self.gaps).push(message!(
+                    self.gaps.push(message!(
                         "cannot examine {address} in {name}",
                         cause = error
                     ));
@@ -212,7 +221,8 @@ impl Access {
     }
 
     fn add_block(&mut self, agent: &Agent, session: &Session, address: &Address) -> Result<()> {
-        let (providers, config) = (session.providers(), session.config());
+        let providers = session.providers();
+        let config = session.config();
         let forgeable = fallbacks::forgeable(providers);
         if providers.blocks.is_team(address) {
             let key = TeamKey::new(providers, address)?;
@@ -231,7 +241,7 @@ impl Access {
                 .iter()
                 .any(|it| it.starts_with("recipients"))
             {
-                (self.limits).insert(format!(
+                self.limits.insert(format!(
                     "{name}, for variables and workspaces without a state"
                 ));
             }
@@ -247,8 +257,10 @@ impl Access {
 
     /// Records the methods for which no list of keys says who can use them.
     fn add_methods(&mut self, session: &Session) {
-        let (config, blocks) = (session.config(), &session.providers().blocks);
-        let (name, mut shared) = (shown(session.identity()), BTreeSet::new());
+        let config = session.config();
+        let blocks = &session.providers().blocks;
+        let name = shown(session.identity());
+        let mut shared = BTreeSet::new();
         let targets = config.targets().filter(|it| *it != TargetName::Storage);
         for named in targets
             .flat_map(|it| config.target(&it))
@@ -265,7 +277,7 @@ impl Access {
             let (age, others): (Vec<_>, Vec<_>) = chain.iter().partition(|it| blocks.is_age(it));
             if !age.is_empty() || matches!(named.method, Method::Unencrypted) {
                 let block = age.first().map_or(named.address, ToString::to_string);
-                (self.limits).insert(format!(
+                self.limits.insert(format!(
                     "data for {block} in {name}, which anyone can forge"
                 ));
             } else if others.is_empty() {

@@ -37,7 +37,8 @@ impl Outcome {
 pub(super) fn describe(old: &Contents, new: &Contents) -> Vec<String> {
     let mut lines = of_access(old, new);
     for generation in new.generations.iter().filter(|_| !old.members.is_empty()) {
-        let (reference, is_retired) = (generation.reference, generation.is_retired);
+        let reference = generation.reference;
+        let is_retired = generation.is_retired;
         let verb = match old.position(&reference).map(|it| &old.generations[it]) {
             None if reference == new.current().reference => "started",
             None => "added",
@@ -51,7 +52,8 @@ pub(super) fn describe(old: &Contents, new: &Contents) -> Vec<String> {
 
 /// The lines of [`describe`] that are about members and recovery keys.
 pub(super) fn of_access(old: &Contents, new: &Contents) -> Vec<String> {
-    let (before, after) = (entries(old), entries(new));
+    let before = entries(old);
+    let after = entries(new);
     let find = |entries: &[Entry], key| entries.iter().position(|(other, _)| other == key);
     let mut lines = Vec::new();
     for ((role, id), holder) in after.iter().filter(|it| find(&before, &it.0).is_none()) {
@@ -117,5 +119,7 @@ fn entries(contents: &Contents) -> Vec<Entry> {
     let roles =
         iter::repeat_n("member", contents.members.len()).chain(iter::repeat("recovery key"));
     let entries = roles.zip(contents.holders());
-    (entries.map(|(role, holder)| ((role, holder.id()), holder))).collect()
+    entries
+        .map(|(role, holder)| ((role, holder.id()), holder))
+        .collect()
 }

@@ -47,7 +47,8 @@ impl TeamKey<'_> {
     /// # Errors
     /// If the text cannot be edited.
     pub fn remove_fallbacks(&self, text: &str) -> Result<Cleanup> {
-        let (config, mut editor) = (self.providers.config, EncryptionEditor::new(text));
+        let config = self.providers.config;
+        let mut editor = EncryptionEditor::new(text);
         let mut affects_remote_states = false;
         for name in config.targets() {
             let removed = fallbacks::forgeable_in(self.providers, &name);
@@ -64,7 +65,8 @@ impl TeamKey<'_> {
             methods: mut deleted,
             providers,
         } = fallbacks::obsolete(self.providers)?;
-        let (file, mut recipients_files) = (KeyFile::read(self.path())?, Vec::new());
+        let file = KeyFile::read(self.path())?;
+        let mut recipients_files = Vec::new();
         // The configuration may select other key files, which need their members' blocks too.
         let others = LazyCell::new(|| Vec::from_iter(self.other_files().map(|(_, it)| it)));
         let mut other_members = BTreeSet::new();

@@ -78,7 +78,8 @@ impl TeamKey<'_> {
 
     /// Appends a generation, and encrypts its new secret for the draft's members.
     pub(super) fn start_generation(&self, draft: &mut Draft, removed: Vec<Removal>) -> Result<()> {
-        let (secret, last) = (secrets::generate()?, draft.contents.generations.last());
+        let secret = secrets::generate()?;
+        let last = draft.contents.generations.last();
         let number = last.map_or(Some(1), |it| it.reference.number.checked_add(1));
         let reference = GenerationRef {
             number: number.ok_or_else(|| refused("there is no higher generation number"))?,
@@ -126,9 +127,10 @@ impl TeamKey<'_> {
         let removed = &draft.contents.current().removed;
         let ids = members.iter().map(|it| it.holder.id());
         let replaced = ids.filter(|id| removed.iter().any(|it| it.id == *id));
-        match changed.is_empty() {
-            true => Ok(()),
-            false => Err(unusable(&changed, &Vec::from_iter(replaced))),
+        if changed.is_empty() {
+            Ok(())
+        } else {
+            Err(unusable(&changed, &Vec::from_iter(replaced)))
         }
     }
 
@@ -142,7 +144,8 @@ impl TeamKey<'_> {
             Err(error) => return Some(error.explain()),
         };
         if services != key.services {
-            let (old, new) = (key.services.join(", "), services.join(", "));
+            let old = key.services.join(", ");
+            let new = services.join(", ");
             return Some(message!("it was added as {old}\n  it is now {new}"));
         }
         match key.unwrap_secret(self.providers, &member.secret) {
@@ -173,7 +176,8 @@ impl TeamKey<'_> {
 
     /// Replaces the file, after checking that this user can unlock the new version.
     pub(super) fn write(&self, lock: &Lock, draft: &Draft) -> Result<Vec<Warning>> {
-        let (text, name) = (format(&draft.contents, &draft.secrets)?, self.block.name());
+        let text = format(&draft.contents, &draft.secrets)?;
+        let name = self.block.name();
         let file = KeyFile::parse(text.as_bytes(), &format!("the new {name}"))?;
         // Every later state write needs a recovery entry, so check that one can be created.
         file.contents.recovery_entry(

@@ -77,9 +77,10 @@ impl TeamKey<'_> {
             refuse_shared_names(&draft.contents, keys)?;
             let count = draft.contents.recovery.len();
             self.add_recovery_keys(&mut draft.contents, keys)?;
-            match draft.contents.recovery.len() == count {
-                true => Ok(()),
-                false => self.start_generation(draft, Vec::new()),
+            if draft.contents.recovery.len() == count {
+                Ok(())
+            } else {
+                self.start_generation(draft, Vec::new())
             }
         })
     }
@@ -102,7 +103,8 @@ impl TeamKey<'_> {
     }
 
     fn add_members(&self, draft: &mut Draft, members: &[NewMember]) -> Result<()> {
-        let (contents, secret) = (&mut draft.contents, &draft.secrets[draft.secrets.len() - 1]);
+        let contents = &mut draft.contents;
+        let secret = &draft.secrets[draft.secrets.len() - 1];
         let mut replaced = Vec::new();
         for new in members {
             let id = new.id();

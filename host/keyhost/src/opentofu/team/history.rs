@@ -44,7 +44,7 @@ pub(super) fn is_retired(all: &[Generation], removal: &Generation) -> bool {
 }
 
 pub(super) fn follows_retired(all: &[Generation], generation: &Generation) -> bool {
-    (predecessors(all, generation).iter()).any(|it| it.is_retired)
+    predecessors(all, generation).iter().any(|it| it.is_retired)
 }
 
 /// The generations with the previous number. `generation` was started from one of them.

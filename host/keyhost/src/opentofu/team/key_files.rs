@@ -32,7 +32,8 @@ pub(super) struct Found {
 
 /// Like the search for states, this skips downloads, other repositories and excluded paths.
 pub(super) fn search(lookup: &Lookup, top: &Path) -> Found {
-    let (mut found, top) = (Found::default(), canonical(top));
+    let mut found = Found::default();
+    let top = canonical(top);
     let is_included = |path: &Path| {
         let declared = lookup.declared(path.parent().unwrap_or(path));
         !declared.is_ok_and(|it| it.excludes(path))

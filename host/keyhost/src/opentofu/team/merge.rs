@@ -52,10 +52,14 @@ impl TeamKey<'_> {
         if other.is_none() || !is_ours {
             outcome.warnings = self.write(&lock, &draft)?;
             if outcome.changes.is_empty() {
-                (outcome.changes).push("both versions have the same keys".to_owned());
+                outcome
+                    .changes
+                    .push("both versions have the same keys".to_owned());
             }
         } else if !outcome.changes.is_empty() {
-            (outcome.changes).insert(0, format!("{} needs no change", ours.name));
+            outcome
+                .changes
+                .insert(0, format!("{} needs no change", ours.name));
         }
         Ok(outcome)
     }
@@ -125,15 +129,13 @@ impl TeamKey<'_> {
         else {
             return Ok(());
         };
-        let (one, two) = (&one.contents, &two.contents);
+        let one = &one.contents;
+        let two = &two.contents;
         let removals = [one.removals_since(two), two.removals_since(one)].concat();
-        let help = match removals.iter().any(|(_, it)| it.id == member.holder.id()) {
-            true => {
-                "one version has replaced its passphrase or key; merge with the new one, and with that version's configuration"
-            }
-            false => {
-                "merge with its current passphrase or credentials; if it has changed or is gone, first add or remove it on each branch that lists it"
-            }
+        let help = if removals.iter().any(|(_, it)| it.id == member.holder.id()) {
+            "one version has replaced its passphrase or key; merge with the new one, and with that version's configuration"
+        } else {
+            "merge with its current passphrase or credentials; if it has changed or is gone, first add or remove it on each branch that lists it"
         };
         Err(refused(message!(
             "cannot give the new secret to {}",
@@ -161,7 +163,7 @@ impl TeamKey<'_> {
         }
         // If both versions have the same current generation, this user may be a member of only one.
         // So try theirs if ours cannot be unlocked.
-        let one = (self.draft(ours)).or_else(|error| {
+        let one = self.draft(ours).or_else(|error| {
             let two = self.draft(theirs).ok();
             let two = two.filter(|two| ancestor_position(ours, &two.contents).is_some());
             two.map_or(Err(error), |two| open(ours, &two))
@@ -238,7 +240,8 @@ fn outcome(ours: &KeyFile, theirs: &KeyFile, plan: &Plan, result: &Contents) -> 
         lines.push(format!("kept the newer entry of member {id}; if the older one has another key, that loses access"));
     }
     for exposure in &plan.exposures {
-        let (number, names) = (exposure.generation.number, &exposure.names);
+        let number = exposure.generation.number;
+        let names = &exposure.names;
         let line = format!("generation {number} is retired, because {names} may know it");
         if !lines.contains(&line) {
             lines.push(line);
@@ -248,7 +251,9 @@ fn outcome(ours: &KeyFile, theirs: &KeyFile, plan: &Plan, result: &Contents) -> 
     Outcome {
         changes: lines,
         needs_rekey: sides.iter().any(has_moved) && result.accepted().next().is_some(),
-        retires_states: (sides.iter()).any(|side| retirements(side, result).next().is_some()),
+        retires_states: sides
+            .iter()
+            .any(|side| retirements(side, result).next().is_some()),
         warnings: Vec::new(),
     }
 }

@@ -156,7 +156,8 @@ pub(super) fn refuse_shared_names(contents: &Contents, new: &[NewMember]) -> Res
         let (Candidate::Key(key), Some(siblings)) = (&member.candidate, &member.siblings) else {
             continue;
         };
-        let (name, is_sibling) = (key.name(), |it: &NamedKey| siblings.contains(&it.id()));
+        let name = key.name();
+        let is_sibling = |it: &NamedKey| siblings.contains(&it.id());
         let is_owner = listed.iter().any(|it| it.name() == name && is_sibling(it));
         let is_other = |it: &&&NamedKey| it.name() == name && !is_sibling(it);
         if is_new(key)

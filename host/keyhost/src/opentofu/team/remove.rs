@@ -43,7 +43,9 @@ impl TeamKey<'_> {
         // Unlock the file only through a member that stays. A departing provider may be
         // unreachable, and a user with only a departing member's credentials must not generate the
         // next secret.
-        let secret = (self.block).try_members(self.providers, &file.name, &staying, Effort::Any);
+        let secret = self
+            .block
+            .try_members(self.providers, &file.name, &staying, Effort::Any);
         let secret = secret.map_err(|error| match error {
             TeamError::Locked { causes, .. } => refused(message!(
                 "cannot unlock {} as a member that stays",
@@ -120,7 +122,9 @@ impl Departure<'_> {
         let last = draft.secrets.len() - 1;
         for entry in self.leaving {
             let notes = &mut draft.contents.generations[last].notes;
-            (notes.replaced).extend(replaced::note(entry, &draft.secrets[last])?);
+            notes
+                .replaced
+                .extend(replaced::note(entry, &draft.secrets[last])?);
         }
         Ok(())
     }
@@ -133,7 +137,9 @@ pub(super) fn confirm_revoked(
     receiving: &[&Member],
     confirm: Confirm<'_>,
 ) -> Result<()> {
-    let shared = (receiving.iter()).filter(|it| matches!(it.holder, Holder::Provider(_)));
+    let shared = receiving
+        .iter()
+        .filter(|it| matches!(it.holder, Holder::Provider(_)));
     let shared: Vec<_> = shared.map(|member| member.holder.id()).collect();
     if leaving.is_empty() || shared.is_empty() || confirm(&shared) {
         return Ok(());
@@ -149,7 +155,10 @@ pub(super) fn confirm_revoked(
 fn select(contents: &Contents, names: &[String], file: &str) -> Result<Vec<Removal>> {
     let mut all: Vec<_> = contents.holders().map(|it| it.removal()).collect();
     let is_named = |it: &Removal, name: &String| it.id == *name || it.name == *name;
-    if let Some(name) = (names.iter()).find(|name| !all.iter().any(|it| is_named(it, name))) {
+    if let Some(name) = names
+        .iter()
+        .find(|name| !all.iter().any(|it| is_named(it, name)))
+    {
         return Err(refused(message!(
             "{file} has no member or recovery key {}",
             shown_text::path(name.as_ref()),

@@ -78,9 +78,10 @@ impl Retirement<'_> {
     /// configuration, it is the root of the working directory's repository.
     pub fn repository(config: &Path, is_found: bool) -> PathBuf {
         let top = relative(&Lookup::new(Environment::current(), Some(config), is_found).top());
-        match top.as_os_str().is_empty() {
-            true => ".".into(),
-            false => top,
+        if top.as_os_str().is_empty() {
+            ".".into()
+        } else {
+            top
         }
     }
 
@@ -102,8 +103,10 @@ impl Retirement<'_> {
             return None;
         }
         let source = canonical(&entry.directory);
-        let (name, usage) = (module_name(&source), inventory.use_of(&entry, self.file()));
-        let (mut gaps, mut failure) = (entry.gaps, None);
+        let name = module_name(&source);
+        let usage = inventory.use_of(&entry, self.file());
+        let mut gaps = entry.gaps;
+        let mut failure = None;
         match entry.verdict {
             _ if usage == Use::None => return None,
             _ if usage == Use::Unseen => gaps = vec![Gap::new(source, Sign::Overridden)],
@@ -119,14 +122,15 @@ impl Retirement<'_> {
         // The module has its own key, and this user may have no access to another team's backend.
         // So a failure is only a warning.
         if usage == Use::OnRequest {
-            let (failure, file) = (failure?.explain(), self.key.block.name());
+            let failure = failure?.explain();
+            let file = self.key.block.name();
             let cause = failure.summary();
             return Some(format!(
                 "cannot check whether {name} has moved from {file} to its own key\n  {cause}"
             ));
         }
         self.blockers.extend(gaps.iter().map(Gap::explain));
-        (self.blockers)
+        self.blockers
             .extend(failure.map(|error| message!("{name}: ", then = error).or_help(error.help())));
         None
     }
@@ -155,7 +159,12 @@ impl Retirement<'_> {
     /// fallbacks as an error.
     #[deprecated(note = "`finish` reports these fallbacks")]
     pub fn remaining_fallbacks(&self) -> Option<&[String]> {
-        (self.draft.contents.accepted().next().is_none()).then_some(&self.fallback_texts)
+        self.draft
+            .contents
+            .accepted()
+            .next()
+            .is_none()
+            .then_some(&self.fallback_texts)
     }
 
     /// Retires the earlier generations.
@@ -233,13 +242,15 @@ impl Retirement<'_> {
         workspace: &str,
         name: &str,
     ) -> Result<Option<bool>> {
-        let (agent, unit) = (module.runner.agent(), module.unit(workspace)?);
+        let agent = module.runner.agent();
+        let unit = module.unit(workspace)?;
         let file = self.file();
         if file.use_by(agent, &unit, false) == Use::None {
             return Ok(None);
         }
         let session = agent.session(&unit.loaded);
-        let (status, providers) = (module.compare(workspace, &session)?, session.providers());
+        let status = module.compare(workspace, &session)?;
+        let providers = session.providers();
         let team = providers.decide(&TargetName::State)?.team;
         let team = team
             .map(|it| TeamBlock::evaluate(&providers.blocks, &it))
@@ -299,12 +310,16 @@ impl Retirement<'_> {
         if accepted.any(|it| Some(it.reference) == status.readers.generation) {
             return Ok(true);
         }
-        let (config, is_edited) = (session.config(), self.edited.is_some());
+        let config = session.config();
+        let is_edited = self.edited.is_some();
         if !is_edited || status.providers.is_empty() || status.readers.generation.is_some() {
             return Ok(false);
         }
         let decision = session.providers().decide(&TargetName::State)?;
-        let own = (decision.writer().own_provider()).map(|it| config.metadata_key(it));
+        let own = decision
+            .writer()
+            .own_provider()
+            .map(|it| config.metadata_key(it));
         let has_own_metadata = |key: &str| status.providers.iter().any(|it| it == key);
         Ok(status.has_other_key
             || status.method.is_none() && !own.transpose()?.is_some_and(has_own_metadata))
@@ -339,7 +354,11 @@ fn may_need_fallback(status: &Status, team: Option<&TeamBlock>) -> bool {
     let Some(team) = team.filter(|_| status.exists) else {
         return false;
     };
-    let has_generation =
-        |file: KeyFile| (status.readers.generation).is_some_and(|it| file.contents.has(&it));
+    let has_generation = |file: KeyFile| {
+        status
+            .readers
+            .generation
+            .is_some_and(|it| file.contents.has(&it))
+    };
     status.has_other_key || !KeyFile::read(&team.path).is_ok_and(has_generation)
 }

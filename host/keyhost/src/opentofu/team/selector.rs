@@ -37,7 +37,8 @@ impl Module<'_> {
     /// Selects the team key file that is configured for a workspace, if there is one.
     #[doc(hidden)]
     pub fn key_selector(&self, name: &str) -> Option<Selector> {
-        let (agent, unit) = (self.runner.agent(), self.unit(name).ok()?);
+        let agent = self.runner.agent();
+        let unit = self.unit(name).ok()?;
         let session = agent.session(&unit.loaded);
         let providers = session.providers();
         let key =
@@ -49,7 +50,8 @@ impl Module<'_> {
 impl Selector {
     /// Selects a team key of one of the agent's configurations.
     pub(super) fn of(agent: &Agent, session: &Session, key: &TeamKey<'_>) -> Self {
-        let (config, variant) = (session.config(), &session.loaded().variant);
+        let config = session.config();
+        let variant = &session.loaded().variant;
         let sets = |file: &Path| config.context().variables_in(file).unwrap_or_default();
         let mut var_files = variant.variables.files.clone();
         var_files.retain(|file| sets(file).iter().any(|it| key.depends_on(it)));
@@ -62,7 +64,9 @@ impl Selector {
             key: Some(key.block.address.clone()).filter(|it| default.ok().as_ref() != Some(it)),
             config: session.identity().to_owned(),
             varies: key.varies(),
-            workspace: (variant.workspace.clone())
+            workspace: variant
+                .workspace
+                .clone()
                 .filter(|it| key.varies() && it != workspace::DEFAULT),
             variables: given.filter(is_used).cloned().collect(),
             overridden: var_files.iter().flat_map(|file| sets(file)).collect(),

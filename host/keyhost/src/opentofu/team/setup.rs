@@ -49,7 +49,8 @@ impl Setup {
     /// # Errors
     /// If one key file cannot represent the current readers, or the text cannot be edited.
     pub fn new(providers: &KeyProviders<'_>, text: &str, file: &str) -> Result<Self> {
-        let (config, mut editor) = (providers.config, EncryptionEditor::new(text));
+        let config = providers.config;
+        let mut editor = EncryptionEditor::new(text);
         let state = config.has_target(&TargetName::State);
         let state = state
             .then(|| config.target(&TargetName::State))
@@ -115,10 +116,8 @@ pub fn is_convertible(providers: &KeyProviders<'_>) -> bool {
 /// Notes on how converting the configuration at `path` to a team key can affect the rest of the
 /// repository.
 pub fn consequences(path: &Path) -> Vec<&'static str> {
-    let (tree, mut survey) = (
-        Lookup::new(Environment::current(), Some(path), true).tree(),
-        Survey::default(),
-    );
+    let tree = Lookup::new(Environment::current(), Some(path), true).tree();
+    let mut survey = Survey::default();
     tree.listings.iter().for_each(|listing| survey.add(listing));
     let notes = [
         (
@@ -167,7 +166,9 @@ pub(super) fn recipients(providers: &KeyProviders<'_>, address: &Address) -> Res
         .attributes
         .get("recipients_file")
         .and_then(Value::as_str);
-    let file = (file.filter(|path| !path.is_empty())).map(|path| settings.path(path));
+    let file = file
+        .filter(|path| !path.is_empty())
+        .map(|path| settings.path(path));
     Key::of_block(&inline, file.as_deref()).map_err(|error| {
         refused(message!(
             "cannot make the recipients of {address} members",
@@ -207,7 +208,10 @@ fn is_overridden(config: &Config, variable: &str, var_files: &[PathBuf]) -> bool
     };
     // A variable with a `command` or `file` ignores these files.
     config.variable_source(variable).is_none()
-        && (var_files.iter().filter_map(value_in)).any(|other| Some(other) != value(config))
+        && var_files
+            .iter()
+            .filter_map(value_in)
+            .any(|other| Some(other) != value(config))
 }
 
 /// Refuses a key provider block that may select a different key for each deployment
@@ -222,7 +226,8 @@ fn refuse_varying(
     // A secret has to come from variables. It is one key unless keyhost gives them other values for
     // some states. Credentials may differ, because they are not part of the key.
     let is_one_key = |name: &str| {
-        let (config, mut attributes) = (providers.config, descriptor.attributes.iter());
+        let config = providers.config;
+        let mut attributes = descriptor.attributes.iter();
         attributes.any(|it| it.name == name && it.kind.is_hidden())
             && (!providers.blocks.derives_keys(address)
                 || is_fixed(config, config.attribute_variables(address, name), var_files))

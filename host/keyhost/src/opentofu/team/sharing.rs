@@ -73,10 +73,8 @@ impl TeamKey<'_> {
 
     /// Refuses to drop a key that a `recovery` block lists, since every later write would fail.
     pub(super) fn check_recovery_blocks(&self, old: &[&Contents], new: &Contents) -> Result<()> {
-        let (kept, holders) = (
-            BTreeSet::from_iter(new.ids()),
-            old.iter().flat_map(|it| it.holders()),
-        );
+        let kept = BTreeSet::from_iter(new.ids());
+        let holders = old.iter().flat_map(|it| it.holders());
         let dropped = Vec::from_iter(holders.filter(|it| !kept.contains(&it.id())));
         if dropped.is_empty() {
             return Ok(());
@@ -124,10 +122,8 @@ impl TeamKey<'_> {
 
     /// The unauthenticated contents of the repository's other key files.
     pub(super) fn other_files(&self) -> impl Iterator<Item = (PathBuf, Contents)> {
-        let (own, directory) = (
-            canonical(self.path()),
-            canonical(self.providers.config.directory()),
-        );
+        let own = canonical(self.path());
+        let directory = canonical(self.providers.config.directory());
         let lookup = Lookup::new(Environment::current(), None, true);
         let all = search(&lookup, repository(&directory).unwrap_or(&directory)).key_files;
         let others = all.into_iter().filter(move |path| *path != own);
@@ -145,7 +141,10 @@ impl TeamKey<'_> {
         let mut lines = Vec::new();
         for (path, contents) in self.other_files() {
             for holder in contents.holders() {
-                if (removed.iter()).any(|it| it.id == holder.id() || it.name == holder.name()) {
+                if removed
+                    .iter()
+                    .any(|it| it.id == holder.id() || it.name == holder.name())
+                {
                     lines.push(format!("{} still lists {holder}", shown(&path)));
                 }
             }

@@ -174,14 +174,16 @@ fn normalized(bytes: &[u8]) -> Vec<String> {
 #[test]
 fn a_modified_file_authenticates_only_if_the_change_is_whitespace() {
     with_team(|key, draft| {
-        let (original, mut random) = (fs::read(key.path()).expect("read"), Random::new(Some(1)));
+        let original = fs::read(key.path()).expect("read");
+        let mut random = Random::new(Some(1));
         let mut random_below = |limit: usize| {
             let bytes = random.bytes(2).expect("random");
             usize::from(u16::from_le_bytes([bytes[0], bytes[1]])) % limit
         };
         let mut opened = 0;
         for position in (0..original.len()).flat_map(|it| iter::repeat_n(it, 4)) {
-            let (mut bytes, byte) = (original.clone(), b" \t\r\n#0aA="[random_below(9)]);
+            let mut bytes = original.clone();
+            let byte = b" \t\r\n#0aA="[random_below(9)];
             match random_below(3) {
                 0 => bytes.insert(position, byte),
                 1 => bytes[position] = byte,

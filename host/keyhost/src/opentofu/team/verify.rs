@@ -25,7 +25,8 @@ impl TeamKey<'_> {
     /// If the file is not authentic, or is not a valid successor of the base.
     pub fn verify(&self, base: Option<(&[u8], &str)>) -> Result<Vec<String>> {
         let base = base.map(|(bytes, name)| KeyFile::parse(bytes, name));
-        let (base, file) = (base.transpose()?, KeyFile::read(self.path())?);
+        let base = base.transpose()?;
+        let file = KeyFile::read(self.path())?;
         // Unlocking also proves that the file has the secret of each generation that it lists.
         let unlock = || self.draft(&file).map(drop);
         let Some(base) = base else {
@@ -70,7 +71,8 @@ impl TeamKey<'_> {
 pub(super) fn exposures(base: &Contents, file: &Contents) -> Vec<String> {
     let mut causes = Vec::new();
     for it in Plan::new(base, file).exposures {
-        let (number, names) = (it.generation.number, it.names);
+        let number = it.generation.number;
+        let names = it.names;
         let cause = format!(
             "it accepts generation {number}, which {names} may know, after that removal was retired"
         );
@@ -111,14 +113,25 @@ pub(super) fn violations(base: &Contents, file: &Contents) -> Vec<String> {
         .ids()
         .chain(removals.map(|it| it.1.id.clone()))
         .collect();
-    let members = (base.members.iter()).map(|it| (it.holder.id(), it.holder.to_string()));
+    let members = base
+        .members
+        .iter()
+        .map(|it| (it.holder.id(), it.holder.to_string()));
     let recovery = base.recovery.iter().map(|key| (key.id(), key.to_string()));
-    for (_, label) in (members.chain(recovery)).filter(|(id, _)| !accounted.contains(id)) {
+    for (_, label) in members
+        .chain(recovery)
+        .filter(|(id, _)| !accounted.contains(id))
+    {
         causes.push(format!("it lacks {label}, but {UNRECORDED}"));
     }
     if base.has(&file.current().reference) && file.has(&base.current().reference) {
-        for old in (base.members.iter()).filter(|it| matches!(it.holder, Holder::Provider(_))) {
-            let (id, mut members) = (old.holder.id(), file.members.iter());
+        for old in base
+            .members
+            .iter()
+            .filter(|it| matches!(it.holder, Holder::Provider(_)))
+        {
+            let id = old.holder.id();
+            let mut members = file.members.iter();
             if members.any(|new| new.holder.id() == id && new.secret != old.secret) {
                 causes.push(format!(
                     "it changes the key of {} without a new generation",

@@ -28,7 +28,8 @@ fn from_proc(process: u32) -> Option<(u32, Vec<String>)> {
         let bytes = fs::read(format!("/proc/{process}/{name}")).ok()?;
         Some(String::from_utf8_lossy(&bytes).into_owned())
     };
-    let (status, line) = (read("status")?, read("cmdline")?);
+    let status = read("status")?;
+    let line = read("cmdline")?;
     let parent = status.lines().find_map(|it| it.strip_prefix("PPid:"))?;
     let words = line.split_terminator('\0').map(str::to_owned);
     Some((parent.trim().parse().ok()?, words.collect()))

@@ -339,9 +339,10 @@ impl Backend {
             None => format!("no {name}"),
             Some(value) if SHOWN_SETTINGS.contains(&name.as_str()) => {
                 let text = value.as_str().or(value["s3"].as_str()).unwrap_or_default();
-                match text.contains(['@', '?']) {
-                    true => format!("{name} {}", without_credentials(text)),
-                    false => format!("{name} {text}"),
+                if text.contains(['@', '?']) {
+                    format!("{name} {}", without_credentials(text))
+                } else {
+                    format!("{name} {text}")
                 }
             }
             Some(_) => format!("its own {name}"),
@@ -422,7 +423,8 @@ impl Backend {
 
     /// Whether the environment supplies the missing setting.
     pub(crate) fn is_completed_by(&self, environment: &Environment) -> bool {
-        (self.location_variable()).is_some_and(|name| environment.get(name).is_some())
+        self.location_variable()
+            .is_some_and(|name| environment.get(name).is_some())
     }
 }
 
@@ -550,7 +552,8 @@ mod tests {
                 "consul app with its own new",
             ),
         ] {
-            let (own, other) = (backend(own), backend(other));
+            let own = backend(own);
+            let other = backend(other);
             assert_eq!(own.describe_among(&[&own, &other], &environment), expected);
         }
     }
@@ -612,7 +615,8 @@ mod tests {
                 true,
             ),
         ] {
-            let (first, second) = (backend(kind, &one), backend(kind, &two));
+            let first = backend(kind, &one);
+            let second = backend(kind, &two);
             assert_eq!(first.covers(&second), is_same, "{kind}: {one} and {two}");
             assert_eq!(second.covers(&first), is_same, "{kind}: {two} and {one}");
         }

@@ -117,9 +117,10 @@ impl Caller {
     }
 
     pub(crate) fn data_directory(&self) -> PathBuf {
-        match self.data_directory.is_empty() {
-            true => Environment::default().data_directory(self.directory()),
-            false => self.data_directory.clone().into(),
+        if self.data_directory.is_empty() {
+            Environment::default().data_directory(self.directory())
+        } else {
+            self.data_directory.clone().into()
         }
     }
 

@@ -89,9 +89,10 @@ impl CommandLine {
             // The parent can be `tofu` under any name. A wrapper has keyhost's command instead.
             let may_be_tofu = distance == 0 && arguments.iter().all(|word| word != "external");
             if is_tofu(&program) || may_be_tofu && !parse(&arguments).subcommand().is_empty() {
-                return match is_near {
-                    true => Self::new(arguments, environment),
-                    false => unreadable("too many programs stand between tofu and keyhost"),
+                return if is_near {
+                    Self::new(arguments, environment)
+                } else {
+                    unreadable("too many programs stand between tofu and keyhost")
                 };
             }
             if may_be_tofu && arguments.iter().any(|it| it.contains('/') && is_tofu(it)) {
@@ -240,7 +241,8 @@ impl<'a> Parsed<'a> {
 /// Accepts options after operands. The versions of `tofu` that do not accept them fail there.
 fn parse<'a>(arguments: impl IntoIterator<Item = &'a String>) -> Parsed<'a> {
     let mut arguments = arguments.into_iter().map(String::as_str).peekable();
-    let (mut parsed, mut has_ended) = (Parsed::default(), false);
+    let mut parsed = Parsed::default();
+    let mut has_ended = false;
     while let Some(word) = arguments.next() {
         match option(word) {
             None => parsed.words.push(word),
@@ -277,9 +279,10 @@ fn option(word: &str) -> Option<(&str, Option<&str>)> {
 /// A name for a message, after a space. Empty if the word may be a misplaced secret instead.
 fn quoted(prefix: &str, name: &str) -> String {
     let is_name = name.len() <= 32 && name.bytes().all(|it| it.is_ascii_lowercase() || it == b'-');
-    match is_name {
-        true => format!(" `{prefix}{name}`"),
-        false => String::new(),
+    if is_name {
+        format!(" `{prefix}{name}`")
+    } else {
+        String::new()
     }
 }
 
@@ -289,8 +292,11 @@ fn quoted(prefix: &str, name: &str) -> String {
 /// Also returns whether the result is certain. It is not if `text` has an empty word, an unclosed
 /// quote, or shell syntax outside quotes, where `tofu` may drop the rest of the text.
 fn words(text: &str) -> (Vec<String>, bool) {
-    let (mut words, mut word) = (Vec::new(), None::<String>);
-    let (mut characters, mut quote, mut is_certain) = (text.chars(), None, true);
+    let mut words = Vec::new();
+    let mut word = None::<String>;
+    let mut characters = text.chars();
+    let mut quote = None;
+    let mut is_certain = true;
     while let Some(character) = characters.next() {
         match (character, quote) {
             (_, Some(open)) if character == open => quote = None,

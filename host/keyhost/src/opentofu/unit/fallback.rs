@@ -21,7 +21,8 @@ pub(super) fn check(lookup: &Lookup, start: &Loaded, site: &Site) -> Result<()> 
     if !lookup.is_enabled || site.origin == Origin::Dependency {
         return Ok(());
     }
-    let (source, top) = (site.source(), lookup.top());
+    let source = site.source();
+    let top = lookup.top();
     let require_only_one = |tree: &Tree| {
         let omitted = lookup.omitted.configs(&tree.top);
         let mut configs = tree.configs.iter().chain(omitted.iter().flatten());
@@ -36,9 +37,10 @@ pub(super) fn check(lookup: &Lookup, start: &Loaded, site: &Site) -> Result<()> 
         }
     };
     if site.origin == Origin::UnknownUnit {
-        return match !start.has_targets() && require_only_one(&lookup.tree()).is_ok() {
-            true => Ok(()),
-            false => Err(UnitError::UnknownUnit(source.to_owned()).into()),
+        return if !start.has_targets() && require_only_one(&lookup.tree()).is_ok() {
+            Ok(())
+        } else {
+            Err(UnitError::UnknownUnit(source.to_owned()).into())
         };
     }
     let own = repository(source);

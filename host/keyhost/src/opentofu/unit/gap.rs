@@ -127,9 +127,10 @@ impl Gap {
                 location,
                 variable,
             } => {
-                let other = match *other == self.module {
-                    true => "another of its declarations".to_owned(),
-                    false => module_name(other),
+                let other = if *other == self.module {
+                    "another of its declarations".to_owned()
+                } else {
+                    module_name(other)
                 };
                 let origin = variable.map(|name| format!(", from {name}"));
                 let origin = origin.unwrap_or_default();
@@ -258,7 +259,8 @@ impl Suggestion {
     }
 
     pub(crate) fn declare(&self) -> String {
-        let (config, declaration) = (shown(&self.config), self.declaration());
+        let config = shown(&self.config);
+        let declaration = self.declaration();
         let settings = match &self.block {
             Block::Like(place) => {
                 return format!("declare that location too, with a block like the one at {place}");
@@ -276,12 +278,13 @@ impl Suggestion {
 
     pub(crate) fn exclude(&self) -> String {
         // Excluding the configuration's own directory would exclude every module below it.
-        let advice = match self.is_top() {
-            true => format!(
+        let advice = if self.is_top() {
+            format!(
                 "add `module \".\" {{}}` to a `states` block of {}",
                 shown(&self.config)
-            ),
-            false => self.exclusion(&self.directory),
+            )
+        } else {
+            self.exclusion(&self.directory)
         };
         format!("if it has no state, {advice}")
     }
@@ -292,7 +295,8 @@ impl Suggestion {
     }
 
     fn exclusion(&self, path: &str) -> String {
-        let (pattern, config) = (escape(&Pattern::escape(path)), shown(&self.config));
+        let pattern = escape(&Pattern::escape(path));
+        let config = shown(&self.config);
         format!("add `states {{ exclude = [\"{pattern}\"] }}` to {config}")
     }
 }

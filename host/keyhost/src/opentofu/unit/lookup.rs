@@ -92,11 +92,13 @@ impl Lookup {
     }
 
     pub(crate) fn origin(&self, caller: &Caller) -> Origin {
-        let (working, environment) = (caller.directory(), &self.environment);
+        let working = caller.directory();
+        let environment = &self.environment;
         let Some(download) = Download::containing(working) else {
-            return match is_unnamed_dependency(caller) {
-                true => Origin::Dependency,
-                false => Origin::Source(lookup::outside_caches(working)),
+            return if is_unnamed_dependency(caller) {
+                Origin::Dependency
+            } else {
+                Origin::Source(lookup::outside_caches(working))
             };
         };
         let among = |tree: &Tree| {
@@ -112,7 +114,9 @@ impl Lookup {
             lock(&self.tree).take();
             in_tree()
         };
-        let unit = (download.adjacent_unit(environment).or_else(in_tree))
+        let unit = download
+            .adjacent_unit(environment)
+            .or_else(in_tree)
             .or_else(in_current_tree)
             .or_else(|| download.containing_unit())
             .or_else(|| among(&self.tree().read_hidden()));
@@ -126,7 +130,8 @@ impl Lookup {
         let Some(download) = download.filter(|it| self.is_enabled && !it.is_of(unit)) else {
             return Ok(());
         };
-        let (tree, typed) = (self.tree(), to_logical_path(unit, &self.environment));
+        let tree = self.tree();
+        let typed = to_logical_path(unit, &self.environment);
         let mut paths = tree.linked_units().map(|(path, _)| path).chain([typed]);
         let used = paths.find(|path| download.belongs_to(path, &self.environment));
         used.map_or(Ok(()), |path| self.check_link(&path))
@@ -136,7 +141,8 @@ impl Lookup {
     /// that is not above the link's target. Terragrunt chooses the state by the path, so that
     /// configuration may be meant for it, whereas the lookup resolves links.
     pub(crate) fn check_link(&self, path: &Path) -> Result<()> {
-        let (source, top) = (canonical(path), self.top());
+        let source = canonical(path);
+        let top = self.top();
         let parents = path.ancestors().map(canonical);
         let mut passed = parents.filter(|it| it.starts_with(&top) && !source.starts_with(it));
         match passed.find(|parent| self.is_enabled && parent.join(FILE_NAME).exists()) {
@@ -205,7 +211,8 @@ impl Lookup {
         let found = lookup::candidates(source, boundary.as_deref());
         let mut found: Vec<_> = found.into_iter().map(|path| refuse_copy(path?)).collect();
         // A file that the search passes over may be meant to choose the key.
-        let (mut position, mut passed) = (0, Vec::new());
+        let mut position = 0;
+        let mut passed = Vec::new();
         for parent in source.ancestors() {
             let path = parent.join(FILE_NAME);
             let json = path.with_extension("json");
@@ -293,7 +300,9 @@ impl Lookup {
             let modules = States::read(config).unwrap_or_default().modules;
             let path = source.strip_prefix(config.with_file_name(""));
             path.is_ok_and(|path| {
-                (modules.iter()).any(|it| !it.var_files.is_empty() && it.applies_to(path))
+                modules
+                    .iter()
+                    .any(|it| !it.var_files.is_empty() && it.applies_to(path))
             })
         };
         let parents = source
@@ -318,9 +327,10 @@ impl Lookup {
 /// the file does not list.
 pub(super) fn refuse_copy(config: PathBuf) -> Result<PathBuf> {
     let absolute = identity(&config);
-    match absolute.iter().any(|part| part == STACK_DIRECTORY) {
-        true => Err(UnitError::CopiedConfiguration(absolute).into()),
-        false => Ok(config),
+    if absolute.iter().any(|part| part == STACK_DIRECTORY) {
+        Err(UnitError::CopiedConfiguration(absolute).into())
+    } else {
+        Ok(config)
     }
 }
 

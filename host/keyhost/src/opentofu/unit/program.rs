@@ -60,12 +60,13 @@ fn skip_shims(program: &OsStr, environment: &Environment) -> Option<OsString> {
         .filter_map(|directory| path::absolute(directory.join(name)).ok())
         .filter(|path| path.is_file() && access(path, Access::EXEC_OK).is_ok())
         .collect();
-    match is_path || found.first().is_some_and(|first| is_shim(first)) {
-        true => found
+    if is_path || found.first().is_some_and(|first| is_shim(first)) {
+        found
             .into_iter()
             .find(|path| !is_shim(path))
-            .map(Into::into),
-        false => Some(program.to_owned()),
+            .map(Into::into)
+    } else {
+        Some(program.to_owned())
     }
 }
 

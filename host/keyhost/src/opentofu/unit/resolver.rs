@@ -164,9 +164,10 @@ impl Resolver {
 
     /// The configurations in hidden directories, which [`Resolver::all`] lacks.
     pub(crate) fn hidden(&self) -> Vec<Arc<Loaded>> {
-        match self.lookup.is_enabled {
-            true => self.others_in(&self.lookup.tree().read_hidden()),
-            false => Vec::new(),
+        if self.lookup.is_enabled {
+            self.others_in(&self.lookup.tree().read_hidden())
+        } else {
+            Vec::new()
         }
     }
 
@@ -175,10 +176,9 @@ impl Resolver {
             // Go through the lookup, because it refuses a file that another user owns.
             let candidates = self.lookup.candidates(path.parent().unwrap_or(path));
             let path = candidates.into_iter().next()?.ok()?;
-            (self
-                .loader
-                .load(&path, workspace::DEFAULT, &StateVariables::default()))
-            .ok()
+            self.loader
+                .load(&path, workspace::DEFAULT, &StateVariables::default())
+                .ok()
         };
         let loaded = tree.configs.iter().filter_map(load);
         loaded

@@ -76,7 +76,9 @@ impl StateVariables {
             return Ok(variables);
         }
         for path in declared.iter().flat_map(|one| module.var_files(one)) {
-            (variables.undeclared).extend(Context::default().variables_in(&path)?);
+            variables
+                .undeclared
+                .extend(Context::default().variables_in(&path)?);
         }
         Ok(variables)
     }
@@ -99,7 +101,8 @@ impl StateVariables {
 
 impl Site {
     pub(crate) fn of(lookup: &Lookup, caller: &Caller) -> Result<Self> {
-        let (origin, working) = (lookup.origin(caller), caller.directory());
+        let origin = lookup.origin(caller);
+        let working = caller.directory();
         let saved = Backend::saved(working, &caller.data_directory());
         let is_initialized = saved.is_some();
         let mut site = Self {
@@ -126,15 +129,13 @@ impl Site {
         };
         // In an initialized module, `tofu init` configures a new backend only with one of these
         // options. Without them, it keeps the values of an earlier `-backend-config`.
-        let (init, options) = (
-            &caller.command,
-            [
-                "backend-config",
-                "reconfigure",
-                "migrate-state",
-                "force-copy",
-            ],
-        );
+        let init = &caller.command;
+        let options = [
+            "backend-config",
+            "reconfigure",
+            "migrate-state",
+            "force-copy",
+        ];
         let configures = init.words().first() == Some(&"init")
             && (!is_initialized || options.iter().any(|name| init.has(name)));
         let declared = lookup.declared(site.source())?.locations;
@@ -142,7 +143,9 @@ impl Site {
         block.backend = declared.iter().find_map(|it| it.backend.clone());
         let next = configures.then(|| {
             let module = Module { init, ..module };
-            (module.backend(&Declaration::default())).or_else(|_| module.backend(&block))
+            module
+                .backend(&Declaration::default())
+                .or_else(|_| module.backend(&block))
         });
         let next = next.and_then(Result::ok).map(|(backend, _)| backend);
         let backend = if configures {
@@ -166,7 +169,8 @@ impl Site {
 
     /// The workspace whose state the caller's command reads and writes.
     pub(crate) fn workspace<'a>(&self, caller: &'a Caller) -> &'a str {
-        let (command, backend) = (&caller.command, &self.backend);
+        let command = &caller.command;
+        let backend = &self.backend;
         // `tofu workspace` can access the state of the workspace that it names. To create a
         // workspace, however, the local backend only creates a directory, which needs no key.
         match command.words()[..] {
@@ -199,7 +203,11 @@ impl Site {
             false if self.next_backend.is_some() => Backend::implicit(&self.working),
             false => return false,
         };
-        if (self.next_backend.as_ref()).is_some_and(|next| next.covers(&source)) {
+        if self
+            .next_backend
+            .as_ref()
+            .is_some_and(|next| next.covers(&source))
+        {
             return false;
         }
         let is_other = |name: &String| name != caller.workspace() && source.has_local_state(name);
@@ -246,7 +254,8 @@ impl Module<'_> {
         let Some(block) = block else {
             return Ok((Backend::implicit(self.working), BTreeSet::new()));
         };
-        let (inputs, kind) = (self.backend_inputs(declared), block.kind().to_owned());
+        let inputs = self.backend_inputs(declared);
+        let kind = block.kind().to_owned();
         let overrides = [
             self.init.values("backend-config"),
             declared.backend_config.clone(),
@@ -259,7 +268,8 @@ impl Module<'_> {
     /// Ranks the variables as for a configuration: the location's `var_files` come last. Among the
     /// `-var` and `-var-file` options of `tofu init`, the later one wins.
     pub(crate) fn backend_inputs(&self, declared: &Declaration) -> Inputs {
-        let (mut inputs, mut values) = (self.inputs.clone(), Vec::new());
+        let mut inputs = self.inputs.clone();
+        let mut values = Vec::new();
         let mut add_file = |path: PathBuf, earlier: &mut Vec<(String, String)>| {
             let names = self.context.variables_in(&path).unwrap_or_default();
             earlier.retain(|(name, _)| !names.contains(name));

@@ -47,9 +47,12 @@ impl Omitted {
     /// Returns an error if `parent`, which is a module's directory or a parent of it, may have a
     /// configuration that is not checked out.
     pub(super) fn hides_config_in(&self, parent: &Path) -> Option<UnitError> {
-        let (top, path) = (repository(parent)?, parent.join(FILE_NAME));
+        let top = repository(parent)?;
+        let path = parent.join(FILE_NAME);
         match self.configs(top) {
-            Ok(paths) => (paths.contains(&path)).then_some(UnitError::OmittedConfiguration(path)),
+            Ok(paths) => paths
+                .contains(&path)
+                .then_some(UnitError::OmittedConfiguration(path)),
             // In cone mode, the files of every parent of a directory are checked out with it.
             Err(git::Unavailable) if setting(top, "sparsecheckoutcone") == Some(true) => None,
             Err(git::Unavailable) => Some(UnitError::UnlistedCheckout(top.to_owned())),

@@ -30,7 +30,8 @@ use crate::opentofu::paths::{canonical, directory_of, identity, repository};
 /// cannot be found.
 pub fn find_config(directory: &Path) -> Result<Option<PathBuf>> {
     let environment = Environment::current();
-    let (caller, start) = (Caller::new(&environment, directory), enclosing_config());
+    let caller = Caller::new(&environment, directory);
+    let start = enclosing_config();
     let lookup = Lookup::new(environment, start.as_deref(), true);
     let source = match lookup.origin(&caller) {
         Origin::Source(source) => source,
@@ -106,9 +107,10 @@ pub fn find_config_for_tofu(
     if let Some((exported, config)) = exported.zip(named_config()) {
         let file = |path: &Path| identity(&own_file(path).unwrap_or_else(|_| path.to_owned()));
         let exported = exported.to_owned();
-        return match file(&exported) == file(&config) {
-            true => Ok(Some(exported)),
-            false => Err(UnitError::ExportedElsewhere { exported, config }.into()),
+        return if file(&exported) == file(&config) {
+            Ok(Some(exported))
+        } else {
+            Err(UnitError::ExportedElsewhere { exported, config }.into())
         };
     }
     let start = match exported {
@@ -119,7 +121,8 @@ pub fn find_config_for_tofu(
         },
     };
     let lookup = Lookup::new(Environment::current(), Some(&start), true);
-    let (caller, mut inputs) = (Caller::started_by_tofu(&lookup.environment), inputs.clone());
+    let caller = Caller::started_by_tofu(&lookup.environment);
+    let mut inputs = inputs.clone();
     // A pipe can be read only once, and values do not affect which configuration applies.
     inputs.files.retain(|path| path.is_file());
     let context = Context::default().workspace(caller.workspace());
@@ -130,10 +133,8 @@ pub fn find_config_for_tofu(
         Ok(_) | Err(_) => return Ok(Some(start)),
     };
     let resolver = Resolver::new(lookup, loader);
-    let (unit, root) = (
-        resolver.resolve(&resolver.lookup, &caller)?,
-        &resolver.loader.root,
-    );
+    let unit = resolver.resolve(&resolver.lookup, &caller)?;
+    let root = &resolver.loader.root;
     let declares = |config: &Config| config.addresses(address.plugin()).any(|it| it == address);
     let config = unit.loaded.path.clone();
     match (declares(&root.config), declares(&unit.loaded.config)) {
@@ -239,10 +240,8 @@ pub fn load_config_without_state(
 }
 
 fn load(lookup: Lookup, path: &Path, inputs: &Inputs, caller: &Caller) -> Result<Config> {
-    let (site, enclosing) = (
-        Site::of(&lookup, caller)?,
-        Enclosing::of(&lookup.environment),
-    );
+    let site = Site::of(&lookup, caller)?;
+    let enclosing = Enclosing::of(&lookup.environment);
     let context = Context::default().workspace(site.workspace(caller));
     let context = prepare(context, path, lookup.is_enabled, enclosing.as_ref());
     let config = Config::load_in(&site.variables.add_to(context), path, inputs)?;

@@ -45,10 +45,8 @@ impl StatePaths {
     pub(super) fn read(lookup: &Lookup, files: &[PathBuf]) -> Self {
         let is_module = |listing: &Listing| listing.is_module() || listing.is_unit();
         // A file may be outside the repository, or in a directory that the tree leaves out.
-        let (files, tree) = (
-            Vec::from_iter(files.iter().map(|it| target(it))),
-            lookup.tree(),
-        );
+        let files = Vec::from_iter(files.iter().map(|it| target(it)));
+        let tree = lookup.tree();
         let mut modules = BTreeSet::from_iter(files.iter().flat_map(|it| it.ancestors().skip(1)));
         modules.retain(|path| Listing::read(path).is_ok_and(|it| is_module(&it)));
         let listed = tree.listings.iter().filter(|it| is_module(it));

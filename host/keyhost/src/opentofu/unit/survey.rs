@@ -132,7 +132,8 @@ impl DataSources {
         let is_name =
             |byte: &&u8| byte.is_ascii_alphanumeric() || b"_-".contains(byte) || **byte > 127;
         let is_punctuation = |byte: &&u8| byte.is_ascii_whitespace() || br#"."\:{["#.contains(byte);
-        let (mut searched, mut line) = (0, 0);
+        let mut searched = 0;
+        let mut line = 0;
         let names = memmem::find_iter(text, TYPE).filter_map(|start| {
             if let Some(end) = memchr::memrchr(b'\n', &text[searched..start]) {
                 line = start - text[searched + end..start].trim_ascii_start().len();

@@ -42,8 +42,10 @@ impl Listing {
         let mut entries = fs::read_dir(path.join("."))?.collect::<io::Result<Vec<_>>>()?;
         entries.sort_by_key(DirEntry::file_name);
         for entry in entries {
-            let (name, kind) = (entry.file_name(), entry.file_type()?);
-            let (path, name) = (path.join(&name), name.to_string_lossy());
+            let name = entry.file_name();
+            let kind = entry.file_type()?;
+            let path = path.join(&name);
+            let name = name.to_string_lossy();
             listing.is_repository |= name == ".git";
             match &*name {
                 name if DOWNLOADS.contains(&name) => {}

@@ -175,6 +175,7 @@ fn invalid_encrypted_data_is_refused_in_envelopes_and_in_states() {
 fn with_identity_returns_the_serial_and_lineage_of_an_unencrypted_state() {
     let state = br#"{"version":4,"serial":7,"lineage":"l"}"#;
     let (_, identity) = Contents::with_identity(state.to_vec().into()).expect("a state");
-    let (serial, lineage) = (Some(7), "l".to_owned());
+    let serial = Some(7);
+    let lineage = "l".to_owned();
     assert_eq!(identity, Some(Identity { serial, lineage }));
 }

@@ -153,10 +153,8 @@ impl Verifier {
         secret: &KeySecret,
         provider: Option<&Address>,
     ) -> Option<Self> {
-        let (cache, name) = (
-            &providers.blocks.components.cache,
-            cache_key(providers.config, secret),
-        );
+        let cache = &providers.blocks.components.cache;
+        let name = cache_key(providers.config, secret);
         let bytes = cache.note(name).filter(|bytes| !bytes.is_empty())?;
         let derivation = provider.and_then(|provider| derivation(providers, provider));
         let verifier = serde_json::from_slice::<Self>(&bytes).ok();

@@ -35,10 +35,8 @@ pub(crate) fn check(
 ) -> Result<Recovery> {
     let mut chain = providers.chain(address)?;
     let one_way = mirror_literal_keys(&mut chain);
-    let (request, fingerprints) = (
-        Request::Stored(&new.metadata),
-        chain.fingerprints(&new.metadata),
-    );
+    let request = Request::Stored(&new.metadata);
+    let fingerprints = chain.fingerprints(&new.metadata);
     let denied = Mutex::new(None);
     let stored = chain.evaluate(request, Strength::Any, |node, inputs, graph| {
         let provide = || node.provider.provide(request, inputs, graph);

@@ -90,9 +90,12 @@ impl InputReader<'_> {
         graph: &mut DerivationGraph,
         resolve: impl Fn(&Address, &mut DerivationGraph) -> Result<KeyHandle>,
     ) -> Result<Vec<Input>> {
-        let describe = |name: &str| match self.is_nested {
-            true => format!("`{name}` of {}", self.address),
-            false => format!("`{name}`"),
+        let describe = |name: &str| {
+            if self.is_nested {
+                format!("`{name}` of {}", self.address)
+            } else {
+                format!("`{name}`")
+            }
         };
         let inputs = read_secrets(graph, self.descriptor, &decoded.secrets, describe);
         let mut inputs = inputs.map_err(|(name, problem)| {

@@ -60,7 +60,8 @@ impl SecretStrings {
                 encoding,
             } => {
                 let key = self.key(*key)?;
-                let (needed, found) = (hash.output_length(), key.len());
+                let needed = hash.output_length();
+                let found = key.len();
                 if found < needed {
                     return Err(KeyError::Hmac { needed, found });
                 }

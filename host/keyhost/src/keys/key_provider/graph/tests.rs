@@ -310,7 +310,8 @@ fn derived(
 #[test]
 fn argon2id_needs_the_owasp_minimum_and_a_random_salt() {
     for (iterations, mib) in [(1, 46), (2, 19), (3, 12), (4, 9), (5, 7), (1_000, 7)] {
-        let (needed, found) = (mib * 1024, mib * 1024 - 1);
+        let needed = mib * 1024;
+        let found = mib * 1024 - 1;
         for (memory_kib, salt_is_random, expected) in [
             (needed, true, None),
             (needed, false, Some(Weakness::Salt)),

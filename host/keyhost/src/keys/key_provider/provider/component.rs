@@ -36,7 +36,8 @@ impl Provider for ComponentProvider {
         inputs: &[Input],
         graph: &DerivationGraph,
     ) -> Result<Response> {
-        let (component, name) = (&self.loaded.component, &self.metadata_key);
+        let component = &self.loaded.component;
+        let name = &self.metadata_key;
         let stored = match request {
             Request::New => None,
             Request::Stored(all) => all.get(name),

@@ -91,7 +91,9 @@ fn an_input_that_cancels_out_of_a_decryption_key_is_unused() {
         hash: HashFunction::Sha256,
     }));
     let mut xor = |one, other| steps.add(Step::Xor(one, other));
-    let (both, mask, masked) = (xor(a, b), xor(a, derived), xor(derived, b));
+    let both = xor(a, b);
+    let mask = xor(a, derived);
+    let masked = xor(derived, b);
     let both_masked = xor(both, derived);
     let cases = [
         ("a ^ b", both, None),

@@ -42,8 +42,10 @@ fn a_copy_of_the_data_key_needs_a_public_key_member_or_a_recovery_key() {
 #[test]
 fn modified_metadata_is_refused_even_after_the_original_was_accepted() {
     let checkout = Checkout::new(&["alice"]);
-    let (original, other) = (new_metadata(&checkout), new_metadata(&checkout));
-    let (mut dropped, mut swapped) = (original.clone(), original.clone());
+    let original = new_metadata(&checkout);
+    let other = new_metadata(&checkout);
+    let mut dropped = original.clone();
+    let mut swapped = original.clone();
     dropped.remove(RECOVERY_KEY);
     swapped.insert(RECOVERY_KEY.to_owned(), other[RECOVERY_KEY].clone());
     checkout.run(|providers, _| {
@@ -67,7 +69,8 @@ fn an_earlier_generation_decrypts_states_but_not_plans() {
     let checkout = Checkout::new(&["alice"]);
     let earlier = new_metadata(&checkout);
     checkout.run(|_, key| key.rotate().expect("rotated"));
-    let (current, team) = (new_metadata(&checkout), address(TEAM));
+    let current = new_metadata(&checkout);
+    let team = address(TEAM);
     checkout.run(|providers, _| {
         providers.decryption_key(&team, &earlier).expect("a state");
         providers.check_plan(&team, &current).expect("a new plan");

@@ -22,9 +22,10 @@ fn a_service_description_is_stored_as_a_digest_unless_it_is_one_short_printable_
     ] {
         *lock(&checkout.kms.service) = service.to_owned();
         let stored = checkout.run(|providers, _| describe_services(providers, &address(KMS)));
-        let expected = match is_plain {
-            true => format!("{KMS} {service}"),
-            false => format!("{KMS} sha256:{}", Digest::of(service.as_bytes())),
+        let expected = if is_plain {
+            format!("{KMS} {service}")
+        } else {
+            format!("{KMS} sha256:{}", Digest::of(service.as_bytes()))
         };
         assert_eq!(stored.expect("described"), [expected], "{service:?}");
     }

@@ -74,7 +74,8 @@ impl ApiKey {
             .as_secs();
         // The two empty lines are the query values and the headers to sign, of which there are
         // none.
-        let (start, end) = (format!("POST {}\n", url.path()), format!("\n\n\n{expires}"));
+        let start = format!("POST {}\n", url.path());
+        let end = format!("\n\n\n{expires}");
         let message = Secret::new([start.as_bytes(), body, end.as_bytes()].concat());
         let signature = mac::hmac(&self.secret, message.expose(), HashFunction::Sha256)
             .map_err(|error| Error::Transport(error.to_string()))?;

@@ -3,9 +3,12 @@ use keyhost_secrets::crypto::random::Random;
 use super::{Endpoints, Error, Rule};
 
 fn endpoints(wrap: &str, unwrap: &str) -> Result<Endpoints, Error> {
-    let url = |path: &str| match path.starts_with('/') {
-        true => format!("https://kms.example{path}"),
-        false => path.to_owned(),
+    let url = |path: &str| {
+        if path.starts_with('/') {
+            format!("https://kms.example{path}")
+        } else {
+            path.to_owned()
+        }
     };
     Endpoints::new(&url(wrap), &url(unwrap))
 }
@@ -116,7 +119,8 @@ fn no_accepted_url_or_version_addresses_another_key() {
     };
     let mut accepted = 0;
     for _ in 0..20_000 {
-        let (unwrap, version) = (format!("/keys/{}decrypt", text()), text());
+        let unwrap = format!("/keys/{}decrypt", text());
+        let version = text();
         let result = endpoints("/keys/k/encrypt", &unwrap);
         if let Ok(url) = result.and_then(|endpoints| endpoints.unwrap_url(Some(&version))) {
             assert_eq!(

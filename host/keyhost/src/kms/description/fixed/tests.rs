@@ -92,7 +92,8 @@ fn a_block_that_now_uses_the_default_key_names_only_its_earlier_keys() {
 #[test]
 fn the_key_counts_as_named_only_where_the_host_can_restrict_it() {
     let header = |json: &str| URL_SAFE_NO_PAD.encode(json);
-    let (with_key, empty) = (header(r#"{"kid":"main"}"#), header("{}"));
+    let with_key = header(r#"{"kid":"main"}"#);
+    let empty = header("{}");
     for (path, field, is_named) in [
         ("crypto", ("key_id", "main"), true),
         ("crypto", ("protected", &*with_key), true),

@@ -8,7 +8,8 @@ fn an_echoed_secret_reaches_neither_the_component_nor_the_user() {
     let mut random = Random::new(Some(1));
     let mut secret = |length| Secret::new(random.bytes(length).expect("seeded"));
     for length in 16..64 {
-        let (key, token) = (secret(length), encode(&secret(length - 12), Encoding::Hex));
+        let key = secret(length);
+        let token = encode(&secret(length - 12), Encoding::Hex);
         let encodings = [Encoding::Hex, Encoding::Base64, Encoding::Base64Url];
         for echo in encodings
             .map(|encoding| encode(&key, encoding))
@@ -55,7 +56,8 @@ fn a_ciphertext_that_resembles_the_token_is_not_an_echo() {
 
 #[test]
 fn a_response_without_a_secret_is_visible() {
-    let (key, token) = (Secret::new(vec![7; 32]), "swordfish".to_owned().into());
+    let key = Secret::new(vec![7; 32]);
+    let token = "swordfish".to_owned().into();
     let visible = parse_all(br#"{"message":"no such key"}"#, &key, &token);
     assert!(visible.contains("HTTP 400: no such key"), "{visible}");
 }

@@ -76,7 +76,10 @@ impl Person {
 
     /// Whether a provider member has an `age` block with this person among its recipients.
     pub(super) fn is_behind(&self, provider: &ProviderKey) -> bool {
-        (Readers::of(&provider.metadata).recipients.iter()).any(|it| self.is(it))
+        Readers::of(&provider.metadata)
+            .recipients
+            .iter()
+            .any(|it| self.is(it))
     }
 
     /// The generations that this person may know, according to one version of a key file.
@@ -106,7 +109,11 @@ fn records(contents: &Contents) -> Vec<Removal> {
         .generations
         .iter()
         .flat_map(|it| it.removed.clone());
-    (contents.holders().map(|it| it.removal()).chain(removed)).collect()
+    contents
+        .holders()
+        .map(|it| it.removal())
+        .chain(removed)
+        .collect()
 }
 
 /// The keys with this name. If a file has another name for one of them, that name's keys in the

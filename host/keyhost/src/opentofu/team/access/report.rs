@@ -62,7 +62,10 @@ impl Access {
     /// If no key file has recorded one of the names.
     pub fn report(&self, who: &[Who]) -> Result<AccessReport> {
         let mut report = AccessReport::default();
-        (self.gaps.iter().cloned()).for_each(|gap| push_new(&mut report.gaps, gap));
+        self.gaps
+            .iter()
+            .cloned()
+            .for_each(|gap| push_new(&mut report.gaps, gap));
         let (files, committed) = self.read_key_files(&mut report.gaps);
         let versions = Vec::from_iter(files.values().chain(&committed));
         let recipients = Vec::from_iter(self.lists.iter().flat_map(|it| &it.keys));
@@ -114,7 +117,8 @@ impl Access {
         &self,
         gaps: &mut Vec<Message>,
     ) -> (BTreeMap<PathBuf, Contents>, Vec<Contents>) {
-        let (mut files, mut committed) = (BTreeMap::new(), Vec::new());
+        let mut files = BTreeMap::new();
+        let mut committed = Vec::new();
         for path in BTreeSet::from_iter(self.teams.iter().map(|it| &it.file).chain(&self.found)) {
             match KeyFile::read(&relative(path)) {
                 Ok(file) => files.extend([(path.clone(), file.contents)]),
@@ -187,7 +191,8 @@ impl Check<'_> {
     }
 
     fn key_file(&mut self, path: &Path, contents: &Contents) {
-        let (who, name) = (self.who, shown(path));
+        let who = self.who;
+        let name = shown(path);
         let mut changes = self.holders(&name, contents);
         let mut is_exposed = !changes.is_empty();
         for generation in contents.accepted().map(|it| it.reference) {
@@ -221,7 +226,7 @@ impl Check<'_> {
             }
             if bypassed.insert(config) {
                 self.retired.insert(shown(config));
-                (self.retirements).push(Step::Retire(
+                self.retirements.push(Step::Retire(
                     other.selector.clone(),
                     &["--remove-fallbacks"],
                 ));
@@ -230,9 +235,10 @@ impl Check<'_> {
         // Without its states, changing a key file could strand them, or fork another team's file.
         let Some(user) = users.iter().find(|it| it.is_for_states) else {
             if is_exposed {
-                self.advise(match users.is_empty() {
-                    true => format!("Declare the states of {name} in a `states` block. If it has none, exclude the file there."),
-                    false => format!("Repeat this check where the states of {name} are, then update any copy of that file."),
+                self.advise(if users.is_empty() {
+                    format!("Declare the states of {name} in a `states` block. If it has none, exclude the file there.")
+                } else {
+                    format!("Repeat this check where the states of {name} are, then update any copy of that file.")
                 });
             }
             return;
@@ -253,8 +259,15 @@ impl Check<'_> {
                     shared.join(" and ")
                 ));
             }
-            (self.report.steps).push(Step::Team(user.selector.clone(), arguments));
-            if (self.access.states.iter()).any(|it| it.file.as_deref() == Some(path)) {
+            self.report
+                .steps
+                .push(Step::Team(user.selector.clone(), arguments));
+            if self
+                .access
+                .states
+                .iter()
+                .any(|it| it.file.as_deref() == Some(path))
+            {
                 push_new(&mut self.rekeys, Step::RekeyFile(path.to_owned()));
             }
         }
@@ -267,12 +280,13 @@ impl Check<'_> {
     /// Names the places where the person's earlier access to a key file may live on. `head` is the
     /// file's version in the current commit.
     fn key_file_limits(&mut self, path: &Path, contents: &Contents, head: Option<&Contents>) {
-        let (name, is_known) = (shown(path), |it: &Generation| {
-            self.known.contains(&it.reference.id)
-        });
+        let name = shown(path);
+        let is_known = |it: &Generation| self.known.contains(&it.reference.id);
         let was_read = |it: &State| it.status.exists && it.file.as_deref() == Some(path);
         if contents.generations.iter().any(is_known) && !self.access.states.iter().any(was_read) {
-            (self.report.limits).push(format!("the states of {name}, of which none was found"));
+            self.report
+                .limits
+                .push(format!("the states of {name}, of which none was found"));
         }
         let is_open = |all: &Contents| {
             all.generations
@@ -280,7 +294,7 @@ impl Check<'_> {
                 .any(|it| !it.is_retired && is_known(it))
         };
         if !is_open(contents) && head.is_some_and(is_open) {
-            (self.report.limits).push(format!(
+            self.report.limits.push(format!(
                 "other checkouts, which accept states that {} forges until you commit {name}",
                 self.who
             ));
@@ -291,7 +305,8 @@ impl Check<'_> {
     /// lead to a generation without them.
     fn holders(&mut self, file: &str, contents: &Contents) -> Vec<Vec<String>> {
         let who = self.who;
-        let (mut add, mut remove) = (vec!["add".to_owned()], vec!["remove".to_owned()]);
+        let mut add = vec!["add".to_owned()];
+        let mut remove = vec!["remove".to_owned()];
         let (own, others): (Vec<_>, Vec<_>) =
             contents.holders().partition(|it| self.person.has(&it.id()));
         for holder in &own {
@@ -322,7 +337,11 @@ impl Check<'_> {
                 push_new(&mut remove, "--revoked".to_owned());
             }
         }
-        if (contents.members.iter()).all(|it| self.person.has(&it.holder.id())) {
+        if contents
+            .members
+            .iter()
+            .all(|it| self.person.has(&it.holder.id()))
+        {
             self.advise(format!(
                 "Have {who} add another member to {file}, or replace it like a lost key file."
             ));
@@ -340,13 +359,22 @@ impl Check<'_> {
 
     fn state(&mut self, state: &State) {
         let who = self.who;
-        let (name, status, readers) = (&state.name, &state.status, &state.status.readers);
+        let name = &state.name;
+        let status = &state.status;
+        let readers = &state.status.readers;
         if !status.exists {
-            return (self.report.limits).push(format!("{name}, which has no state"));
+            return self
+                .report
+                .limits
+                .push(format!("{name}, which has no state"));
         }
         self.report.states += usize::from(status.method.is_some());
         let is_readable = !status.encrypted
-            || (readers.recipients.iter().chain(&readers.recovery)).any(|it| self.person.is(it))
+            || readers
+                .recipients
+                .iter()
+                .chain(&readers.recovery)
+                .any(|it| self.person.is(it))
             || readers
                 .generation
                 .is_some_and(|it| self.known.contains(&it.id));

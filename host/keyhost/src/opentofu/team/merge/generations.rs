@@ -30,7 +30,8 @@ pub(super) fn merge(
     starts_generation: bool,
 ) -> (Vec<Generation>, Vec<Exposure>) {
     let sides = [0, 1].map(|side| Side::new(sides[side], &dropped[side]));
-    let (mut all, mut exposures) = (union(&sides), Vec::new());
+    let mut all = union(&sides);
+    let mut exposures = Vec::new();
     let members: BTreeSet<_> = result.member_keys().map(|key| key.id()).collect();
     let mut pending = Vec::new();
     for position in 0..all.len() {
@@ -41,24 +42,31 @@ pub(super) fn merge(
         // A key that is a member again has every secret anyway, but its old name may drop another.
         let drops_other = |it: &Removal| {
             (0..2).any(|side| {
-                let mut others =
-                    (dropped[side].iter()).filter(|holder| !members.contains(&holder.id));
+                let mut others = dropped[side]
+                    .iter()
+                    .filter(|holder| !members.contains(&holder.id));
                 !sides[side].contents.has(&removal.reference)
                     && others.any(|holder| covers(it, sides[1 - side].contents, holder))
             })
         };
-        let gone =
-            (removal.removed.iter()).filter(|it| !members.contains(&it.id) || drops_other(it));
+        let gone = removal
+            .removed
+            .iter()
+            .filter(|it| !members.contains(&it.id) || drops_other(it));
         let gone: Vec<_> = gone.collect();
         let views = [0, 1].map(|side| sides[side].view(&removal, &gone, sides[1 - side].contents));
-        let (id, mut unknown) = (removal.reference.id, BTreeSet::new());
+        let id = removal.reference.id;
+        let mut unknown = BTreeSet::new();
         for index in 0..all.len() {
             let is_implied = history::is_implied(&all, &all[index], &id, &unknown);
             let generation = &mut all[index];
             let is_harmless = gone.is_empty() && !generation.is_retired;
             if is_implied || is_harmless || is_unknown(&views, generation, &unknown) {
                 unknown.insert(generation.reference.id);
-                (generation.notes.unknown_to).extend((!is_implied).then_some(id));
+                generation
+                    .notes
+                    .unknown_to
+                    .extend((!is_implied).then_some(id));
             } else if !generation.is_retired && is_exposed(&views, generation) {
                 let names: BTreeSet<_> = gone.iter().map(|it| it.name.as_str()).collect();
                 exposures.push(Exposure {
@@ -91,7 +99,10 @@ fn union(sides: &[Side<'_>; 2]) -> Vec<Generation> {
             ..generation.clone()
         });
         merged.is_retired |= generation.is_retired;
-        (merged.notes.replaced).extend(generation.notes.replaced.iter().cloned());
+        merged
+            .notes
+            .replaced
+            .extend(generation.notes.replaced.iter().cloned());
     }
     let mut all: Vec<_> = all.into_values().collect();
     all.sort_by_cached_key(|it| {
@@ -128,12 +139,15 @@ impl<'a> Side<'a> {
             contents,
             dropped,
             generations: all.iter().map(|it| (it.reference.id, it)).collect(),
-            unknown_to: (removals.map(|id| (id, history::unknown_to(all, &id)))).collect(),
+            unknown_to: removals
+                .map(|id| (id, history::unknown_to(all, &id)))
+                .collect(),
         }
     }
 
     fn view(&'a self, removal: &'a Generation, gone: &[&Removal], other: &Contents) -> View<'a> {
-        let (own, all) = (removal.reference.id, &self.contents.generations);
+        let own = removal.reference.id;
+        let all = &self.contents.generations;
         let is_covered = |holder: &Removal| gone.iter().any(|it| covers(it, other, holder));
         let unknown = match self.unknown_to.get(&own) {
             Some(unknown) => unknown.clone(),
@@ -181,7 +195,8 @@ impl View<'_> {
 /// earlier ones that are `unknown` to them.
 fn is_unknown(views: &[View<'_>; 2], generation: &Generation, unknown: &BTreeSet<Id>) -> bool {
     let is_proven = |view: &View<'_>| {
-        let (contents, removal) = (view.side.contents, &view.removal.reference.id);
+        let contents = view.side.contents;
+        let removal = &view.removal.reference.id;
         view.has_removal && contents.current().reference == generation.reference
             || view.has(generation)
                 && history::is_implied(&contents.generations, generation, removal, unknown)

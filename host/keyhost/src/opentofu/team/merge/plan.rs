@@ -96,7 +96,9 @@ fn merge_holders(sides: [&Contents; 2]) -> Holders {
     let unseen = [0, 1].map(|side| sides[1 - side].removals_since(sides[side]));
     let is_removed = |holder: &Holder, side: usize| {
         let holder = holder.removal();
-        (unseen[side].iter()).any(|(_, removal)| covers(removal, sides[1 - side], &holder))
+        unseen[side]
+            .iter()
+            .any(|(_, removal)| covers(removal, sides[1 - side], &holder))
     };
     for (side, contents) in sides.into_iter().enumerate() {
         for member in &contents.members {
@@ -119,7 +121,8 @@ fn merge_holders(sides: [&Contents; 2]) -> Holders {
     }
     for (side, contents) in sides.into_iter().enumerate() {
         for key in &contents.recovery {
-            let (holder, id) = (Holder::Key(key.clone()), key.id());
+            let holder = Holder::Key(key.clone());
+            let id = key.id();
             let has_twin = sides[1 - side].recovery.iter().any(|it| it.id() == id);
             if result.contents.member(&id).is_some() || !has_twin && is_removed(&holder, side) {
                 result.dropped[side].push(holder.removal());

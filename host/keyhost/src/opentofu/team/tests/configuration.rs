@@ -36,10 +36,8 @@ fn directory() -> TempDir {
 
 #[test]
 fn a_missing_team_key_is_an_error_that_names_the_next_step() {
-    let (unused, used) = (
-        format!("encryption {{\n{STATIC}\n}}"),
-        encrypting_with("static", STATIC),
-    );
+    let unused = format!("encryption {{\n{STATIC}\n}}");
+    let used = encrypting_with("static", STATIC);
     let cases = [
         (&unused, None, "`keyhost team init`"),
         (&used, None, "`keyhost team convert`"),

@@ -78,7 +78,8 @@ impl Version {
         let generations = self.contents.generations.iter().map(|it| {
             let is_old = sides.iter().any(|side| side.contents.has(&it.reference));
             let removed = it.removed.iter().map(|it| (it.id.clone(), it.name.clone()));
-            let (mut notes, entries) = (it.notes.clone(), it.notes.replaced.len());
+            let mut notes = it.notes.clone();
+            let entries = it.notes.replaced.len();
             // A new generation encrypts its entries with a random secret.
             notes.replaced.retain(|_| is_old);
             let facts = (it.is_retired, Vec::from_iter(removed), notes, entries);
@@ -89,7 +90,8 @@ impl Version {
 
     fn describe(&self) -> String {
         let generations = self.contents.generations.iter().map(|it| {
-            let (number, id) = (it.reference.number, it.reference.id[0]);
+            let number = it.reference.number;
+            let id = it.reference.id[0];
             let removed: Vec<_> = it.removed.iter().map(|it| &it.name).collect();
             format!("{number}#{id} {} {removed:?}", self.contents.status(it))
         });
@@ -140,7 +142,8 @@ trait Layer {
 /// Runs the histories. The default seeds have to reach every case of interest.
 fn run_seeds(default: Range<u64>, history: impl Fn(u64) -> Vec<&'static str>) {
     let setting = |name| env::var(name).ok().map(|it| it.parse().expect("a number"));
-    let (count, first) = (setting("KEYHOST_SEQUENCES"), setting("KEYHOST_FIRST_SEED"));
+    let count = setting("KEYHOST_SEQUENCES");
+    let first = setting("KEYHOST_FIRST_SEED");
     let first: u64 = first.unwrap_or(0);
     let seeds = count.map_or(default, |count| first..first + count);
     let seen: BTreeSet<_> = seeds.flat_map(history).collect();

@@ -148,7 +148,8 @@ fn a_team_key_cannot_be_a_member() {
 #[test]
 fn a_removal_needs_confirmation_while_a_provider_member_stays() {
     with_team(|key, _| {
-        let (before, bob) = (contents(key), ["bob".to_owned()]);
+        let before = contents(key);
+        let bob = ["bob".to_owned()];
         let error = key.remove(&bob, &|_| false).err().expect("refused");
         let expected = "anyone with access to key_provider.static.ci would learn the new secret";
         assert!(error.to_string().starts_with(expected), "{error}");
@@ -228,7 +229,8 @@ fn a_key_is_named_after_its_own_file_or_else_its_comment() {
 
 #[test]
 fn a_member_name_cannot_inject_a_line_or_look_like_an_option_or_an_address() {
-    let (longest, too_long) = ("a".repeat(64), "a".repeat(65));
+    let longest = "a".repeat(64);
+    let too_long = "a".repeat(65);
     for name in ["b", "bob@example.com", &longest] {
         assert!(public_key(BOB).named(name).is_ok(), "{name}");
     }

@@ -50,7 +50,8 @@ impl Commands {
 
     /// Runs one command, which starts with nothing unlocked.
     fn run<T>(&self, user: Credentials, command: impl FnOnce(&TeamKey<'_>) -> T) -> T {
-        let (identity, [ci, job]) = (KEYS[user.key].0.to_string(), user.passphrases);
+        let identity = KEYS[user.key].0.to_string();
+        let [ci, job] = user.passphrases;
         let text = format!(
             r#"encryption {{
               key_provider "team" "main" {{ identity = "{}" }}
@@ -59,7 +60,8 @@ impl Commands {
             }}"#,
             identity.expose_secret()
         );
-        let (source, directory) = (Source::new("test".to_owned(), text), self.directory.path());
+        let source = Source::new("test".to_owned(), text);
+        let directory = self.directory.path();
         let config = Config::parse(source, Syntax::Hcl, directory, &Inputs::default());
         let config = config.expect("configuration");
         let providers =
@@ -74,8 +76,11 @@ impl Commands {
     fn read(&mut self) -> Version {
         let text = fs::read(self.path()).expect("read");
         let file = KeyFile::parse(&text, "test").expect("a key file");
-        let members =
-            (file.contents.members.iter()).map(|it| (self.opener(&file, it), it.holder.name()));
+        let members = file
+            .contents
+            .members
+            .iter()
+            .map(|it| (self.opener(&file, it), it.holder.name()));
         let recovery = file.contents.recovery.iter();
         let recovery = recovery.map(|it| (Who::Recovery(index_of(it)), it.name().to_owned()));
         Version {
@@ -94,8 +99,9 @@ impl Commands {
         let opens = |key, passphrase| {
             let passphrases = [passphrase; 2];
             self.run(Credentials { key, passphrases }, |team| {
-                let secret =
-                    (team.block).try_members(team.providers, "test", &[member], Effort::Any);
+                let secret = team
+                    .block
+                    .try_members(team.providers, "test", &[member], Effort::Any);
                 secret.is_ok_and(|secret| file.open(&secret).is_ok())
             })
         };
@@ -120,7 +126,8 @@ fn member(key: usize, name: &str) -> [NewMember; 1] {
 
 impl Layer for Commands {
     fn create(&mut self) -> Version {
-        (self.run(ADMIN, |team| team.create(&member(0, "admin"), &[]))).expect("created");
+        self.run(ADMIN, |team| team.create(&member(0, "admin"), &[]))
+            .expect("created");
         self.read()
     }
 

@@ -34,7 +34,10 @@ impl Decisions {
     }
 
     fn start_generation(&mut self, contents: &mut Contents, removed: Vec<Removal>) {
-        let number = (contents.generations.last()).map_or(1, |it| it.reference.number + 1);
+        let number = contents
+            .generations
+            .last()
+            .map_or(1, |it| it.reference.number + 1);
         let reference = GenerationRef {
             number,
             id: self.unique(),
@@ -149,7 +152,11 @@ impl Layer for Decisions {
 }
 
 fn put(contents: &mut Contents, member: Member) {
-    match (contents.members.iter_mut()).find(|it| it.holder.id() == member.holder.id()) {
+    match contents
+        .members
+        .iter_mut()
+        .find(|it| it.holder.id() == member.holder.id())
+    {
         Some(existing) => *existing = member,
         None => contents.members.push(member),
     }
@@ -166,9 +173,14 @@ fn who(member: &Member) -> Who {
 }
 
 fn version(contents: Contents) -> Version {
-    let members = (contents.members.iter()).map(|it| (who(it), it.holder.name()));
-    let recovery =
-        (contents.recovery.iter()).map(|it| (Who::Recovery(index_of(it)), it.name().to_owned()));
+    let members = contents
+        .members
+        .iter()
+        .map(|it| (who(it), it.holder.name()));
+    let recovery = contents
+        .recovery
+        .iter()
+        .map(|it| (Who::Recovery(index_of(it)), it.name().to_owned()));
     Version {
         holders: members.chain(recovery).collect(),
         text: Vec::new(),

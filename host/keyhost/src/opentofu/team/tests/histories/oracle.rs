@@ -86,13 +86,18 @@ impl Oracle {
             self.listed.entry(holder).or_default().extend(&all);
         }
         if file.generations(Some(false)).len() == 1 {
-            (self.removals.values_mut()).for_each(|it| it.is_retired = true);
+            self.removals
+                .values_mut()
+                .for_each(|it| it.is_retired = true);
         }
     }
 
     /// The removals that `other` has not seen.
     fn since<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a Removal> {
-        let unseen = (self.removals.iter()).filter(|it| !other.removals.contains_key(it.0));
+        let unseen = self
+            .removals
+            .iter()
+            .filter(|it| !other.removals.contains_key(it.0));
         unseen.map(|it| it.1)
     }
 

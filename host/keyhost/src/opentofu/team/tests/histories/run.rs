@@ -65,8 +65,10 @@ pub(super) fn history(layer: &mut impl Layer, seed: u64, is_exact: bool) -> Vec<
     }
     let mut branches = vec![start; BRANCHES];
     for _ in 0..STEPS {
-        let (own, distance) = (history.below(BRANCHES), 1 + history.below(BRANCHES - 1));
-        let (other, name) = ((own + distance) % BRANCHES, own.to_string());
+        let own = history.below(BRANCHES);
+        let distance = 1 + history.below(BRANCHES - 1);
+        let other = (own + distance) % BRANCHES;
+        let name = own.to_string();
         let theirs = branches[other].clone();
         match history.below(20) {
             0 => {
@@ -93,7 +95,8 @@ impl<L> Drop for History<'_, L> {
                 self.log
                     .insert(*position, format!("    {}", file.describe()));
             }
-            let (log, seed) = (self.log.join("\n"), self.seed);
+            let log = self.log.join("\n");
+            let seed = self.seed;
             eprintln!("{log}\nrepeat this test with KEYHOST_FIRST_SEED={seed} KEYHOST_SEQUENCES=1");
         }
     }
@@ -106,7 +109,8 @@ impl<L: Layer> History<'_, L> {
 
     /// Runs one of the first `kinds` kinds of command, of which the first nine only add.
     fn step(&mut self, name: &str, branch: &mut Branch, kinds: usize) {
-        let (file, key) = (&branch.file, 1 + self.below(KEYS.len() - 1));
+        let file = &branch.file;
+        let key = 1 + self.below(KEYS.len() - 1);
         let has = |who| file.holders.contains_key(&who);
         let label = NAMES[if self.below(4) == 0 {
             self.below(4)
@@ -157,7 +161,8 @@ impl<L: Layer> History<'_, L> {
             .expect("removed holders stay out");
         self.layer.check_states(&file);
         branch.ancestors.push(Rc::clone(&branch.file));
-        let (count, earlier) = (branch.ancestors.len(), self.below(branch.ancestors.len()));
+        let count = branch.ancestors.len();
+        let earlier = self.below(branch.ancestors.len());
         for base in [count - 1, count.saturating_sub(2), earlier].map(|it| &branch.ancestors[it]) {
             if let (Err(error), true) = (self.layer.verify(base, &file), self.is_exact) {
                 panic!("not a successor of {}: {error}", base.describe());

@@ -107,14 +107,15 @@ impl<L: Layer> History<'_, L> {
         let dropped: Vec<_> = dropped
             .filter(|it| !result.holders.contains_key(it))
             .collect();
-        if (dropped.iter())
+        if dropped
+            .iter()
             .any(|it| matches!(it, Who::Passphrase(id, _) if result.passphrase(*id).is_some()))
         {
             self.cases.push(REPLACED);
         }
         let is_same = sides[0].current() == sides[1].current();
         let drops_entry = is_same
-            && (sides[0].contents.providers()).any(|provider| {
+            && sides[0].contents.providers().any(|provider| {
                 let entries = sides.map(|it| it.contents.member(&provider.address.to_string()));
                 matches!(entries, [Some(one), Some(two)] if one.secret != two.secret)
             });
@@ -142,5 +143,7 @@ fn current_passphrase(one: &Branch, two: &Branch, provider: usize) -> Option<u8>
         own.oracle.has_removed(who, &other.oracle) && !other.oracle.has_removed(who, &own.oracle)
             || own.file.contains(&other.file) && !other.file.contains(&own.file)
     };
-    (is_newer(one, two).then_some(first)).or(is_newer(two, one).then_some(second))
+    is_newer(one, two)
+        .then_some(first)
+        .or(is_newer(two, one).then_some(second))
 }
