@@ -219,7 +219,8 @@ impl CaseFile {
         let cases = Cases::deserialize(Deserializer::from(table)).map_err(located)?;
         let mut examples = Vec::new();
         for example in written {
-            let (start, mut example) = (example.span().start, example.into_inner());
+            let start = example.span().start;
+            let mut example = example.into_inner();
             if examples.len() == MAXIMUM_EXAMPLES {
                 return Err(at(
                     start,

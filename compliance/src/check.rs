@@ -60,7 +60,8 @@ pub(crate) fn completed(
     findings: impl IntoIterator<Item = Finding>,
     summary: impl Into<String>,
 ) -> CheckResult {
-    let (mut reported, mut more) = (Vec::new(), 0);
+    let mut reported = Vec::new();
+    let mut more = 0;
     for finding in findings {
         match reported.len() < MAXIMUM_FINDINGS {
             _ if reported.contains(&finding) => {}

@@ -183,7 +183,8 @@ impl Harness {
     }
 
     fn run(&self, path: &Path, report: &mut Report) -> Result<(), Message> {
-        let (mock, limits) = (self.mock.as_ref(), Limits::default());
+        let mock = self.mock.as_ref();
+        let limits = Limits::default();
         let loaded = match &self.cases {
             Some(cases) => Some(cases.clone()),
             None => LoadedCases::beside(path, mock)?,
@@ -266,7 +267,8 @@ impl Harness {
             ..Request::new(path, None, limits)
         };
         let examples = cases.map_or(&[][..], |cases| &cases.examples);
-        let (log, mock) = (self.log.clone(), self.mock.as_ref());
+        let log = self.log.clone();
+        let mock = self.mock.as_ref();
         let component =
             HostedComponent::load(&self.engine, &self.cache, &request, log, mock, examples);
         let component = component.map_err(|refused| explain(&refused, limits))?;
@@ -348,9 +350,10 @@ fn required_flags(path: &Path, limits: &Limits) -> Option<String> {
     };
     let network = interface.imports_network().then_some(network);
     let flags = Vec::from_iter(secrets.into_iter().chain(network)).join(" ");
-    Some(match interface.may_choose_keys(kind) {
-        true => format!("`{flags}`, and `--grant choose_keys` to encrypt with keys of its own"),
-        false => format!("`{flags}`"),
+    Some(if interface.may_choose_keys(kind) {
+        format!("`{flags}`, and `--grant choose_keys` to encrypt with keys of its own")
+    } else {
+        format!("`{flags}`")
     })
 }
 
@@ -365,7 +368,8 @@ fn blocks(
     probe: &Probe<'_>,
 ) -> Vec<(String, Result<Block, String>)> {
     let examples = old.valid_blocks();
-    let (mut blocks, mut seen) = (Vec::new(), HashSet::new());
+    let mut blocks = Vec::new();
+    let mut seen = HashSet::new();
     for environment in environments {
         let files = environment.var_files.iter();
         let mut place = String::from_iter(
@@ -429,14 +433,15 @@ fn block(
             continue;
         };
         let example = examples.iter().find_map(|example| example.get(&name));
-        let value: Option<Value> = match attribute.kind.is_hidden() {
-            true => Some(
+        let value: Option<Value> = if attribute.kind.is_hidden() {
+            Some(
                 example
                     .filter(|_| probe.sees_secrets())
                     .cloned()
                     .unwrap_or_else(|| made_up_secret(&name, 0)),
-            ),
-            false => settings.attributes.get(&name).cloned(),
+            )
+        } else {
+            settings.attributes.get(&name).cloned()
         };
         block.set(&name, value);
     }

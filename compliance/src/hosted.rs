@@ -79,7 +79,8 @@ impl HostedComponent {
         mock: Option<&Mock>,
         examples: &[Example],
     ) -> Result<Self, Refused> {
-        let (name, crashes) = (shown_text::path(request.path), Arc::default());
+        let name = shown_text::path(request.path);
+        let crashes = Arc::default();
         let log = Arc::new(ThreadLog {
             copy: log,
             crashes: Arc::clone(&crashes),
@@ -140,7 +141,8 @@ impl HostedComponent {
         settings: &Settings,
         host: &str,
     ) -> Result<(String, Option<Vec<u8>>), Failure> {
-        let (standalone, host) = (self.standalone()?, host_name(host)?);
+        let standalone = self.standalone()?;
+        let host = host_name(host)?;
         let (answer, token) = call(|| standalone.token(&host_settings(settings), &host))?;
         Ok((source_name(answer), token.map(|it| it.expose().to_vec())))
     }
@@ -255,13 +257,15 @@ impl Subject for HostedComponent {
     }
 
     fn answer(&self, settings: &Settings, host: &str) -> Result<String, Failure> {
-        let (standalone, host) = (self.seeded()?, host_name(host)?);
+        let standalone = self.seeded()?;
+        let host = host_name(host)?;
         let answer = call(|| standalone.get(&host_settings(settings), &host))?;
         Ok(source_name(answer))
     }
 
     fn allows(&self, settings: &Settings, host: &str, change: Change) -> Result<(), Failure> {
-        let (standalone, host) = (self.standalone()?, host_name(host)?);
+        let standalone = self.standalone()?;
+        let host = host_name(host)?;
         let change = match change {
             Change::Store => HostChange::Store,
             Change::Forget => HostChange::Forget,
@@ -274,11 +278,13 @@ impl Subject for HostedComponent {
         settings: &Settings,
         is_seeded: bool,
     ) -> Result<Box<dyn Ephemeral + 'a>, Failure> {
-        let component = match is_seeded {
-            true => &self.seeded,
-            false => &self.component,
+        let component = if is_seeded {
+            &self.seeded
+        } else {
+            &self.component
         };
-        let (settings, service) = (host_settings(settings), Arc::clone(&self.service));
+        let settings = host_settings(settings);
+        let service = Arc::clone(&self.service);
         let resource = HostedEphemeral::new(component, self.descriptor()?, settings, service)?;
         Ok(Box::new(resource))
     }
@@ -371,7 +377,8 @@ fn decode_block(
     kind: PluginKind,
     descriptor: &HostDescriptor,
 ) -> Result<Decoded, ConfigError> {
-    let (id, block) = (&descriptor.id, kind.block());
+    let id = &descriptor.id;
+    let block = kind.block();
     let address = config.addresses(kind).find(|address| address.kind() == id);
     let missing = || ConfigError::new(format!("there is no {block} \"{id}\" block"));
     config.decode_alone(address.ok_or_else(missing)?, descriptor)

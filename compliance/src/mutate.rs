@@ -70,7 +70,8 @@ impl Mutator {
     pub(crate) fn inputs(self, count: usize) -> impl Iterator<Item = String> {
         let documents = document_variants(&self.fields);
         let known = documents.len() + self.fields.len() * (VALUES.split_whitespace().count() + 4);
-        let (changed, random) = (self.field_inputs(), self.random_inputs());
+        let changed = self.field_inputs();
+        let random = self.random_inputs();
         let random = random.take(count.saturating_sub(known));
         documents.into_iter().chain(changed).chain(random)
     }
@@ -225,9 +226,10 @@ pub(crate) fn shape(metadata: &str, has_tags: bool) -> BTreeSet<String> {
         };
         // An array's last index depends on its length.
         let pointer = pointer.replace(|character: char| character.is_ascii_digit(), "");
-        match has_tags && is_tag {
-            true => format!("{pointer} {value}"),
-            false => format!("{pointer} {:?}", std::mem::discriminant(value)),
+        if has_tags && is_tag {
+            format!("{pointer} {value}")
+        } else {
+            format!("{pointer} {:?}", std::mem::discriminant(value))
         }
     };
     fields(&document).into_iter().map(describe).collect()
@@ -245,7 +247,8 @@ pub(crate) fn inner_variants(metadata: &str) -> impl Iterator<Item = String> + u
         let original = marked
             .pointer_mut(&pointer)
             .map(|it| std::mem::replace(it, MARKER.into()));
-        let (marked, marker) = (marked.to_string(), Value::from(MARKER).to_string());
+        let marked = marked.to_string();
+        let marker = Value::from(MARKER).to_string();
         let text = original
             .as_ref()
             .and_then(Value::as_str)

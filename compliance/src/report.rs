@@ -180,7 +180,8 @@ impl Verdict {
         let cases = cases.map_or_else(String::new, |cases| {
             format!(" --cases {}", quote_path(cases))
         });
-        let (component, id) = (quote_path(&self.component), judgement.check.id);
+        let component = quote_path(&self.component);
+        let id = judgement.check.id;
         let flags = flags.iter().map(|flag| format!(" {}", shell_word(flag)));
         let flags: String = flags.collect();
         format!("keyhost compliance {component}{cases}{flags} --suite {id}")
@@ -221,9 +222,10 @@ impl Verdict {
 
 /// Quotes a path as one shell word that cannot be mistaken for an option.
 fn quote_path(path: &str) -> String {
-    match path.starts_with('-') {
-        true => shell_word(&format!("./{path}")),
-        false => shell_word(path),
+    if path.starts_with('-') {
+        shell_word(&format!("./{path}"))
+    } else {
+        shell_word(path)
     }
 }
 

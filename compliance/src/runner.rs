@@ -71,7 +71,8 @@ pub(crate) fn run_in(context: &Context<'_>, checks: &[Check]) -> (Vec<Judgement>
         "upgrade" => context.previous.is_some(),
         _ => true,
     };
-    let (mut judgements, mut all_notes) = (Vec::new(), Vec::new());
+    let mut judgements = Vec::new();
+    let mut all_notes = Vec::new();
     for check in checks.iter().filter(applies) {
         let started = Instant::now();
         let (outcome, notes) = run_one(check, context);

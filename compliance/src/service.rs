@@ -187,7 +187,8 @@ impl Observer for Service {
     }
 
     fn simulate(&self, request: &http::Request<Vec<u8>>) -> http::Response<Vec<u8>> {
-        let (sent, mut state) = (Sent::new(request, &self.url), self.state());
+        let sent = Sent::new(request, &self.url);
+        let mut state = self.state();
         let response = match &mut state.script {
             Some(script) => script.respond(&sent),
             None => simulation::closest(&self.examples, &sent),
@@ -236,7 +237,8 @@ impl Observer for Service {
         let traffic = state.traffic.as_mut()?;
         let response = traffic.sent.len();
         traffic.sent.push(request.to_owned());
-        let (mut body, mut is_edited) = (serde_json::from_slice(body).ok()?, false);
+        let mut body = serde_json::from_slice(body).ok()?;
+        let mut is_edited = false;
         each_field("", &mut body, &mut |name, value| {
             let mut field = Field {
                 response,

@@ -124,6 +124,7 @@ fn a_trap_or_an_exceeded_limit_is_not_a_refusal() {
 
 #[test]
 fn a_read_only_helper_must_give_a_reason() {
-    let (id, plugin) = ("credentials/changes", Kind::CredentialsHelper);
+    let id = "credentials/changes";
+    let plugin = Kind::CredentialsHelper;
     assert!(!passes(id, plugin, FailureKind::Failure, " "));
 }

@@ -90,10 +90,8 @@ fn status<'de, D: Deserializer<'de>>(deserializer: D) -> Result<StatusCode, D::E
 }
 
 fn headers<'de, D: Deserializer<'de>>(deserializer: D) -> Result<HeaderMap, D::Error> {
-    let (written, mut headers) = (
-        BTreeMap::<String, String>::deserialize(deserializer)?,
-        HeaderMap::new(),
-    );
+    let written = BTreeMap::<String, String>::deserialize(deserializer)?;
+    let mut headers = HeaderMap::new();
     if written.len() > MAXIMUM_HEADERS {
         return Err(de::Error::custom(format!(
             "expected at most {MAXIMUM_HEADERS} headers"
@@ -163,7 +161,8 @@ pub(crate) struct Sent {
 impl Sent {
     /// `mock` is the URL for which `{{mock}}` stands.
     pub(crate) fn new(request: &Request<Vec<u8>>, mock: &str) -> Self {
-        let (body, media_type) = (request.body(), request.headers().get(CONTENT_TYPE));
+        let body = request.body();
+        let media_type = request.headers().get(CONTENT_TYPE);
         let is_form = media_type.is_some_and(|name| {
             name.as_bytes()
                 .starts_with(b"application/x-www-form-urlencoded")

@@ -44,7 +44,8 @@ impl Block {
         }
         let mut settings = Settings::default();
         for attribute in &descriptor.attributes {
-            let (name, kind) = (attribute.name.clone(), attribute.kind);
+            let name = attribute.name.clone();
+            let kind = attribute.kind;
             match (self.value(attribute), kind) {
                 (None, _) if attribute.required => return Err(format!("`{name}` is required")),
                 (None, _) => {}

@@ -32,9 +32,10 @@ impl<'a> Budget<'a> {
     }
 
     fn remaining(&self) -> u64 {
-        match self.probe.is_late() {
-            true => 0,
-            false => self.end.saturating_sub(self.probe.spent()),
+        if self.probe.is_late() {
+            0
+        } else {
+            self.end.saturating_sub(self.probe.spent())
         }
     }
 
@@ -49,7 +50,8 @@ impl<'a> Budget<'a> {
         items: impl IntoIterator<Item = T>,
         work: impl Fn(T) -> R + Sync,
     ) -> Vec<R> {
-        let (mut items, mut results) = (items.into_iter().peekable(), Vec::new());
+        let mut items = items.into_iter().peekable();
+        let mut results = Vec::new();
         while items.peek().is_some() {
             let remaining = self.remaining();
             if remaining == 0 {

@@ -228,7 +228,8 @@ struct Search<'a> {
 
 impl Search<'_> {
     fn run(&mut self) {
-        let (probe, count) = (self.probe, self.probe.attributes.len());
+        let probe = self.probe;
+        let count = self.probe.attributes.len();
         let budget = Budget::new(probe, BUDGETS[0]);
         // One at a time, because the first block supplies the example response of a KMS.
         let for_cases = budget.share(4);
@@ -254,7 +255,8 @@ impl Search<'_> {
 
     /// Tries each attribute with more separators, and its accepted strings in another case.
     fn respell(&mut self, budget: &Budget<'_>) {
-        let (attributes, before) = (&self.probe.attributes, self.found.trials.len());
+        let attributes = &self.probe.attributes;
+        let before = self.found.trials.len();
         for (index, attribute) in attributes.iter().enumerate() {
             if attribute.kind.is_hidden()
                 || matches!(attribute.kind, AttributeType::Bool | AttributeType::Number)
@@ -279,7 +281,9 @@ impl Search<'_> {
 
     /// Runs the blocks that are new, and returns the trials of all that the budget allowed.
     fn try_blocks(&mut self, budget: &Budget<'_>, blocks: Vec<Block>) -> Vec<usize> {
-        let (probe, found, blocks) = (self.probe, &mut self.found, distinct(blocks));
+        let probe = self.probe;
+        let found = &mut self.found;
+        let blocks = distinct(blocks);
         let new = blocks
             .iter()
             .filter(|block| !found.indices.contains_key(block));
@@ -312,10 +316,8 @@ impl Search<'_> {
         (attribute, base): (usize, usize),
         values: impl IntoIterator<Item = Option<Value>>,
     ) -> Vec<usize> {
-        let (declared, block) = (
-            &self.probe.attributes[attribute],
-            &self.found.trials[base].block,
-        );
+        let declared = &self.probe.attributes[attribute];
+        let block = &self.found.trials[base].block;
         let blocks = values
             .into_iter()
             .map(|value| block.with(declared, value.as_ref()));
@@ -356,7 +358,8 @@ impl Search<'_> {
 
     /// Tries every value of an attribute in one block.
     fn vary(&mut self, budget: &Budget<'_>, index: usize, base: usize) {
-        let (attribute, place) = (&self.probe.attributes[index], (index, base));
+        let attribute = &self.probe.attributes[index];
+        let place = (index, base);
         let current = self.found.trials[base].block.value(attribute).cloned();
         let mut tried = self.try_values(
             budget,
@@ -470,7 +473,8 @@ impl Search<'_> {
         place: (usize, usize),
         tried: &[usize],
     ) -> Vec<usize> {
-        let (probe, attribute) = (self.probe, &self.probe.attributes[place.0]);
+        let probe = self.probe;
+        let attribute = &self.probe.attributes[place.0];
         let numbers = tried.iter().chain([&place.1]).filter_map(|trial| {
             let number = self.found.trials[*trial].block.value(attribute)?.as_i64()?;
             Some((number, self.rejection(*trial).is_none()))
@@ -482,7 +486,8 @@ impl Search<'_> {
             lowest.and_then(|at| Some((numbers[at].0, numbers[at.checked_sub(1)?].0))),
             highest.and_then(|at| Some((numbers[at].0, numbers.get(at + 1)?.0))),
         ];
-        let (block, mut bounds) = (self.found.trials[place.1].block.clone(), Vec::new());
+        let block = self.found.trials[place.1].block.clone();
+        let mut bounds = Vec::new();
         for (mut accepted, mut rejected) in gaps.into_iter().flatten() {
             while accepted.abs_diff(rejected) > 1 {
                 let middle = accepted.midpoint(rejected);
@@ -500,7 +505,8 @@ impl Search<'_> {
 
     /// Combines values of two attributes, for every pair in turn.
     fn combine(&mut self, budget: &Budget<'_>) {
-        let (attributes, variants) = (&self.probe.attributes, self.variants());
+        let attributes = &self.probe.attributes;
+        let variants = self.variants();
         let mut random = Mutator::new(self.probe.seed, "{}");
         let pairs =
             (0..variants.len()).flat_map(|second| (0..second).map(move |first| (first, second)));

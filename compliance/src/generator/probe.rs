@@ -385,7 +385,8 @@ fn hosts(cases: Option<&Cases>) -> Vec<String> {
 }
 
 fn tokens(call: &Call<'_>) -> Result<Response, Refusal> {
-    let (lone, mut results) = (call.lone(), String::new());
+    let lone = call.lone();
+    let mut results = String::new();
     let hosts = call.probe.hosts.iter();
     for (index, host) in hosts
         .filter_map(|host| host.parse::<HostName>().ok())

@@ -160,9 +160,10 @@ impl Request {
     }
 
     fn times_sent(&self, value: &str) -> usize {
-        let in_url = match value.contains(['/', ':']) {
-            true => self.url.matches(value).count(),
-            false => self.each_segment().filter(|it| *it == value).count(),
+        let in_url = if value.contains(['/', ':']) {
+            self.url.matches(value).count()
+        } else {
+            self.each_segment().filter(|it| *it == value).count()
         };
         let parts = self.parts.iter();
         in_url

@@ -146,10 +146,8 @@ pub(crate) fn variants(
 /// only that version is different.
 pub(crate) fn separate_versions(response: &Value, returned: &[Returned]) -> Vec<(Returned, Value)> {
     let found = leaves(response).into_iter().filter_map(|(pointer, value)| {
-        let (path, text) = (
-            pointer.to_lowercase().replace(['_', '-'], ""),
-            unquoted(value),
-        );
+        let path = pointer.to_lowercase().replace(['_', '-'], "");
+        let text = unquoted(value);
         let is_version = path.contains("keyversion")
             || path.ends_with("/version")
             || path.ends_with("/versionid");
@@ -190,9 +188,10 @@ fn rewrite_leaves(response: &mut Value, returned: &[Returned], rewrite: &dyn Fn(
             Some((start, end)) if is_returned(end) => format!("{start}/{}", rewrite(end)),
             _ => continue,
         };
-        *leaf = match leaf.is_string() {
-            true => changed.into(),
-            false => changed.parse().unwrap_or_default(),
+        *leaf = if leaf.is_string() {
+            changed.into()
+        } else {
+            changed.parse().unwrap_or_default()
         };
     }
 }

@@ -18,7 +18,10 @@ pub fn render(
     inputs: &[(String, String)],
     settings: &Value,
 ) -> Value {
-    let (mut passed, mut warned, mut failed, mut skipped) = (vec![], vec![], vec![], vec![]);
+    let mut passed = vec![];
+    let mut warned = vec![];
+    let mut failed = vec![];
+    let mut skipped = vec![];
     if verdict.result.is_err() {
         failed.push("load");
     }

@@ -90,7 +90,8 @@ fn failure(
 ) -> TestCaseStatus {
     let mut status = TestCaseStatus::non_success(NonSuccessKind::Failure);
     status.set_message(judgement.check.demand);
-    let (found, command) = (describe(findings), verdict.reproduce(judgement, flags));
+    let found = describe(findings);
+    let command = verdict.reproduce(judgement, flags);
     status.set_description(format!("{found}rerun: {command}"));
     status
 }

@@ -20,13 +20,17 @@ pub fn render_with(
     coloured: bool,
     details: &Details,
 ) -> String {
-    let paint = |colour: &str, text: &str| match coloured {
-        true => format!("\u{1b}[{colour}m{text}\u{1b}[0m"),
-        false => text.to_owned(),
+    let paint = |colour: &str, text: &str| {
+        if coloured {
+            format!("\u{1b}[{colour}m{text}\u{1b}[0m")
+        } else {
+            text.to_owned()
+        }
     };
-    let colour = match verdicts.iter().all(|verdict| verdict.passed(strict)) {
-        true => GREEN,
-        false => RED,
+    let colour = if verdicts.iter().all(|verdict| verdict.passed(strict)) {
+        GREEN
+    } else {
+        RED
     };
     let mut digests = String::new();
     for (index, verdict) in verdicts.iter().enumerate() {
@@ -69,7 +73,8 @@ pub(super) fn findings(
                 Outcome::Failed(findings) => (paint(RED, "FAILED"), findings),
                 Outcome::Warned(findings) => (paint(YELLOW, "WARNING"), findings),
                 Outcome::Skipped(reason) if verdict.is_untested(judgement) => {
-                    let (label, id) = (paint(RED, "NOT TESTED"), judgement.check.id);
+                    let label = paint(RED, "NOT TESTED");
+                    let id = judgement.check.id;
                     text += &format!("{label} {id} of {component}: {reason}\n\n");
                     continue;
                 }

@@ -39,9 +39,10 @@ fn check(context: &Context<'_>, valid: bool) -> CheckResult {
     let main = context.main_block().ok().filter(|_| valid);
     configurations.extend(main.map(|settings| (&name, Ok(settings))));
 
-    let expected = match valid {
-        true => "a provider",
-        false => "invalid-configuration",
+    let expected = if valid {
+        "a provider"
+    } else {
+        "invalid-configuration"
     };
     let count = configurations.len();
     let wrong = context

@@ -78,7 +78,8 @@ fn changes(context: &Context<'_>) -> CheckResult {
             .chain(["example.com"]),
     );
     let served = Vec::from_iter(served_hosts(case));
-    let (mut findings, mut is_writable) = (Vec::new(), false);
+    let mut findings = Vec::new();
+    let mut is_writable = false;
     for host in context.until_timeout(hosts) {
         let [store, forget] =
             [Change::Store, Change::Forget].map(|it| context.subject.allows(&settings, host, it));
@@ -140,7 +141,8 @@ fn other_hosts(context: &Context<'_>) -> CheckResult {
                 .zip(example.host.as_deref()),
         );
     }
-    let (mut findings, mut count) = (Vec::new(), 0);
+    let mut findings = Vec::new();
+    let mut count = 0;
     for (settings, host) in context.until_timeout(served) {
         let fetch = |host: &str| get(context, &settings, host).ok()?.1;
         let Some(token) = fetch(host) else { continue };
@@ -153,7 +155,8 @@ fn other_hosts(context: &Context<'_>) -> CheckResult {
         };
         let (name, port) = host.split_at(host.find(':').unwrap_or(host.len()));
         for (other, domain) in context.until_timeout(lookalikes(name)) {
-            let (other, unrelated) = (other + port, format!("{UNRELATED}.{domain}{port}"));
+            let other = other + port;
+            let unrelated = format!("{UNRELATED}.{domain}{port}");
             if is_shared(&other, &unrelated) {
                 let expected = format!(
                     "the same result as for {unrelated}, or this host in `answers` if it should get the token"
@@ -194,7 +197,8 @@ fn whole_token(context: &Context<'_>) -> CheckResult {
         return not_applicable("an example states the result for such a token");
     }
     let (case, settings) = context.helper_case()?;
-    let (mut findings, mut count) = (Vec::new(), 0);
+    let mut findings = Vec::new();
+    let mut count = 0;
     for host in context.until_timeout(served_hosts(case)) {
         let fetch = |variation| {
             context
@@ -225,10 +229,11 @@ fn whole_token(context: &Context<'_>) -> CheckResult {
         let (result, _) = fetch(Variation::Edited(Box::new(move |field| {
             let is_encoded = sources.get(&(field.response, field.name.clone()))?;
             let text = field.value.as_str()?;
-            Some(Value::from(match is_encoded {
-                true => BASE64_STANDARD
-                    .encode([&BASE64_STANDARD.decode(text).ok()?, SEPARATORS.as_bytes()].concat()),
-                false => text.to_owned() + SEPARATORS,
+            Some(Value::from(if is_encoded {
+                BASE64_STANDARD
+                    .encode([&BASE64_STANDARD.decode(text).ok()?, SEPARATORS.as_bytes()].concat())
+            } else {
+                text.to_owned() + SEPARATORS
             }))
         })));
         count += 1;
@@ -254,7 +259,8 @@ fn service_failure(context: &Context<'_>) -> CheckResult {
         example.answer.filter(|_| is_outage).map(Answer::name)
     }));
     let (case, settings) = context.helper_case()?;
-    let (mut findings, mut count) = (Vec::new(), 0);
+    let mut findings = Vec::new();
+    let mut count = 0;
     for host in context.until_timeout(served_hosts(case)) {
         let get = |variation| {
             context

@@ -92,7 +92,8 @@ const OPEN_FAILED: &str = "open failed";
 const CLOSE_FAILED: &str = "close failed";
 
 fn opens(context: &Context<'_>) -> CheckResult {
-    let (all, mut findings) = (leases(context)?, Vec::new());
+    let all = leases(context)?;
+    let mut findings = Vec::new();
     for Leases {
         suffix,
         cycles,
@@ -103,16 +104,17 @@ fn opens(context: &Context<'_>) -> CheckResult {
         let Some(failure) = failure else { continue };
         let is_first = suffix.is_empty() && cycles.is_empty();
         // The mock need not have the role or path of every valid block.
-        match is_first || failure.kind == FailureKind::Trap {
-            true => findings.push(Finding::new(
+        if is_first || failure.kind == FailureKind::Trap {
+            findings.push(Finding::new(
                 format!("opening{suffix}"),
                 "no error",
                 failure.to_string(),
-            )),
-            false => context.note(&format!(
+            ))
+        } else {
+            context.note(&format!(
                 "not covered: another lease{suffix}: {}",
                 failure.message
-            )),
+            ))
         }
     }
     completed(findings, format!("{} blocks", all.len()))
@@ -281,7 +283,9 @@ fn separate_revocations(
 }
 
 fn second_lease(resource: &dyn Ephemeral) -> Result<Opened, String> {
-    (resource.open()).map_err(|it| format!("two leases cannot be open at once: {}", it.message))
+    resource
+        .open()
+        .map_err(|it| format!("two leases cannot be open at once: {}", it.message))
 }
 
 fn revokes(context: &Context<'_>) -> CheckResult {
@@ -336,7 +340,8 @@ fn service_failure(context: &Context<'_>) -> CheckResult {
     let resource = &*main_resource(context)?;
     // Returns whether the call needs the service, and has reported each failure.
     let mut fails = |name: &str, call: &dyn Fn() -> Result<(), Failure>| {
-        let (count, mut needs_service) = (findings.len(), false);
+        let count = findings.len();
+        let mut needs_service = false;
         for (outage, description) in OUTAGES {
             resource.set_outage(Some(outage));
             let (result, has_request) = with_request(resource, call);
@@ -348,7 +353,8 @@ fn service_failure(context: &Context<'_>) -> CheckResult {
         needs_service && findings.len() == count
     };
     fails("opening", &|| resource.open().map(drop));
-    let (mut lease, mut retries) = (opened(resource)?.lease, Vec::new());
+    let mut lease = opened(resource)?.lease;
+    let mut retries = Vec::new();
     if fails("renewing", &|| resource.renew(&lease.private).map(drop))
         && works(context)?
         && lease.renew_at.is_some()
@@ -400,7 +406,8 @@ fn each_cycle(
     check: impl Fn(&Leases, &Cycle) -> Option<Finding>,
 ) -> CheckResult {
     first_cycle(context)?;
-    let (mut findings, mut count) = (Vec::new(), 0);
+    let mut findings = Vec::new();
+    let mut count = 0;
     for block in leases(context)? {
         let cycles = block
             .cycles

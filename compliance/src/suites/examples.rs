@@ -225,7 +225,8 @@ fn round_trip(
     settings: &Settings,
     exchanges: &[Exchange],
 ) -> Result<(), Difference> {
-    let (replay, sent) = (Replay::new(exchanges.to_vec()), RefCell::new(Vec::new()));
+    let replay = Replay::new(exchanges.to_vec());
+    let sent = RefCell::new(Vec::new());
     let server: Server<'_> = &|url, body| {
         let fields = serde_json::from_slice(body).unwrap_or_default();
         sent.borrow_mut().push((url.to_owned(), fields));
@@ -268,7 +269,8 @@ fn lease(example: &Example, resource: &dyn Ephemeral) -> Result<(), Difference> 
     let (Some(opened), Some(open)) = (opened, &example.open) else {
         return Ok(());
     };
-    let (mut values, mut lease) = (opened.values, opened.lease);
+    let mut values = opened.values;
+    let mut lease = opened.lease;
     for (name, secret) in opened.secrets {
         values.insert(name, String::from_utf8_lossy(&secret).into());
     }

@@ -70,13 +70,15 @@ fn check(
 /// valid metadata.
 fn run_inputs(context: &Context<'_>) -> Result<Vec<HostileResult>, String> {
     context.first_response()?;
-    let (sources, seed) = (sources(context), context.options.seed);
+    let sources = sources(context);
+    let seed = context.options.seed;
     let mut seen = BTreeSet::new();
     let formats = sources
         .iter()
         .filter(|(_, metadata)| seen.insert(shape(metadata, true)));
     let formats: Vec<_> = formats.collect();
-    let (mut results, mut is_cut) = (Vec::new(), false);
+    let mut results = Vec::new();
+    let mut is_cut = false;
     for (index, (settings, metadata)) in formats.iter().enumerate() {
         let mutator = Mutator::new(seed, metadata);
         let top_level = (index > 0).then(|| mutator.field_inputs());
@@ -163,9 +165,10 @@ fn sources(context: &Context<'_>) -> Vec<(Settings, String)> {
 /// The start of an input, escaped for display.
 fn preview(text: &str) -> String {
     let beginning: String = text.chars().take(160).collect();
-    let more = match beginning.len() < text.len() {
-        true => " …",
-        false => "",
+    let more = if beginning.len() < text.len() {
+        " …"
+    } else {
+        ""
     };
     format!("metadata {}{more}", beginning.escape_debug())
 }

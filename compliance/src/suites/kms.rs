@@ -193,7 +193,8 @@ fn unused_feature(kms: &dyn Kms, settings: &Settings, id: &str) -> Option<&'stat
 }
 
 fn requests(context: &Context<'_>) -> CheckResult {
-    let (kms, (_, settings)) = (kms(context)?, context.provide_case()?);
+    let kms = kms(context)?;
+    let (_, settings) = context.provide_case()?;
     let mismatch = RefCell::new(None);
     let result = round_trip(kms, &settings, &|url, body| {
         kms.replay()
@@ -215,7 +216,8 @@ fn requests(context: &Context<'_>) -> CheckResult {
 }
 
 fn malformed_responses(context: &Context<'_>) -> CheckResult {
-    let (kms, (_, settings)) = (kms(context)?, context.provide_case()?);
+    let kms = kms(context)?;
+    let (_, settings) = context.provide_case()?;
     let example = RefCell::new(Value::Null);
     let record: Server<'_> = &|url, body| {
         let response = kms.replay().respond(url, body)?;
@@ -236,7 +238,8 @@ fn malformed_responses(context: &Context<'_>) -> CheckResult {
         variants(object).map(move |text| format!("{{{}:{text}}}", json!(name)))
     });
     let bodies = variants(&example).chain(nested);
-    let (mut findings, mut count) = (Vec::new(), 0);
+    let mut findings = Vec::new();
+    let mut count = 0;
     for body in context.until_timeout(bodies) {
         count += 1;
         let actual = match kms.wrap(&settings, &|_, _| Ok((200, body.clone().into()))) {
@@ -254,8 +257,10 @@ fn malformed_responses(context: &Context<'_>) -> CheckResult {
 }
 
 fn failing_responses(context: &Context<'_>) -> CheckResult {
-    let (kms, (settings, first)) = (kms(context)?, context.first_response()?);
-    let (replay, metadata) = (kms.replay(), first.decision.metadata.unwrap_or_default());
+    let kms = kms(context)?;
+    let (settings, first) = context.first_response()?;
+    let replay = kms.replay();
+    let metadata = first.decision.metadata.unwrap_or_default();
     round_trip(kms, &settings, &|url, body| replay.respond(url, body))
         .map_err(|error| incomplete(&error))?;
     let faults = [
@@ -311,9 +316,11 @@ fn description(kms: &dyn Kms, settings: &Settings) -> Result<Value, String> {
 }
 
 fn exchanges(context: &Context<'_>) -> CheckResult {
-    let (kms, (_, settings)) = (kms(context)?, context.provide_case()?);
+    let kms = kms(context)?;
+    let (_, settings) = context.provide_case()?;
     let replay = kms.replay();
-    let (all, matched) = (&replay.exchanges, RefCell::new(Vec::new()));
+    let all = &replay.exchanges;
+    let matched = RefCell::new(Vec::new());
     let last_url = RefCell::new(String::new());
     let server: Server<'_> = &|url, body| {
         last_url.replace(url.to_owned());
@@ -324,7 +331,8 @@ fn exchanges(context: &Context<'_>) -> CheckResult {
         replay.respond(url, body)
     };
     round_trip(kms, &settings, server).map_err(|error| incomplete(&error))?;
-    let (mut paired, mut used) = (BTreeSet::from_iter(matched.take()), BTreeSet::new());
+    let mut paired = BTreeSet::from_iter(matched.take());
+    let mut used = BTreeSet::new();
     let mut broken = BTreeMap::new();
     for (settings, metadata) in context.until_timeout(valid_cases(context)?) {
         match round_trip(kms, &settings, server) {
@@ -370,7 +378,8 @@ fn exchanges(context: &Context<'_>) -> CheckResult {
 }
 
 fn encoding(context: &Context<'_>) -> CheckResult {
-    let (kms, (_, settings)) = (kms(context)?, context.provide_case()?);
+    let kms = kms(context)?;
+    let (_, settings) = context.provide_case()?;
     let description = description(kms, &settings)?;
     let actual = description["encoding"].as_str().unwrap_or_default();
     let exchanges = kms.replay().exchanges.iter();
@@ -392,7 +401,8 @@ fn encoding(context: &Context<'_>) -> CheckResult {
 }
 
 fn stored_version(context: &Context<'_>) -> CheckResult {
-    let (kms, (settings, first)) = (kms(context)?, context.first_response()?);
+    let kms = kms(context)?;
+    let (settings, first) = context.first_response()?;
     let description = description(kms, &settings)?;
     let [wrap, unwrap] =
         ["wrap_url", "unwrap_url"].map(|name| description[name].as_str().unwrap_or_default());
@@ -463,11 +473,13 @@ fn rotate(kms: &dyn Kms, settings: &Settings, current: &str) -> Option<Settings>
 /// `generated/effect` cannot replace this. With a version 1 case file, it passes a hard-coded key if
 /// the attribute is also stored in the metadata.
 fn attribute_use(context: &Context<'_>) -> CheckResult {
-    let (kms, cases) = (kms(context)?, valid_cases(context)?);
+    let kms = kms(context)?;
+    let cases = valid_cases(context)?;
     let names = cases
         .iter()
         .flat_map(|(settings, _)| settings.attributes.keys());
-    let (mut findings, mut count) = (Vec::new(), 0);
+    let mut findings = Vec::new();
+    let mut count = 0;
     let names = names.filter(|name| !context.declares(Declaration::NoEffect, name));
     for name in names.collect::<BTreeSet<_>>() {
         let mut values = Vec::new();

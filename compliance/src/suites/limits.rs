@@ -48,10 +48,8 @@ fn check(
         .decide(&with_decryption(&settings), first.metadata.as_deref());
     let peak = used(&first).max(second.as_ref().map_or(0, used));
     let finding = (peak > maximum).then(|| {
-        let (expected, actual) = (
-            format!("at most {maximum} {unit}"),
-            format!("{peak} {unit}"),
-        );
+        let expected = format!("at most {maximum} {unit}");
+        let actual = format!("{peak} {unit}");
         Finding::new("the provide case", expected, actual)
     });
     completed(finding, format!("{peak} {unit} of {maximum}"))

@@ -41,7 +41,8 @@ fn references(context: &Context<'_>) -> CheckResult {
     let mut count = 0;
     for case in cases.json.iter().filter(|case| case.valid) {
         for address in context.until_timeout(cases.keys.keys()) {
-            let (plain, template) = (format!("\"{address}\""), format!("\"${{{address}}}\""));
+            let plain = format!("\"{address}\"");
+            let template = format!("\"${{{address}}}\"");
             let other = if case.text.contains(&template) {
                 case.text.replace(&template, &plain)
             } else if case.text.contains(&plain) {

@@ -139,9 +139,10 @@ impl<'a> Generated<'a> {
             .trials()
             .iter()
             .any(|trial| trial.written().is_some());
-        match has_key || self.probe.uses_network() {
-            true => Ok(()),
-            false => Err("no block gives a key that may encrypt".to_owned()),
+        if has_key || self.probe.uses_network() {
+            Ok(())
+        } else {
+            Err("no block gives a key that may encrypt".to_owned())
         }
     }
 
@@ -200,9 +201,10 @@ impl<'a> Generated<'a> {
     /// Describes a block in a few words.
     pub(super) fn changes(&self, block: &Block) -> String {
         let changed = self.differences(block);
-        match changed.is_empty() {
-            true => "the main block".to_owned(),
-            false => format!("a block with {:.100}", changed.join(" and ")),
+        if changed.is_empty() {
+            "the main block".to_owned()
+        } else {
+            format!("a block with {:.100}", changed.join(" and "))
         }
     }
 

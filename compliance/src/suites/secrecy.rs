@@ -66,7 +66,8 @@ fn check(context: &Context<'_>, channel: Channel) -> CheckResult {
     let settings = context.main_block()?;
     let requests_before = subject.successful_requests();
     let calls = list_calls(context, &settings)?;
-    let (mut findings, mut any_succeeded) = (Vec::new(), false);
+    let mut findings = Vec::new();
+    let mut any_succeeded = false;
     for (name, call) in context.until_timeout(&calls) {
         let (leak, succeeded) = find_leak(context, call, &settings, channel);
         let expected = "output that is independent of the secrets";
@@ -232,7 +233,8 @@ impl Call {
         channel: Channel,
         variation: Variation,
     ) -> Observation {
-        let (subject, service) = (context.subject, &context.service);
+        let subject = context.subject;
+        let service = &context.service;
         let start = service.requests();
         service.vary(variation);
         let mut seen = Observation::default();
@@ -365,7 +367,8 @@ mod tests {
     fn ignores_short_and_public_fragments() {
         assert!(!contains_secret(&TOKEN[..11], TOKEN.as_bytes(), ""));
         assert!(!contains_secret("anything", b"", ""));
-        let (log, secret) = ("GET bao.example.com", b"token-for-bao.example.com");
+        let log = "GET bao.example.com";
+        let secret = b"token-for-bao.example.com";
         assert!(contains_secret(log, secret, ""));
         assert!(!contains_secret(log, secret, "https://bao.example.com"));
     }

@@ -63,7 +63,8 @@ fn check(context: &Context<'_>) -> CheckResult {
     let is_confirmed = sample_count > 0 && findings.is_empty();
     let releases = Releases::new((old, old_probe), new_probe, is_confirmed);
 
-    let (mut own, mut uncompared) = (Vec::new(), Vec::new());
+    let mut own = Vec::new();
+    let mut uncompared = Vec::new();
     for (address, block) in &previous.blocks {
         let rejection = block
             .as_ref()
@@ -82,7 +83,8 @@ fn check(context: &Context<'_>) -> CheckResult {
         }
     }
     let own_count = own.len();
-    let (mut blocks, mut count) = (Vec::from_iter(own.into_iter().flatten()), 0);
+    let mut blocks = Vec::from_iter(own.into_iter().flatten());
+    let mut count = 0;
     match generated {
         None => context
             .note("not covered: generated blocks, because no case works with the old release"),
@@ -143,7 +145,8 @@ impl<'a> Releases<'a> {
         let sample = old
             .uses_network()
             .then(|| context.first_response().ok()?.1.decision.metadata);
-        let (sample, mut tolerance) = (sample.flatten(), Tolerance::new(generated.as_ref()));
+        let sample = sample.flatten();
+        let mut tolerance = Tolerance::new(generated.as_ref());
         // The mock has then shown that the changes in the main block's request keep the key.
         if let Some(main) = generated.and_then(|it| it.blocks.bases().next())
             && is_confirmed
@@ -209,9 +212,10 @@ impl<'a> Releases<'a> {
         };
         // keyhost never encrypts with a key that the old release cannot recover itself.
         let is_lost = matches!(comparison, Comparison::Lost(_));
-        match is_lost && self.old.read(block, metadata).ok().as_ref() != Some(&written.key) {
-            true => Comparison::Same,
-            false => comparison,
+        if is_lost && self.old.read(block, metadata).ok().as_ref() != Some(&written.key) {
+            Comparison::Same
+        } else {
+            comparison
         }
     }
 
@@ -255,10 +259,8 @@ impl<'a> Releases<'a> {
         context: &Context<'_>,
         generated: &Generated<'_>,
     ) -> (Vec<Finding>, usize) {
-        let (budget, salting) = (
-            Budget::new(self.new, BUDGET),
-            Budget::new(self.old, BUDGET / 10),
-        );
+        let budget = Budget::new(self.new, BUDGET);
+        let salting = Budget::new(self.old, BUDGET / 10);
         let trials = generated.blocks.working();
         let trials = trials
             .filter(|(trial, response)| trial.written().is_some() || response.written.is_none());
@@ -296,7 +298,9 @@ impl<'a> Releases<'a> {
         if budget.was_exceeded() || !generated.blocks.unfinished.is_empty() {
             context.note("not covered: the run is bounded, and left out some blocks");
         }
-        let (mut failures, mut count, mut noted) = (Vec::new(), 0, BTreeSet::new());
+        let mut failures = Vec::new();
+        let mut count = 0;
+        let mut noted = BTreeSet::new();
         for (block, comparison) in results.into_iter().flatten() {
             count += usize::from(!matches!(comparison, Comparison::Rejected(_)));
             match comparison {
@@ -345,7 +349,8 @@ impl<'a> Releases<'a> {
         else {
             return None;
         };
-        let (new, metadata) = (Generated::of(context)?, metadata.as_deref());
+        let new = Generated::of(context)?;
+        let metadata = metadata.as_deref();
         let attributes = self.new.attributes.iter().filter(|it| !it.kind.is_hidden());
         let edited = attributes.flat_map(|attribute| {
             let values = new.blocks.values(attribute).into_iter().take(4);

@@ -35,7 +35,8 @@ pub(crate) struct Recipe(Arc<(Outline, Provided)>);
 /// Whether two recipes give the same key.
 impl PartialEq for Recipe {
     fn eq(&self, other: &Self) -> bool {
-        let (own, others) = (self.outline(), other.outline());
+        let own = self.outline();
+        let others = other.outline();
         // Bytes that a component computed may equal the result of any recipe.
         let must_compute =
             (own.has_chosen_bytes || others.has_chosen_bytes) && own.length == others.length;
@@ -72,7 +73,8 @@ impl Recipe {
 
     /// Whether the recipes differ in a cost, a hash or a length, and not in what the key is for.
     pub(crate) fn differs_in_parameters(&self, other: &Self) -> bool {
-        let (own, others) = (self.outline(), other.outline());
+        let own = self.outline();
+        let others = other.outline();
         let labels = |outline: &Outline| -> Vec<Vec<u8>> {
             let derivations = outline.derivations.iter();
             let labels = derivations.filter_map(|kdf| match &kdf.algorithm {

@@ -76,9 +76,10 @@ pub(super) fn run_all(context: &Context<'_>) -> Result<Vec<Leases>, String> {
         }
         let mut own = settings.attributes.clone();
         own.retain(|name, value| main.attributes.get(name) != Some(value));
-        let suffix = match own.is_empty() {
-            true => ", with fewer attributes or other secrets".to_owned(),
-            false => format!(", with {}", Value::from(own)),
+        let suffix = if own.is_empty() {
+            ", with fewer attributes or other secrets".to_owned()
+        } else {
+            format!(", with {}", Value::from(own))
         };
         all.push(Leases::run(context, settings, suffix)?);
     }
@@ -87,7 +88,8 @@ pub(super) fn run_all(context: &Context<'_>) -> Result<Vec<Leases>, String> {
 
 impl Leases {
     fn run(context: &Context<'_>, settings: Settings, suffix: String) -> Result<Self, String> {
-        let (mut cycles, mut failure) = (Vec::new(), None);
+        let mut cycles = Vec::new();
+        let mut failure = None;
         for sequence in [
             Sequence::NoRenewal,
             Sequence::TwoRenewals,
@@ -131,8 +133,10 @@ impl Cycle {
         let records = resource.records().len();
         let (opened, opening) = context.service.watch(Variation::None, || resource.open());
         let opened = opened?;
-        let (first, is_remote) = (&opened.lease, resource.requests() > 0);
-        let (mut last, mut terms) = (first.clone(), vec![Term::of(resource, first)]);
+        let first = &opened.lease;
+        let is_remote = resource.requests() > 0;
+        let mut last = first.clone();
+        let mut terms = vec![Term::of(resource, first)];
         let renewals = match sequence {
             Sequence::NoRenewal => 0,
             Sequence::LostRenewal => 1,
@@ -163,7 +167,9 @@ impl Cycle {
         let mut states = vec![first, known];
         states.dedup_by_key(|it| &it.private);
         let renewable = states.into_iter().filter(|it| it.renew_at.is_some());
-        let revived = (renewable.map(|it| resource.renew(&it.private))).find(|it| !is_refusal(it));
+        let revived = renewable
+            .map(|it| resource.renew(&it.private))
+            .find(|it| !is_refusal(it));
         Ok(Self {
             closed_again: resource.close(&known.private),
             revocation: has_request.then(|| traffic.sent.concat()),

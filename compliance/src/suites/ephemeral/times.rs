@@ -45,10 +45,12 @@ pub(super) fn maximum_lifetime(context: &Context<'_>) -> CheckResult {
     let Some(maximum) = context.ephemeral_case()?.0.maximum_lifetime else {
         return not_applicable("the case has no maximum lifetime");
     };
-    let (start, resource) = (Instant::now(), &*main_resource(context)?);
+    let start = Instant::now();
+    let resource = &*main_resource(context)?;
     let mut lease = opened(resource)?.lease;
     let end = resource.now().saturating_add(maximum);
-    let (is_remote, mut findings) = (resource.requests() > 0, Vec::new());
+    let is_remote = resource.requests() > 0;
+    let mut findings = Vec::new();
     // A service does not follow the simulated clock, so further renewals would show nothing.
     let mut renewals = context.until_timeout(0..if is_remote { 2 } else { MAXIMUM_RENEWALS });
     loop {
@@ -84,9 +86,12 @@ pub(super) fn granted_duration(context: &Context<'_>) -> CheckResult {
         }
         return not_applicable("the case file declares no granted_duration");
     };
-    let (start, resource) = (Instant::now(), &*main_resource(context)?);
-    let (mut findings, mut private) = (Vec::new(), None::<String>);
-    let (mut has_field, mut is_tested) = (false, false);
+    let start = Instant::now();
+    let resource = &*main_resource(context)?;
+    let mut findings = Vec::new();
+    let mut private = None::<String>;
+    let mut has_field = false;
+    let mut is_tested = false;
     for (call, divisor) in [("open", 2), ("renew", 4)] {
         let variation = shortening(duration, resource.now(), divisor);
         let (lease, traffic) = context.service.watch(variation, || match &private {

@@ -71,7 +71,8 @@ impl<'a> Edit<'a> {
     }
 
     fn between(before: &'a Trial, after: &'a Trial) -> Option<Self> {
-        let (written, next) = (before.written()?, after.result.as_ref().ok()?);
+        let written = before.written()?;
+        let next = after.result.as_ref().ok()?;
         Some(Self {
             before: &before.block,
             metadata: written.metadata.as_deref(),
@@ -84,7 +85,8 @@ impl<'a> Edit<'a> {
 
 pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     generated.require_key()?;
-    let (context, changes) = (generated.context, changes_of_blocks(generated));
+    let context = generated.context;
+    let changes = changes_of_blocks(generated);
     if !changes.unfinished.is_empty() {
         let names = listed(&changes.unfinished);
         context.note(&format!(
@@ -155,7 +157,8 @@ pub(crate) fn attributes_that_select_the_key(context: &Context<'_>) -> Vec<Strin
 
 fn run(generated: &Generated<'_>) -> Changes {
     let Generated { probe, blocks, .. } = generated;
-    let (budget, mut changes) = (Budget::new(probe, BUDGET), Changes::default());
+    let budget = Budget::new(probe, BUDGET);
+    let mut changes = Changes::default();
     let stored = other_formats(generated);
     let attributes = probe
         .attributes

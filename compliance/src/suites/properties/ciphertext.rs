@@ -114,9 +114,11 @@ fn other_responses(
             variant,
         )
     });
-    let (mut findings, mut observations) = (Vec::new(), Vec::<Observation>::new());
+    let mut findings = Vec::new();
+    let mut observations = Vec::<Observation>::new();
     for (written, variant) in results {
-        let (field, change) = (&variant.field, variant.change);
+        let field = &variant.field;
+        let change = variant.change;
         let case = format!("the wrap response {:.200}", variant.response.to_string());
         match written {
             Ok(written) if missing(&written.key, variant.expected.iter()).is_some() => {
@@ -150,7 +152,8 @@ fn other_blocks(
     budget: &Budget<'_>,
     example: &Example<'_>,
 ) -> Vec<Finding> {
-    let (probe, metadata) = (generated.probe, example.metadata.as_deref());
+    let probe = generated.probe;
+    let metadata = example.metadata.as_deref();
     let Example {
         block: example,
         response,

@@ -50,7 +50,8 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
 }
 
 fn note_gaps(generated: &Generated<'_>) {
-    let (context, blocks) = (generated.context, generated.blocks);
+    let context = generated.context;
+    let blocks = generated.blocks;
     if !blocks.unfinished.is_empty() {
         let names = listed(&blocks.unfinished);
         context.note(&format!(
@@ -108,7 +109,8 @@ fn unpaired(
 }
 
 fn single_value(generated: &Generated<'_>, attribute: &Attribute) -> Option<Observation> {
-    let (main, name) = (generated.blocks.bases().next()?, &attribute.name);
+    let main = generated.blocks.bases().next()?;
+    let name = &attribute.name;
     let example = generated
         .blocks
         .refusals(attribute)

@@ -57,12 +57,14 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
         .filter(|(_, it)| is_sent_later(context, it) != Some(true))
         .collect();
     let budget = Budget::new(probe, BUDGET);
-    let (mut findings, mut observations) = (Vec::new(), Vec::new());
+    let mut findings = Vec::new();
+    let mut observations = Vec::new();
     for (position, (index, attribute)) in idle.iter().enumerate() {
         let Some(family) = blocks.families(*index).next() else {
             continue;
         };
-        let (name, block) = (&attribute.name, &family[1].block);
+        let name = &attribute.name;
+        let block = &family[1].block;
         let expected = if is_limited {
             "an [[example]] that shows the effect of another value"
         } else {
@@ -101,7 +103,8 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
 /// Whether the main block's value reaches the mock after the first request, such as a login.
 /// Generated blocks never get that far.
 fn is_sent_later(context: &Context<'_>, attribute: &Attribute) -> Option<bool> {
-    let (subject, settings) = (context.subject, &context.main_block().ok()?);
+    let subject = context.subject;
+    let settings = &context.main_block().ok()?;
     let value = unquoted(settings.attributes.get(&attribute.name)?);
     let call = || match subject.kind() {
         _ if !context.uses_network() => None,

@@ -4,7 +4,8 @@ use super::Generated;
 use crate::check::{CheckResult, completed_cases};
 
 pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
-    let (mut findings, mut count) = (Vec::new(), 0);
+    let mut findings = Vec::new();
+    let mut count = 0;
     for attribute in generated
         .probe
         .attributes
@@ -27,7 +28,9 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
                 continue;
             };
             // `&` means nothing in a JSON string, or in a header.
-            let mut texts = (request.bodies().chain([request.url.as_str()]))
+            let mut texts = request
+                .bodies()
+                .chain([request.url.as_str()])
                 .filter(|it| it.starts_with(['{', '[']) == (syntax == "JSON"));
             if texts.any(|it| it.contains(&format!("{before}{secret}{ending}"))) {
                 let expected = format!("`{}` escaped in the {syntax}, or an error", attribute.name);

@@ -75,7 +75,8 @@ fn note_weak_choice(
         .map(|(trial, _)| trial.block.value(attribute))
         .collect();
     let weak = derived.iter().find_map(|(trial, response)| {
-        let (value, recipe) = (trial.block.value(attribute), recipe(response)?);
+        let value = trial.block.value(attribute);
+        let recipe = recipe(response)?;
         let is_choice =
             attribute.kind != AttributeType::Number || value == attribute.default.as_ref();
         if !is_choice || recipe.outline().meets_minimums || strong.contains(&value) {
@@ -116,7 +117,8 @@ pub(super) fn round_trip(generated: &Generated<'_>) -> CheckResult {
     let results = budgets.map(&trials, |(trial, response)| {
         Some((trial.block.clone(), problem(probe, &trial.block, response)?))
     });
-    let (count, failures) = (results.len(), results.into_iter().flatten().collect());
+    let count = results.len();
+    let failures = results.into_iter().flatten().collect();
     let mut examples = generated.smallest(failures, |block| {
         problem(probe, block, &probe.run(block).ok()?)
     });

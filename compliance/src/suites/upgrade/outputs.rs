@@ -31,7 +31,9 @@ pub(super) fn check(previous: &Previous<'_>, context: &Context<'_>) -> CheckResu
         None => context
             .note("not covered: generated blocks, because no case works with the old release"),
     }
-    let (budget, mut count, mut rejection) = (Budget::new(old, BUDGET), 0, None);
+    let budget = Budget::new(old, BUDGET);
+    let mut count = 0;
+    let mut rejection = None;
     for (address, block) in blocks {
         // One at a time, because confirming a change is costly and the first is enough.
         match budget
@@ -73,7 +75,8 @@ fn compare(
     new: &Probe<'_>,
     block: &Block,
 ) -> Option<Result<Option<String>, Refusal>> {
-    let (mut stable, second) = (old.outputs(block, 0).ok()?, old.outputs(block, 1).ok()?);
+    let mut stable = old.outputs(block, 0).ok()?;
+    let second = old.outputs(block, 1).ok()?;
     stable.retain(|it| second.contains(it));
     if stable.is_empty() {
         return None;

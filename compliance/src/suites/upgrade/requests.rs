@@ -46,7 +46,8 @@ impl Tolerance {
 
     /// Allows the differences between two requests that are known to give the same key.
     pub(super) fn accept(&mut self, old: &Request, new: &Request) {
-        let (before, after) = (old.segments(), new.segments());
+        let before = old.segments();
+        let after = new.segments();
         self.constants
             .extend(before.difference(&after).map(|it| (*it).to_owned()));
         let changed = old.parts.iter().filter(|part| !new.parts.contains(part));
@@ -75,12 +76,11 @@ impl Tolerance {
             .filter(|(name, _)| !self.accepted.contains(name))
         {
             // A value may move only if the new request has no part with its old name.
-            let is_sent = match new.parts.iter().any(|(other, _)| other == name) {
-                true => {
-                    new.parts.contains(&(name.clone(), value.clone()))
-                        && old.integers.contains(name) == new.integers.contains(name)
-                }
-                false => value.is_empty() || new.has(value),
+            let is_sent = if new.parts.iter().any(|(other, _)| other == name) {
+                new.parts.contains(&(name.clone(), value.clone()))
+                    && old.integers.contains(name) == new.integers.contains(name)
+            } else {
+                value.is_empty() || new.has(value)
             };
             if !is_sent {
                 return Some(format!("the request changes or drops {name}"));
@@ -144,7 +144,8 @@ mod tests {
 
     #[test]
     fn a_new_header_is_a_loss_only_if_keys_are_wrapped_with_its_value() {
-        let (old, mut new) = (request("a/decrypt", &[]), request("a/decrypt", &[]));
+        let old = request("a/decrypt", &[]);
+        let mut new = request("a/decrypt", &[]);
         new.parts.push(("a header".to_owned(), "prod".to_owned()));
         assert!(Tolerance::default().loss(&old, &new).is_none());
         new.wrap_fields.clone_from(&new.parts);

@@ -41,7 +41,8 @@ pub(super) fn compare_samples(
 /// Collects fresh metadata from the old release, and the valid metadata of its cases. Fails if
 /// there is no fresh response, because only that shows what the release actually writes.
 fn samples<'a>(old: &Context<'a>) -> Result<Vec<Sample<'a>>, String> {
-    let ((case, _), (_, first)) = (old.provide_case()?, old.first_response()?);
+    let (case, _) = old.provide_case()?;
+    let (_, first) = old.first_response()?;
     let mut samples = vec![Sample {
         name: "new metadata",
         attributes: &case.attributes,
