@@ -139,7 +139,8 @@ pub fn converse(command: &mut Command, answers: &[&str]) -> Run {
     let mut running = Running::spawn(command.stdin(Stdio::piped()));
     let mut stdin = running.child.stdin.take().expect("stdin");
     let stdout = running.child.stdout.as_mut().expect("stdout");
-    let (mut seen, mut buffer) = (Vec::new(), [0; 1024]);
+    let mut seen = Vec::new();
+    let mut buffer = [0; 1024];
     'answers: for (answered, answer) in answers.iter().enumerate() {
         while String::from_utf8_lossy(&seen).matches(PROMPT).count() <= answered {
             match stdout.read(&mut buffer).expect("stdout") {
