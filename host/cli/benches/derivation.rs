@@ -42,7 +42,8 @@ fn one_key_with_the_pbkdf2_crate(bencher: Bencher<'_, '_>, hash: HashFunction) {
     let job = job(hash, 32);
     bencher.bench(|| {
         let mut key = [0; 32];
-        let (password, salt) = (job.password.expose(), job.salt.as_slice());
+        let password = job.password.expose();
+        let salt = job.salt.as_slice();
         match hash {
             HashFunction::Sha256 => {
                 pbkdf2::pbkdf2_hmac::<Sha256>(password, salt, ITERATIONS, &mut key);

@@ -211,7 +211,8 @@ impl Advice {
 
     /// For all states that have a key of `config`.
     pub(crate) fn covering(mut self, config: &Path, key: Option<&TeamKey<'_>>) -> Self {
-        let (directory, is_found) = (parent(config), self.config.is_none());
+        let directory = parent(config);
+        let is_found = self.config.is_none();
         if is_found {
             let top = canonical(directory);
             let users = key.into_iter().flat_map(TeamKey::other_users).map(parent);
@@ -356,9 +357,12 @@ impl Advice {
 
     /// Completes the commands in a message's advice. Its other lines only mention commands.
     pub(crate) fn complete_help(&self, text: &str) -> String {
-        let complete = |line: &str| match line.trim_start().starts_with(&help_line("")) {
-            true => self.complete_quoted(line),
-            false => line.to_owned(),
+        let complete = |line: &str| {
+            if line.trim_start().starts_with(&help_line("")) {
+                self.complete_quoted(line)
+            } else {
+                line.to_owned()
+            }
         };
         Vec::from_iter(text.split('\n').map(complete)).join("\n")
     }
@@ -460,7 +464,9 @@ impl Advice {
 
         let option = |name: &str, value: Option<String>| Some(format!("{name} {}", value?));
         let migration = option("--migrate-from", self.migrate_from.clone());
-        let (mut before, mut rest, mut after) = (Vec::new(), rest.to_owned(), Vec::new());
+        let mut before = Vec::new();
+        let mut rest = rest.to_owned();
+        let mut after = Vec::new();
         match name {
             "credentials" => after.extend(option(
                 "--helper",
@@ -586,9 +592,10 @@ impl Advice {
 
     /// One of this command's paths, for a command that runs in `directory`.
     fn path_from(&self, directory: &Path, path: &Path) -> PathBuf {
-        match directory == self.base {
-            true => path.to_owned(),
-            false => relative_to(directory, &identity(&self.base.join(path))),
+        if directory == self.base {
+            path.to_owned()
+        } else {
+            relative_to(directory, &identity(&self.base.join(path)))
         }
     }
 }
@@ -638,8 +645,9 @@ fn lacks_directory(command: &str, arguments: &str) -> bool {
             .into_iter()
             .chain([&program]);
         let options = commands.flat_map(clap::Command::get_arguments);
-        let mut names =
-            (options.filter(|it| it.get_action().takes_values())).filter_map(clap::Arg::get_long);
+        let mut names = options
+            .filter(|it| it.get_action().takes_values())
+            .filter_map(clap::Arg::get_long);
         names.any(|name| word.strip_prefix("--") == Some(name))
     };
     match &words[..] {

@@ -44,9 +44,10 @@ pub(crate) fn componentize(
 ) -> anyhow::Result<Vec<u8>> {
     let module = Module::read(bytes)?;
     module.check_imports()?;
-    let with_world = match module.has_world {
-        true => bytes.to_vec(),
-        false => embed_world(bytes, &module, kind)?,
+    let with_world = if module.has_world {
+        bytes.to_vec()
+    } else {
+        embed_world(bytes, &module, kind)?
     };
     let component = encode(&with_world, &module, wasi).map_err(|error| {
         let reason = shown_text::sanitize(&format!("{error:#}"));
@@ -136,7 +137,8 @@ impl Module {
                             TypeRef::Func(index) => types.get(index as usize).cloned().flatten(),
                             _ => None,
                         };
-                        let (from, name) = (import.module.to_owned(), import.name.to_owned());
+                        let from = import.module.to_owned();
+                        let name = import.name.to_owned();
                         module.imports.push((from, name, function));
                     }
                 }

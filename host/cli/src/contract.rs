@@ -38,7 +38,8 @@ pub(crate) fn files() -> Vec<(String, &'static str)> {
 pub(crate) fn world(kind: Kind) -> anyhow::Result<(Resolve, WorldId)> {
     let (mut resolve, package) = parse()?;
     let select = |name| resolve.select_world(&[package], Some(name));
-    let (world, granted) = (select(&kind.world())?, select(GRANTED)?);
+    let world = select(&kind.world())?;
+    let granted = select(GRANTED)?;
     if kind.has_handles() {
         resolve.merge_worlds(granted, world, &mut CloneMaps::default())?;
         let network = network_world(&mut resolve)?;

@@ -207,9 +207,10 @@ fn general_help(error: &anyhow::Error) -> Option<&'static str> {
     } else if let Some(error) = error.downcast_ref::<EnvelopeError>() {
         keyhost::Error::from(error.clone()).help()
     } else if let Some(error) = error.downcast_ref::<ConfigError>() {
-        match error.is_unreadable() {
-            true => Some("check the path and the file's permissions"),
-            false => Blame::Configuration.help(),
+        if error.is_unreadable() {
+            Some("check the path and the file's permissions")
+        } else {
+            Blame::Configuration.help()
         }
     } else if error.is::<Refused>() {
         Blame::Component.help()

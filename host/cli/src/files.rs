@@ -101,9 +101,10 @@ pub(crate) fn warn(path: &Path, warnings: &[Warning]) {
 /// otherwise find the input empty and report that instead.
 pub(crate) fn standard_input() -> Result<StdinLock<'static>, UsageError> {
     static IS_TAKEN: AtomicBool = AtomicBool::new(false);
-    match IS_TAKEN.swap(true, Ordering::Relaxed) {
-        false => Ok(io::stdin().lock()),
-        true => Err(UsageError::new("standard input (-) can be used only once")),
+    if IS_TAKEN.swap(true, Ordering::Relaxed) {
+        Err(UsageError::new("standard input (-) can be used only once"))
+    } else {
+        Ok(io::stdin().lock())
     }
 }
 
@@ -114,9 +115,10 @@ pub(crate) fn read(path: &Path) -> anyhow::Result<Zeroizing<Vec<u8>>> {
 
 /// Like [`read`], with a lower limit in bytes.
 pub(crate) fn read_up_to(path: &Path, maximum: usize) -> anyhow::Result<Zeroizing<Vec<u8>>> {
-    let read = match is_standard_stream(path) {
-        true => file::read_from(standard_input()?, maximum),
-        false => file::read_stream(path, maximum),
+    let read = if is_standard_stream(path) {
+        file::read_from(standard_input()?, maximum)
+    } else {
+        file::read_stream(path, maximum)
     };
     read.with_context(|| format!("{} cannot be read", name(path)))
 }
@@ -164,9 +166,10 @@ pub(crate) fn print_json(value: &impl Serialize) -> anyhow::Result<()> {
 
 /// The name of an input file in messages.
 pub(crate) fn name(path: &Path) -> String {
-    match is_standard_stream(path) {
-        true => "standard input".to_owned(),
-        false => shown(path),
+    if is_standard_stream(path) {
+        "standard input".to_owned()
+    } else {
+        shown(path)
     }
 }
 

@@ -79,7 +79,8 @@ impl Global {
 
     /// These options, with the configuration in which `tofu`'s request for `address` is looked up.
     pub(crate) fn for_tofu(&self, address: &Address) -> anyhow::Result<Self> {
-        let (mut global, exported) = (self.clone(), self.exported_from.as_deref());
+        let mut global = self.clone();
+        let exported = self.exported_from.as_deref();
         if self.config.is_none() && (exported.is_some() || self.named_config().is_none()) {
             let found = unit::find_config_for_tofu(exported, address, &self.inputs()?);
             global.found_config = found.map_err(unwrap_config_error)?;
@@ -175,9 +176,10 @@ impl Global {
         let path = self
             .find_config(Path::new(""))
             .map_err(unwrap_config_error)?;
-        let config = match files::is_standard_stream(&path) {
-            true => Self::parse_config(&path, inputs)?,
-            false => load(&path, self.named_config().is_none()).map_err(unwrap_config_error)?,
+        let config = if files::is_standard_stream(&path) {
+            Self::parse_config(&path, inputs)?
+        } else {
+            load(&path, self.named_config().is_none()).map_err(unwrap_config_error)?
         };
         advice::add_config(&config, &self.var);
         for warning in config.warnings() {
@@ -190,9 +192,10 @@ impl Global {
         let text = files::read(path)?;
         let text = std::str::from_utf8(&text).context("the configuration is not UTF-8")?;
         let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-        let syntax = match text.trim_start().starts_with('{') {
-            true => Syntax::Json,
-            false => Syntax::Hcl,
+        let syntax = if text.trim_start().starts_with('{') {
+            Syntax::Json
+        } else {
+            Syntax::Hcl
         };
         let source = Source::new(files::name(path), text.to_owned());
         Ok(Config::parse(source, syntax, Path::new(""), inputs)?)
@@ -270,9 +273,11 @@ impl Global {
     /// Sets up an agent's key providers with this command's cache, log, terminal and decryption
     /// options.
     pub(crate) fn with_providers(&self, options: Options) -> Options {
-        let (directory, log) = (self.cache_dir.clone(), self.log_sink());
+        let directory = self.cache_dir.clone();
+        let log = self.log_sink();
         let options = options.callbacks(Arc::new(Terminal));
-        let (identity, allows_retired) = (self.recovery_identity.clone(), self.allow_retired);
+        let identity = self.recovery_identity.clone();
+        let allows_retired = self.allow_retired;
         let variables = self.var.clone();
         options.providers(move |config| {
             advice::add_config(config, &variables);
@@ -305,7 +310,9 @@ impl Global {
         name: &str,
         request: &Request<'_>,
     ) -> anyhow::Result<Component> {
-        let (engine, cache, log) = (Engine::new()?, self.cache(), self.log_sink());
+        let engine = Engine::new()?;
+        let cache = self.cache();
+        let log = self.log_sink();
         Ok(Component::load(&engine, &cache, name, request, log)?)
     }
 

@@ -115,7 +115,9 @@ pub(crate) fn visit<T: Send>(
         is_interrupted: &terminal::INTERRUPTED,
     };
     let labels = Label::of(&entries);
-    let (progress, mut previous, mut outcome) = (Progress::new(labels.len()), None, Ok(()));
+    let progress = Progress::new(labels.len());
+    let mut previous = None;
+    let mut outcome = Ok(());
     inventory.visit(entries, &schedule, work, |visited| {
         let label = &labels[visited.entry];
         if previous.replace(visited.entry) != Some(visited.entry) {
@@ -185,7 +187,8 @@ pub(crate) fn inventory(
         return Err(UsageError::new("tofu needs the configuration in a file".to_owned()).into());
     }
     signals::clean_up_on_exit()?;
-    let (mut inputs, keeps_environment) = (global.inputs()?, migration.uses_module_method());
+    let mut inputs = global.inputs()?;
+    let keeps_environment = migration.uses_module_method();
     if keeps_environment {
         // An inherited `TF_ENCRYPTION` defines the method to migrate from or to, so it must not
         // override keyhost's own configuration.
@@ -277,8 +280,11 @@ fn scan(
 /// has named, and thereby reviewed.
 fn keep_named(entries: &mut Vec<Entry>, directories: &[PathBuf]) -> anyhow::Result<()> {
     let plain = |path: &Path| Path::new(".").join(path);
-    let is_named =
-        |entry: &Entry| (directories.iter()).any(|it| plain(it) == plain(&entry.directory));
+    let is_named = |entry: &Entry| {
+        directories
+            .iter()
+            .any(|it| plain(it) == plain(&entry.directory))
+    };
     entries.retain(is_named);
     let has_module = |directory: &&PathBuf| {
         let mut own = entries

@@ -78,10 +78,8 @@ pub(crate) fn run_terraform(arguments: &[OsString]) -> anyhow::Result<()> {
         command
     };
     terraform::refuse_in_wrapper(&Invocation::new(arguments), terraform())?;
-    let (program, cause) = (
-        terraform::NAME.to_owned(),
-        terraform().args(&arguments[1..]).exec(),
-    );
+    let program = terraform::NAME.to_owned();
+    let cause = terraform().args(&arguments[1..]).exec();
     Err(StartFailed { program, cause }.into())
 }
 

@@ -102,9 +102,10 @@ pub(crate) fn note(text: &str) {
 
 /// Explains a wait to the user at a terminal. Logs and pipes do not get the line.
 pub(crate) fn on_terminal(line: &str) {
-    match std::io::stderr().is_terminal() {
-        true => note(&shown_text::lines(line)),
-        false => copy_to_terminal(line),
+    if std::io::stderr().is_terminal() {
+        note(&shown_text::lines(line))
+    } else {
+        copy_to_terminal(line)
     }
 }
 

@@ -65,9 +65,10 @@ impl Program {
     /// the positive control uses to leak a secret.
     fn new(seed: u64, planted: &[&str]) -> Self {
         let is_for_resources = planted.is_empty() && seed.is_multiple_of(4);
-        let functions = match is_for_resources {
-            true => FOR_RESOURCES.to_vec(),
-            false => [FOR_KEY_PROVIDERS, planted].concat(),
+        let functions = if is_for_resources {
+            FOR_RESOURCES.to_vec()
+        } else {
+            [FOR_KEY_PROVIDERS, planted].concat()
         };
         let random = &mut StdRng::seed_from_u64(seed);
         let length = random.random_range(0..12);
@@ -135,7 +136,8 @@ struct Runner {
 
 impl Runner {
     fn load(engine: &Engine, name: &str) -> Self {
-        let (path, limits) = (guest(&format!("faulty/{name}")), Limits::default());
+        let path = guest(&format!("faulty/{name}"));
+        let limits = Limits::default();
         let mut request = Request::new(&path, None, &limits);
         request.grants.secrets = name == GRANTED;
         let log = Arc::new(ThreadLog);

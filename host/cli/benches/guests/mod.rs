@@ -31,7 +31,8 @@ pub(crate) fn path(name: &str) -> PathBuf {
 
 /// Loads a guest with the default limits.
 pub(crate) fn load(name: &str, engine: &Engine, cache: &Cache) -> Component {
-    let (path, limits) = (path(name), Limits::default());
+    let path = path(name);
+    let limits = Limits::default();
     let request = Request::new(&path, None, &limits);
     Component::load(engine, cache, "guest", &request, Arc::new(NoLog)).expect("component")
 }

@@ -123,9 +123,10 @@ fn document(command: Command, path: &str) -> Command {
     });
     let command = command.mut_args(|option| {
         let name = option.get_long().filter(|_| option.is_global_set());
-        match name.is_some_and(|name| !affects(name, path)) {
-            true => option.hide(true),
-            false => option,
+        if name.is_some_and(|name| !affects(name, path)) {
+            option.hide(true)
+        } else {
+            option
         }
     });
     let examples = examples_section(path, command.get_styles());
@@ -137,7 +138,9 @@ fn document(command: Command, path: &str) -> Command {
 }
 
 fn examples_section(path: &str, styles: &Styles) -> StyledStr {
-    let (mut text, header, literal) = (StyledStr::new(), styles.get_header(), styles.get_literal());
+    let mut text = StyledStr::new();
+    let header = styles.get_header();
+    let literal = styles.get_literal();
     // Writing to a `StyledStr` cannot fail.
     let _ = write!(text, "{header}Examples:{header:#}");
     for (purpose, line) in examples::of(path) {
@@ -159,15 +162,18 @@ pub(crate) fn grouped(program: &Command) -> impl Iterator<Item = (&'static str, 
 /// Replaces the flat list of commands in the program's help, because clap has no groups.
 fn list_in_help(program: Command) -> Command {
     let styles = program.get_styles();
-    let (header, literal) = (styles.get_header(), styles.get_literal());
+    let header = styles.get_header();
+    let literal = styles.get_literal();
     let names = program.get_subcommands().map(Command::get_name);
     let width = names.map(str::len).max().unwrap_or(0);
-    let (mut list, mut separator) = (StyledStr::new(), "");
+    let mut list = StyledStr::new();
+    let mut separator = "";
     for (heading, commands) in grouped(&program) {
         // Writing to a `StyledStr` cannot fail.
         let _ = write!(list, "{separator}{header}{heading}:{header:#}");
         for command in commands {
-            let (name, about) = (command.get_name(), command.get_about());
+            let name = command.get_name();
+            let about = command.get_about();
             let about = about.cloned().unwrap_or_default();
             let _ = write!(list, "\n  {literal}{name:width$}{literal:#}  {about}");
         }

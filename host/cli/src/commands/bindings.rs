@@ -17,7 +17,8 @@ pub(crate) fn run(command: &Bindings) -> anyhow::Result<()> {
         files::publish(&path, bytes)?;
     }
     if matches!(command.language, Language::Wit) {
-        let (world, kind) = (command.kind.latest().world(), command.kind.name());
+        let world = command.kind.latest().world();
+        let kind = command.kind.name();
         stderr::note(&format!("Build your component for the world {world}."));
         stderr::help(&format!(
             "for a starting case file, run `keyhost new NAME --kind {kind} --language c`, and copy NAME/NAME.compliance.toml"

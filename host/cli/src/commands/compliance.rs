@@ -110,13 +110,14 @@ fn check_output_path(command: &Compliance) -> Result<(), UsageError> {
     let components = command.components.iter().chain(&command.against);
     let inputs = components.flat_map(|path| [path.clone(), path.with_extension("compliance.toml")]);
     let mut inputs = inputs.chain(command.cases.clone());
-    match inputs.any(|path| path.canonicalize().is_ok_and(|path| path == report)) {
-        true => Err(UsageError::new(message!(
+    if inputs.any(|path| path.canonicalize().is_ok_and(|path| path == report)) {
+        Err(UsageError::new(message!(
             "the report would overwrite the input file {}",
             files::shown(output),
             help = "choose another path for --output"
-        ))),
-        false => Ok(()),
+        )))
+    } else {
+        Ok(())
     }
 }
 
@@ -204,9 +205,10 @@ fn write_report(command: &Compliance, results: &[Report]) -> anyhow::Result<()> 
 /// own text, which a CI service might read as a command.
 fn failure(verdict: &Verdict, strict: bool) -> String {
     let checks = verdict.failed_checks(strict);
-    let reason = match checks.is_empty() {
-        true => "could not be tested; the report says why".to_owned(),
-        false => checks.join(", "),
+    let reason = if checks.is_empty() {
+        "could not be tested; the report says why".to_owned()
+    } else {
+        checks.join(", ")
     };
     format!("failed: {}: {reason}", verdict.component)
 }

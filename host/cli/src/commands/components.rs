@@ -14,9 +14,10 @@ pub(crate) fn run(global: &Global) -> anyhow::Result<()> {
     let width = names.max().unwrap_or_default();
     for bundled in keyhost_components::BUNDLED {
         let inspection = Inspection::of(global, Path::new(bundled.name), Some(bundled))?;
-        let secrets = match inspection.interface.imports_secrets() {
-            true => "sees secrets if you grant it",
-            false => "sees no secret",
+        let secrets = if inspection.interface.imports_secrets() {
+            "sees secrets if you grant it"
+        } else {
+            "sees no secret"
         };
         // Writing to a `String` cannot fail.
         let _ = writeln!(

@@ -31,7 +31,8 @@ pub(crate) fn run(global: &Global, command: &cli::Credentials) -> anyhow::Result
         CredentialsCommand::Migrate { from, key } => {
             let config = global.load_config()?;
             let address = address(&config, command.helper.as_deref())?;
-            let (providers, storage) = (global.key_providers(&config), global.storage(&config)?);
+            let providers = global.key_providers(&config);
+            let storage = global.storage(&config)?;
             let credentials = Credentials::new(&address, providers, storage)?;
             return migrate(&credentials, from, key.as_ref());
         }
@@ -72,9 +73,10 @@ pub(crate) fn run(global: &Global, command: &cli::Credentials) -> anyhow::Result
         |agent| agent.credentials(helper, &action),
         |config, providers| perform_locally(global, config, providers, helper, &action),
     )?;
-    match text.is_empty() {
-        true => Ok(()),
-        false => files::print(text.as_bytes()),
+    if text.is_empty() {
+        Ok(())
+    } else {
+        files::print(text.as_bytes())
     }
 }
 

@@ -17,9 +17,12 @@ struct Deviation {
 /// Lists where keyhost differs from OpenTofu.
 pub(crate) fn run() -> anyhow::Result<()> {
     let all: Vec<Deviation> = serde_json::from_str(DEVIATIONS)?;
-    let lines = all.iter().map(|deviation| match deviation.limitation {
-        true => format!("- Limitation: {}\n", deviation.difference),
-        false => format!("- {}\n", deviation.difference),
+    let lines = all.iter().map(|deviation| {
+        if deviation.limitation {
+            format!("- Limitation: {}\n", deviation.difference)
+        } else {
+            format!("- {}\n", deviation.difference)
+        }
     });
     files::print(lines.collect::<String>())
 }

@@ -143,12 +143,11 @@ fn check(global: &Global, config: &Config, report: &mut Report) {
             );
             continue;
         }
-        let result = match has_agent {
-            true => provided_by_agent(),
-            false => {
-                let keys = providers.explain(address, &Purpose::Encrypt);
-                keys.map(|(derivation, _)| derivation).map_err(Into::into)
-            }
+        let result = if has_agent {
+            provided_by_agent()
+        } else {
+            let keys = providers.explain(address, &Purpose::Encrypt);
+            keys.map(|(derivation, _)| derivation).map_err(Into::into)
         };
         report.add(&address.to_string(), result);
     }
@@ -174,9 +173,10 @@ fn check(global: &Global, config: &Config, report: &mut Report) {
     for plugin in [PluginKind::CredentialsHelper, PluginKind::EphemeralResource] {
         for address in config.addresses(plugin) {
             let storage = Arc::clone(&storage);
-            let checked = match has_agent {
-                true => provided_by_agent(),
-                false => check_plugin(global, config, address, storage),
+            let checked = if has_agent {
+                provided_by_agent()
+            } else {
+                check_plugin(global, config, address, storage)
             };
             report.add(&address.to_string(), checked);
         }
@@ -255,18 +255,17 @@ fn check_module(global: &Global, config: &Config, report: &mut Report) -> anyhow
         return Ok(());
     }
     let directory = if path.is_dir() { &path } else { Path::new("") };
-    let (options, owned) = (
-        global
-            .agent_options(directory)?
-            .context(config.context().clone()),
-        global.clone(),
-    );
-    let options = match global
+    let options = global
+        .agent_options(directory)?
+        .context(config.context().clone());
+    let owned = global.clone();
+    let options = if global
         .agent_client()
         .is_some_and(|agent| agent.is_available())
     {
-        true => options.providers(move |config| owned.key_providers(config)),
-        false => options,
+        options.providers(move |config| owned.key_providers(config))
+    } else {
+        options
     };
     for finding in diagnosis::examine(&Agent::new(options)?, directory) {
         let message = advice::current().describe(&finding);

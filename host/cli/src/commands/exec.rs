@@ -156,19 +156,16 @@ pub(crate) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
 fn check_usage(global: &Global, command: &Exec) -> anyhow::Result<()> {
     let takes_values = !command.env.is_empty() || command.file_descriptor;
     if takes_values == command.addresses.is_empty() {
-        let message = match takes_values {
-            true => {
-                message!(
-                    "--env and --file-descriptor require an ephemeral resource",
-                    help = "put its address before --"
-                )
-            }
-            false => {
-                message!(
-                    "no option passes the ephemeral values to the command",
-                    help = "add --env NAME=OUTPUT or --file-descriptor"
-                )
-            }
+        let message = if takes_values {
+            message!(
+                "--env and --file-descriptor require an ephemeral resource",
+                help = "put its address before --"
+            )
+        } else {
+            message!(
+                "no option passes the ephemeral values to the command",
+                help = "add --env NAME=OUTPUT or --file-descriptor"
+            )
         };
         return Err(UsageError::new(message).into());
     }

@@ -187,9 +187,10 @@ pub(super) fn own_config(global: &Global) -> PathBuf {
     let config = global
         .named_config()
         .unwrap_or_else(|| defaults::CONFIG.into());
-    match config.is_dir() {
-        true => config.join(defaults::CONFIG),
-        false => config,
+    if config.is_dir() {
+        config.join(defaults::CONFIG)
+    } else {
+        config
     }
 }
 

@@ -141,9 +141,10 @@ impl Inspection {
             interface.may_choose_keys(self.kind).then_some(choose_keys),
         ];
         let needed: Vec<_> = needed.into_iter().flatten().collect();
-        match needed.is_empty() {
-            true => "none needed".to_owned(),
-            false => needed.join(", "),
+        if needed.is_empty() {
+            "none needed".to_owned()
+        } else {
+            needed.join(", ")
         }
     }
 
@@ -168,9 +169,10 @@ impl Inspection {
             attributes,
             outputs,
         } = &self.descriptor;
-        let wasi = match self.interface.imports_wasi() {
-            true => "imported, but disabled",
-            false => "not imported",
+        let wasi = if self.interface.imports_wasi() {
+            "imported, but disabled"
+        } else {
+            "not imported"
         };
         let mut text = format!("{} {id}, version {version}\n", self.kind);
         for (label, value) in [
@@ -194,7 +196,8 @@ impl Inspection {
                 description,
                 ..
             } = attribute;
-            let (requirement, visibility) = (requirement(attribute), self.visibility(attribute));
+            let requirement = requirement(attribute);
+            let visibility = self.visibility(attribute);
             text += &format!("  {name:width$}  {kind}; {requirement}{visibility}. {description}\n");
         }
         if !outputs.is_empty() {
@@ -315,7 +318,8 @@ impl KmsInspection {
 
 /// The output of `inspect` for the native key providers, which are built into keyhost.
 fn native_text(descriptor: &Descriptor) -> String {
-    let (id, version) = (&descriptor.id, &descriptor.version);
+    let id = &descriptor.id;
+    let version = &descriptor.version;
     let mut text = format!(
         "key provider {id}, version {version}\nbuilt into keyhost, runs outside the sandbox\nattributes\n"
     );
@@ -325,8 +329,10 @@ fn native_text(descriptor: &Descriptor) -> String {
         .map(|attribute| attribute.name.len());
     let width = names.max().unwrap_or(0);
     for attribute in &descriptor.attributes {
-        let (name, kind) = (&attribute.name, attribute.kind);
-        let (requirement, description) = (requirement(attribute), &attribute.description);
+        let name = &attribute.name;
+        let kind = attribute.kind;
+        let requirement = requirement(attribute);
+        let description = &attribute.description;
         text += &format!("  {name:width$}  {kind}; {requirement}. {description}\n");
     }
     text

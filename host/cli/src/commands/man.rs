@@ -8,7 +8,8 @@ use crate::files;
 
 /// Prints the manual page of the program, followed by the page of each subcommand.
 pub(crate) fn run() -> anyhow::Result<()> {
-    let (program, mut page) = (help::documented(), Vec::new());
+    let program = help::documented();
+    let mut page = Vec::new();
     render_program(&program, &mut page)?;
     render_subcommands(&program, &mut page)?;
     files::print(&page)

@@ -22,12 +22,14 @@ pub(crate) fn run(command: &New) -> anyhow::Result<()> {
 }
 
 fn refresh(directory: &Path) -> anyhow::Result<()> {
-    let (shown, version) = (files::shown(directory), env!("CARGO_PKG_VERSION"));
-    files::print(match refresh::update(directory)? {
-        true => format!(
+    let shown = files::shown(directory);
+    let version = env!("CARGO_PKG_VERSION");
+    files::print(if refresh::update(directory)? {
+        format!(
             "updated {shown}; run `make test`, and check that your CI installs keyhost {version}\n"
-        ),
-        false => format!("{shown} is up to date\n"),
+        )
+    } else {
+        format!("{shown} is up to date\n")
     })
 }
 

@@ -22,7 +22,8 @@ pub(crate) fn run(global: &Global, command: &Pin) -> anyhow::Result<()> {
     let config = global.load_config()?;
     let old = files::read(&path)?;
     let old = std::str::from_utf8(&old).context("the configuration is not UTF-8")?;
-    let (mut text, mut report) = (old.to_owned(), String::new());
+    let mut text = old.to_owned();
+    let mut report = String::new();
     for configured in config.chosen_components(&command.components)? {
         let name = &configured.name;
         let needs_pin = configured.official.is_none() || configured.sha256.is_some();
@@ -50,7 +51,8 @@ pub(crate) fn run(global: &Global, command: &Pin) -> anyhow::Result<()> {
             }
         }
         if component.is_kms() {
-            let (declared, key_fields) = (component.describe()?, &command.allow_key_field);
+            let declared = component.describe()?;
+            let key_fields = &command.allow_key_field;
             let review = Review::allowing(&config, configured, &component, &declared, key_fields)?;
             report += &review.summary;
             if let Some(grant) = review.grant {

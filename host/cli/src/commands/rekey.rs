@@ -15,8 +15,10 @@ type Finished = (Option<(Rekeyed, Advice)>, Vec<PathBuf>);
 
 /// Re-encrypts states in their backends.
 pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
-    let (mut rekeyed, mut errors) = (0, Vec::new());
-    let (mut backups, mut guards) = (BTreeSet::new(), BTreeSet::new());
+    let mut rekeyed = 0;
+    let mut errors = Vec::new();
+    let mut backups = BTreeSet::new();
+    let mut guards = BTreeSet::new();
     // The commands that retire something, and whether each has to remove a fallback.
     let mut retirements = BTreeMap::<String, bool>::new();
     // Whether each location is without a state in all its workspaces.
@@ -33,7 +35,8 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
     };
     let would = if command.dry_run { "would be " } else { "" };
     let report = |place: &Place<'_>, result: anyhow::Result<Finished>| {
-        let ((number, total), name) = (place.progress, place.name());
+        let (number, total) = place.progress;
+        let name = place.name();
         let progress =
             |outcome: &str| stderr::note(&format!("[{number}/{total}] {name}: {outcome}"));
         let result = result.map(|(result, unencrypted)| {
@@ -51,12 +54,11 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
                         .or_default() |= result.has_forgeable_fallback;
                 }
                 let is_to_plaintext = result.migrated_to == Some(OtherMethod::Unencrypted);
-                match result.was_unencrypted && is_to_plaintext {
-                    true => progress("already unencrypted"),
-                    false => {
-                        rekeyed += 1;
-                        progress(&format!("{would}{}", outcome(&result)));
-                    }
+                if result.was_unencrypted && is_to_plaintext {
+                    progress("already unencrypted")
+                } else {
+                    rekeyed += 1;
+                    progress(&format!("{would}{}", outcome(&result)));
                 }
                 if result.migrated_to.is_none() {
                     for change in result.before.changes(&result.after) {
@@ -113,9 +115,10 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
         .iter()
         .filter(|_| !command.dry_run && errors.is_empty())
     {
-        let (option, what) = match has_fallback {
-            true => (" --remove-fallbacks", "the fallback"),
-            false => ("", "earlier generations"),
+        let (option, what) = if has_fallback {
+            (" --remove-fallbacks", "the fallback")
+        } else {
+            ("", "earlier generations")
         };
         stderr::note(&format!(
             "To stop accepting {what}, run `{retire}{option}`."
@@ -142,9 +145,10 @@ fn rekey(
     }
     let result = module.rekey(workspace, command.modules.lock_timeout)?;
     let is_migrating_away = result.as_ref().is_some_and(|it| it.migrated_to.is_some());
-    match is_migrating_away || command.migrate_to.is_some() {
-        true => Ok((result, Vec::new())),
-        false => Ok((result, module.unencrypted_backups())),
+    if is_migrating_away || command.migrate_to.is_some() {
+        Ok((result, Vec::new()))
+    } else {
+        Ok((result, module.unencrypted_backups()))
     }
 }
 

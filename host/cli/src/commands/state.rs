@@ -48,7 +48,8 @@ pub(crate) fn run(global: &Global, command: &State) -> anyhow::Result<()> {
 
 /// Decrypts states and plans.
 fn decrypt(global: &Global, command: &StateDecrypt) -> anyhow::Result<()> {
-    let (files, destination) = (&command.files, &command.destination);
+    let files = &command.files;
+    let destination = &command.destination;
     rewrite::run(global, files, destination, "decrypted", |targets, bytes| {
         let contents = Contents::of(bytes)?;
         let (encryption, kind) = targets.of(&contents)?;
@@ -69,7 +70,8 @@ fn decrypt(global: &Global, command: &StateDecrypt) -> anyhow::Result<()> {
 
 /// Encrypts states and plans.
 fn encrypt(global: &Global, command: &StateEncrypt) -> anyhow::Result<()> {
-    let (files, destination) = (&command.files, &command.destination);
+    let files = &command.files;
+    let destination = &command.destination;
     if command.check {
         return batch::check(files, None, "encrypted", |path| {
             let encrypted = envelope::is_encrypted(files::read(path)?);
@@ -226,7 +228,8 @@ fn verify(global: &Global, command: &StateVerify) -> anyhow::Result<()> {
                     help = "re-encrypt it with `keyhost state rotate`"
                 )
             );
-            let (target, method) = (&encryption.target().name, &opened.method);
+            let target = &encryption.target().name;
+            let method = &opened.method;
             let how = match (encrypted, opened.by_fallback) {
                 (true, false) => "opened by",
                 (true, true) => "opened by the fallback",

@@ -24,7 +24,8 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
     // With `--recovery-identity`, this is a recovery drill: it tests whether that identity decrypts
     // every state.
     let is_drill = global.recovery_identity.is_some();
-    let (who, mut access) = (super::team::identify(&command.without)?, Access::default());
+    let who = super::team::identify(&command.without)?;
+    let mut access = Access::default();
     let purpose = match (command.check, who.is_empty()) {
         (false, _) => Purpose::Show,
         (true, true) => Purpose::Check,
@@ -34,7 +35,9 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
         }
         (true, false) => Purpose::Prove,
     };
-    let (mut entries, mut errors, mut findings) = (Vec::new(), Vec::new(), Findings::default());
+    let mut entries = Vec::new();
+    let mut errors = Vec::new();
+    let mut findings = Findings::default();
     let status = |module: &tofu::Module<'_>, workspace: &str| {
         let status = module.status(workspace)?;
         // Leave out a state that was not decrypted because of Ctrl-C at a prompt. That failure says
@@ -178,7 +181,7 @@ impl Findings {
             self.undecryptable +=
                 usize::from(status.is_only_undecryptable() && !status.is_retired());
             self.has_unencrypted |= !status.encrypted;
-            (self.retired).extend(
+            self.retired.extend(
                 status
                     .is_retired()
                     .then(|| recovery_advice(place.directory)),

@@ -47,9 +47,10 @@ pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
         TeamCommand::Convert { members } => setup::convert(global, members),
         TeamCommand::Add(command) => {
             let members = named_members(command)?;
-            match command.recovery {
-                true => edit(&|key| key.add_recovery(&members)),
-                false => edit(&|key| key.add(&members)),
+            if command.recovery {
+                edit(&|key| key.add_recovery(&members))
+            } else {
+                edit(&|key| key.add(&members))
             }
         }
         TeamCommand::Remove { names, revoked } => {
@@ -150,11 +151,10 @@ forged it. Review such a state, then move it, naming only its module:
   keyhost rekey --allow-retired DIRECTORY
 ";
     }
-    let others = match key.varies() {
-        true => {
-            "the configuration has key files for other workspaces or variables, which did not change\n"
-        }
-        false => "",
+    let others = if key.varies() {
+        "the configuration has key files for other workspaces or variables, which did not change\n"
+    } else {
+        ""
     };
     let next = advice::current()
         .covering(&global.config_path(), Some(key))
@@ -227,13 +227,14 @@ pub(super) fn identify(arguments: &[String]) -> anyhow::Result<Vec<Who>> {
     let mut names = Vec::new();
     for text in arguments {
         let is_file = text.ends_with(".pub") && Path::new(text).is_file();
-        match is_file || is_key(text) {
-            true => names.extend(
+        if is_file || is_key(text) {
+            names.extend(
                 members(&[text.into()])?
                     .into_iter()
                     .map(|it| Who::Key(it.id())),
-            ),
-            false => names.push(Who::Name(text.clone())),
+            )
+        } else {
+            names.push(Who::Name(text.clone()))
         }
     }
     Ok(names)
@@ -275,8 +276,10 @@ fn list_text(summary: &Summary, advice: &Advice) -> String {
             text += &format!("  {label:10}  {:width$}  {}\n", key.name, details(key));
         }
     }
-    let (retired, used): (Vec<_>, Vec<_>) =
-        (summary.generations.iter()).partition(|it| it.status == "retired");
+    let (retired, used): (Vec<_>, Vec<_>) = summary
+        .generations
+        .iter()
+        .partition(|it| it.status == "retired");
     for generation in used.iter().rev() {
         text += &format!("  generation  {}, {}", generation.number, generation.status);
         if !generation.removed.is_empty() {
@@ -322,7 +325,8 @@ fn details(key: &KeySummary) -> String {
 }
 
 fn retire(global: &Global, key: &TeamKey<'_>, command: &TeamRetire) -> anyhow::Result<()> {
-    let (config, file) = (global.config_path(), files::shown(key.path()));
+    let config = global.config_path();
+    let file = files::shown(key.path());
     let directories = match (&command.directories[..], global.named_config()) {
         ([], named) => vec![Retirement::repository(&config, named.is_none())],
         (directories, Some(_)) => directories.to_vec(),
@@ -362,20 +366,22 @@ fn retire(global: &Global, key: &TeamKey<'_>, command: &TeamRetire) -> anyhow::R
     files::print(format!("{states} on the current generation{empty}\n"))?;
     let mut changed = Vec::new();
     if let Some(edited) = edited {
-        let (cleanup, name) = (key.remove_fallbacks(&edited.text)?, files::shown(&config));
+        let cleanup = key.remove_fallbacks(&edited.text)?;
+        let name = files::shown(&config);
         edited.replace(&cleanup.text)?;
         files::print(advice::current().complete(&describe_retirement(&cleanup, &name)))?;
         changed.push(name);
     }
     let outcome = retirement.finish()?;
     changed.extend((!outcome.changes.is_empty()).then(|| file.clone()));
-    files::print(match changed.is_empty() {
-        true => format!("{file} accepts no earlier generation; nothing changed\n"),
-        false => format!(
+    files::print(if changed.is_empty() {
+        format!("{file} accepts no earlier generation; nothing changed\n")
+    } else {
+        format!(
             "{}\nCommit {}.\n",
             changes(key, &outcome),
             changed.join(" and ")
-        ),
+        )
     })
 }
 

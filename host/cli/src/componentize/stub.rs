@@ -127,7 +127,10 @@ fn body(name: &str, function: &FuncType) -> Function {
 /// Emits `fd_write`, which discards the data. Writes to standard output and standard error must
 /// succeed, because Go's runtime overflows its stack if it cannot print a panic.
 fn discard_output(code: &mut InstructionSink<'_>) {
-    let (fd, buffers, count, written) = (0, 1, 2, 3);
+    let fd = 0;
+    let buffers = 1;
+    let count = 2;
+    let written = 3;
     code.local_get(fd)
         .i32_const(1)
         .i32_sub()
@@ -175,7 +178,8 @@ fn clock_globals() -> GlobalSection {
 ///
 /// The clocks behave like the sandbox's. Go's runtime cannot start without them.
 fn read_clock(code: &mut InstructionSink<'_>) {
-    let (id, result) = (0, 2);
+    let id = 0;
+    let result = 2;
     code.local_get(result);
     code.global_get(NOW).i64_const(0).local_get(id).select();
     code.i64_store(at(0));
@@ -186,7 +190,10 @@ fn read_clock(code: &mut InstructionSink<'_>) {
 /// Emits `poll_oneoff`. A single relative timeout advances the clock and fires at once. Any other
 /// request returns `errno`.
 fn sleep_or_return(code: &mut InstructionSink<'_>, errno: i32) {
-    let (subscription, event, count, event_count) = (0, 1, 2, 3);
+    let subscription = 0;
+    let event = 1;
+    let count = 2;
+    let event_count = 3;
     // Require exactly one subscription, with the tag 0 (a clock) and no flags (a relative timeout).
     code.local_get(count).i32_const(1).i32_ne();
     for field in [SUBSCRIPTION_TAG, SUBSCRIPTION_FLAGS] {

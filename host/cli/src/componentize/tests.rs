@@ -193,7 +193,8 @@ fn a_world_with_two_versions_of_a_package_does_not_panic() {
         _ => None,
     });
     let core = component[core.max_by_key(ExactSizeIterator::len).expect("module")].to_vec();
-    let (from, to) = (b"@0.2.0", b"@0.9.0");
+    let from = b"@0.2.0";
+    let to = b"@0.9.0";
     let offsets = core.windows(from.len()).enumerate();
     let offsets: Vec<_> = offsets.filter(|(_, window)| window == from).collect();
     assert!(offsets.len() > 4);

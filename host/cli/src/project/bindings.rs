@@ -113,9 +113,10 @@ fn generate_go(kind: Kind) -> anyhow::Result<Files> {
         let text = std::str::from_utf8(bytes)?.replace(UPSTREAM_RUNTIME, GO_MODULE);
         files.push(path, text.as_bytes());
     }
-    let family = match kind.has_handles() {
-        true => "handles",
-        false => "kms-common",
+    let family = if kind.has_handles() {
+        "handles"
+    } else {
+        "kms-common"
     };
     for layer in ["common", family, kind.name()] {
         for (path, text) in embedded::template_layer(&format!("go/sdk/{layer}")) {

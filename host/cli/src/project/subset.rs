@@ -127,7 +127,8 @@ mod tests {
     #[test]
     fn each_kinds_wit_is_complete_and_has_no_other_kinds_world() {
         for kind in Kind::all().map(Kind::latest) {
-            let (mut resolve, mut sources) = (Resolve::default(), SourceMap::new());
+            let mut resolve = Resolve::default();
+            let mut sources = SourceMap::new();
             for (path, text) in super::wit(kind) {
                 if path.starts_with("deps/") {
                     resolve.push_str(&path, &text).expect("a dependency");

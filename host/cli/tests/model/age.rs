@@ -19,6 +19,7 @@ pub(crate) const AGE: Suite<Case, Stage, Action> = Suite {
 };
 
 fn describe(stages: &[Stage]) -> Vec<String> {
-    let (first, last) = (&stages[0], &stages[stages.len() - 1]);
+    let first = &stages[0];
+    let last = &stages[stages.len() - 1];
     describe::repository(&first.model.repository, &last.model.repository)
 }

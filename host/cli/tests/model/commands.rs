@@ -22,9 +22,10 @@ fn keyhost(repository: &Repository, zones: &[usize]) -> String {
 }
 
 fn variable(repository: &Repository) -> String {
-    match repository.zones().any(|zone| repository.takes_input(zone)) {
-        true => format!("KEYHOST_VAR_env={} ", ENVIRONMENTS[1]),
-        false => String::new(),
+    if repository.zones().any(|zone| repository.takes_input(zone)) {
+        format!("KEYHOST_VAR_env={} ", ENVIRONMENTS[1])
+    } else {
+        String::new()
     }
 }
 
@@ -49,7 +50,8 @@ pub(crate) fn status(repository: &Repository, directory: Download) -> String {
 }
 
 pub(crate) fn rekey(repository: &Repository, rekey: Rekey) -> String {
-    let (download, keyhost) = (download(rekey.download), keyhost_for_all(repository));
+    let download = download(rekey.download);
+    let keyhost = keyhost_for_all(repository);
     let exec = if rekey.in_exec {
         " exec -- keyhost"
     } else {
@@ -65,7 +67,8 @@ pub(crate) fn rekey(repository: &Repository, rekey: Rekey) -> String {
 
 /// Writes the output of `init --print FORM` to a file of the module.
 pub(crate) fn print(repository: &Repository, module: usize, form: &str, file: &str) -> String {
-    let (directory, variable) = (repository.modules[module].directory(), variable(repository));
+    let directory = repository.modules[module].directory();
+    let variable = variable(repository);
     // keyhost parses the module's files, so the output is moved into the module only after keyhost
     // has finished.
     format!(
@@ -105,9 +108,10 @@ pub(crate) fn apply(model: &Model, launch: &Launch) -> Vec<String> {
         download(launch.download),
         model.applies
     );
-    let workspace = match launch.sets_workspace {
-        true => format!("TF_WORKSPACE={} ", WORKSPACES[launch.state.workspace]),
-        false => String::new(),
+    let workspace = if launch.sets_workspace {
+        format!("TF_WORKSPACE={} ", WORKSPACES[launch.state.workspace])
+    } else {
+        String::new()
     };
     let mut apply = apply_command(repository, launch);
     if launch.start == Start::Script {
@@ -141,7 +145,8 @@ fn tofu(repository: &Repository, launch: &Launch) -> String {
 }
 
 fn preparations(repository: &Repository, launch: &Launch) -> Vec<String> {
-    let (tofu, workspace) = (tofu(repository, launch), WORKSPACES[launch.state.workspace]);
+    let tofu = tofu(repository, launch);
+    let workspace = WORKSPACES[launch.state.workspace];
     let mut commands = Vec::new();
     if launch.runs_init {
         commands.push(format!(
@@ -199,10 +204,8 @@ fn wrap(repository: &Repository, launch: &Launch, variables: &str, command: &str
             variable(repository)
         );
     }
-    let (in_root, in_module) = (
-        keyhost(repository, &[ROOT, zone]),
-        keyhost(repository, &[zone]),
-    );
+    let in_root = keyhost(repository, &[ROOT, zone]);
+    let in_module = keyhost(repository, &[zone]);
     let nested = |inner: &str| {
         let script = shell_word(&format!("cd {directory} && {inner} exec -- {command}"));
         format!("{variables}{in_root} exec -- sh -c {script}")

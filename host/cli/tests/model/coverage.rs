@@ -53,15 +53,13 @@ fn apply(before: &Model, model: &Model, launch: &Launch) -> Conditions {
         Some(Refusal::ParentKey) => return vec![(PARENT_KEY_REFUSED, true)],
         _ => {}
     }
-    let (repository, id, start) = (&model.repository, launch.state, launch.start);
-    let (module, zone) = (
-        &repository.modules[id.module],
-        repository.zone_of(id.module),
-    );
-    let (downloads, has_input) = (
-        launch.download != Download::Unset,
-        repository.takes_input(zone),
-    );
+    let repository = &model.repository;
+    let id = launch.state;
+    let start = launch.start;
+    let module = &repository.modules[id.module];
+    let zone = repository.zone_of(id.module);
+    let downloads = launch.download != Download::Unset;
+    let has_input = repository.takes_input(zone);
     let from_root = matches!(start, Start::FromRoot | Start::Script);
     let upstream_zone = module.dependency.map(|unit| repository.zone_of(unit));
     let inherits = start == Start::NestedInheriting;
@@ -119,7 +117,9 @@ fn apply(before: &Model, model: &Model, launch: &Launch) -> Conditions {
 }
 
 fn rekey(before: &Model, options: Rekey) -> Conditions {
-    let (modules, stale, covered) = (&before.repository.modules, before.stale(), before.covered());
+    let modules = &before.repository.modules;
+    let stale = before.stale();
+    let covered = before.covered();
     let has_input = |module| {
         before
             .repository
@@ -153,7 +153,9 @@ fn rekey(before: &Model, options: Rekey) -> Conditions {
 }
 
 fn status(model: &Model, is_fresh: bool) -> Conditions {
-    let (repository, stale, unknown) = (&model.repository, model.stale(), model.unknown());
+    let repository = &model.repository;
+    let stale = model.stale();
+    let unknown = model.unknown();
     let states = || {
         model
             .states

@@ -143,9 +143,10 @@ fn declarations(repository: &Repository, zone: usize) -> String {
             body += &format!("  module \"{label}\" {{ backend_config = [\"{file}\"] }}\n");
         }
     }
-    match body.is_empty() {
-        true => body,
-        false => format!("states {{\n{body}}}\n"),
+    if body.is_empty() {
+        body
+    } else {
+        format!("states {{\n{body}}}\n")
     }
 }
 

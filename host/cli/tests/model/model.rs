@@ -224,9 +224,12 @@ impl Model {
 
     /// Every reason for which `status --check` must fail.
     pub(crate) fn problems(&self) -> Vec<Refusal> {
-        let cause = |id: StateId| match self.is_blocked(id.module) {
-            true => Refusal::ParentKey,
-            false => Refusal::Stale,
+        let cause = |id: StateId| {
+            if self.is_blocked(id.module) {
+                Refusal::ParentKey
+            } else {
+                Refusal::Stale
+            }
         };
         let gaps = self.gaps().into_iter().map(|(_, cause)| cause);
         self.stale().into_iter().map(cause).chain(gaps).collect()
@@ -235,9 +238,12 @@ impl Model {
     /// The modules that make `status --check` and `rekey` fail, because not all of their backend
     /// files are declared.
     pub(crate) fn gaps(&self) -> Vec<(usize, Refusal)> {
-        let cause = |(index, _)| match self.unknown().contains(&index) {
-            true => (index, Refusal::UnknownLocation),
-            false => (index, Refusal::UndeclaredLocation),
+        let cause = |(index, _)| {
+            if self.unknown().contains(&index) {
+                (index, Refusal::UnknownLocation)
+            } else {
+                (index, Refusal::UndeclaredLocation)
+            }
         };
         let modules = self.repository.modules.iter().enumerate();
         modules

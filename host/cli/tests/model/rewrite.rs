@@ -66,9 +66,13 @@ pub(crate) fn run(operations: &[Operation]) {
 
 /// Returns a report for each case that failed. `index` varies the sample between the scenarios.
 fn run_scenario(operation: Operation, backend: Backend, index: usize) -> Vec<String> {
-    let (name, started) = (format!("{operation:?} on {backend:?}"), Instant::now());
+    let name = format!("{operation:?} on {backend:?}");
+    let started = Instant::now();
     let prefix = env::var("KEYHOST_CASE").ok();
-    if (prefix.as_ref()).is_some_and(|it| !it.starts_with(&name) && !name.starts_with(it)) {
+    if prefix
+        .as_ref()
+        .is_some_and(|it| !it.starts_with(&name) && !name.starts_with(it))
+    {
         return Vec::new();
     }
     let mut world = World::new(backend);

@@ -78,7 +78,8 @@ impl<Case: Debug, Stage: PartialEq, Action> Suite<Case, Stage, Action> {
     /// Runs the seeds and prints their coverage. After a failure, it starts no further seeds, and
     /// panics once the running ones have finished.
     fn run(&self, seeds: &[u64], threads: usize) {
-        let (has_failed, started) = (AtomicBool::new(false), Instant::now());
+        let has_failed = AtomicBool::new(false);
+        let started = Instant::now();
         let results = threads::map(seeds, threads, |&seed| {
             if has_failed.load(Ordering::Relaxed) {
                 return None;
@@ -93,7 +94,8 @@ impl<Case: Debug, Stage: PartialEq, Action> Suite<Case, Stage, Action> {
         });
         let results: Vec<_> = results.into_iter().flatten().collect();
         let passed: Vec<_> = results.iter().flatten().cloned().collect();
-        let (count, seconds) = (passed.len(), started.elapsed().as_secs());
+        let count = passed.len();
+        let seconds = started.elapsed().as_secs();
         println!(
             "{count} {} sequences passed in {seconds} s\n{}",
             self.name,
@@ -104,7 +106,8 @@ impl<Case: Debug, Stage: PartialEq, Action> Suite<Case, Stage, Action> {
     }
 
     fn run_seed(&self, seed: u64) -> Result<(), String> {
-        let (tree, started) = (self.tree(seed), Instant::now());
+        let tree = self.tree(seed);
+        let started = Instant::now();
         let name = format!("{} seed {seed}", self.name);
         let Err(example) = (self.perform)(&(self.plan)(&tree.current())) else {
             println!("{name} passed in {:.1?}", started.elapsed());

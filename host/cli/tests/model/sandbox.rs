@@ -132,7 +132,8 @@ impl Sandbox {
         let status = child.wait().expect("wait for sh");
         let read =
             |path| String::from_utf8_lossy(&fs::read(path).expect("read a file")).into_owned();
-        let (stdout, stderr) = (read(stdout), read(stderr));
+        let stdout = read(stdout);
+        let stderr = read(stderr);
         assert!(
             status.code().is_some(),
             "`{script}` hung or was killed\n{stderr}"

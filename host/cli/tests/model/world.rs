@@ -117,9 +117,10 @@ impl World {
             self.check_states(model, &model.locations())?;
             // An apply without `keyhost exec` has just used the module's committed `encryption`
             // block, so checking that block would add nothing.
-            return match launch.plain {
-                true => Ok(()),
-                false => self.check_blocks(model, &[launch.state]),
+            return if launch.plain {
+                Ok(())
+            } else {
+                self.check_blocks(model, &[launch.state])
             };
         }
         ensure!(
@@ -140,7 +141,8 @@ impl World {
     }
 
     fn rekey(&mut self, model: &Model, rekey: Rekey) -> Checked {
-        let (states, data) = (self.state_files(model), self.data_files(model));
+        let states = self.state_files(model);
+        let data = self.data_files(model);
         let output = self.shell(&commands::rekey(&model.repository, rekey));
         let covered = model.covered();
         let refused: Vec<_> = covered
@@ -186,7 +188,8 @@ impl World {
     }
 
     fn status(&mut self, model: &Model, download: Download) -> Checked {
-        let (states, data) = (self.state_files(model), self.data_files(model));
+        let states = self.state_files(model);
+        let data = self.data_files(model);
         let output = self.shell(&commands::status(&model.repository, download));
         report::check_status(model, &self.sandbox, &output)?;
         for cause in model.problems() {

@@ -108,7 +108,8 @@ fn cpu_time(child: &Child) -> Duration {
 /// Inspects a component of each kind with `count` repetitions, and passes the result to `check`.
 fn each_kind(count: fn(&Kind) -> usize, check: fn(&str, Option<String>)) {
     threads::map(KINDS, 2, |kind| {
-        let (name, count) = (kind.name, count(kind));
+        let name = kind.name;
+        let count = count(kind);
         let path = guest_with(
             &format!("{name} {count}"),
             &component(name, &kind.text(count)),

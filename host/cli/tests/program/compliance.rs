@@ -294,7 +294,9 @@ fn text_json_and_junit_reports_sanitize_untrusted_text() {
 fn each_faulty_guest_fails_only_its_expected_check() {
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("directory");
     let mut expected = BTreeMap::<_, BTreeSet<_>>::new();
-    let rows = (ROWS.iter().map(|row| (SAMPLE, row)))
+    let rows = ROWS
+        .iter()
+        .map(|row| (SAMPLE, row))
         .chain(HELPER_ROWS.iter().map(|row| (SAMPLE_HELPER, row)))
         .chain(EPHEMERAL_ROWS.iter().map(|row| (SAMPLE_EPHEMERAL, row)));
     for (number, (cases, (name, edit, check))) in rows.enumerate() {

@@ -529,7 +529,8 @@ fn assert_expiries(steps: &[(u64, usize)]) {
     let late = component("late", &guest, "grants {\n storage = true\n}");
     let block = "ephemeral_resource \"late\" \"it\" { key = key_provider.static.main }\n";
     fs::write(&path, format!("{config}{late}{block}")).expect("configuration");
-    let (clock, (sender, reports)) = (WallClock::standing(NOW), std::sync::mpsc::channel());
+    let clock = WallClock::standing(NOW);
+    let (sender, reports) = std::sync::mpsc::channel();
     let report = move |error: &keyhost::Error| sender.send(error.to_string()).expect("sent");
     let mut leases = Leases::new(clock.clone(), Box::new(report));
     open(&fixture, "ephemeral_resource.late.it", &mut leases);

@@ -100,7 +100,8 @@ fn interrupt(
     let names = CALLS.map(|(call, _)| call).join(",");
     let (run, baseline_log) = traced(&Fixture::new(&prepare), arguments, input, &[&names]);
     assert_eq!(run.code, Some(0), "{arguments:?}: {}", run.stderr);
-    let (mut killed, mut errors) = (0, 0);
+    let mut killed = 0;
+    let mut errors = 0;
     for (call, error) in CALLS {
         if !baseline_log.contains(&format!(" {call}(")) {
             continue;

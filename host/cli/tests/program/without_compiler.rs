@@ -66,7 +66,8 @@ fn runs_unbundled_components_only_if_the_full_build_precompiled_them() {
     let directory = tempfile::tempdir().expect("directory");
     let config = directory.path().join("keyhost.hcl");
     // An empty custom section makes the file differ from the bundled one.
-    let (path, section) = (directory.path().join("own.wasm"), [0, 2, 1, b'x']);
+    let path = directory.path().join("own.wasm");
+    let section = [0, 2, 1, b'x'];
     let bytes = fs::read(guest("static")).expect("guest");
     fs::write(&path, [&bytes[..], &section].concat()).expect("write");
     let text = component("static", &path, "") + ENCRYPTION;

@@ -51,14 +51,16 @@ fn config(secret: &str, combiner_grants: &str) -> Config {
     let mut text = component("kms", &guest(&format!("faulty/{GRANTED}")), grants);
     text += &component("combiner", &guest("faulty/any_program"), combiner_grants);
     text += "encryption {\n";
-    let (secret, public) = (secret.repeat(16), "77".repeat(32));
+    let secret = secret.repeat(16);
+    let public = "77".repeat(32);
     for (index, program) in KMS_PROGRAMS.iter().enumerate() {
         text += &format!(
             "key_provider \"kms\" \"k{index}\" {{\n key = {secret:?}\n program = {program:?}\n}}\n"
         );
     }
     for seed in 0..PROGRAMS {
-        let (kms, program) = (seed % 2, program(seed));
+        let kms = seed % 2;
+        let program = program(seed);
         text += &format!(
             "key_provider \"combiner\" \"p{seed}\" {{\n key = {public:?}\n a = key_provider.kms.k{kms}\n program = {program:?}\n}}\n"
         );

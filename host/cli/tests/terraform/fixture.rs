@@ -46,7 +46,8 @@ impl Fixture {
         // Hide the system's programs, because `login` opens a browser if it finds one.
         client.set("PATH", client.home().join("bin"));
 
-        let (name, helper) = (Helper::NAME, helper(client.home()));
+        let name = Helper::NAME;
+        let helper = helper(client.home());
         let plugins = client.home().join(".terraform.d/plugins");
         fs::create_dir_all(&plugins).expect("plugins");
         let link = plugins.join(format!("terraform-credentials-{name}"));

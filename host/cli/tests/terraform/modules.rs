@@ -45,7 +45,8 @@ fn init_without_a_token_is_anonymous() {
 #[ignore = "needs tofu: `make test`"]
 fn a_host_with_a_port_is_a_separate_entry() {
     let fixture = Fixture::start(TOKEN);
-    let (with_port, without) = (json!({"token": TOKEN}), json!({"token": OTHER_TOKEN}));
+    let with_port = json!({"token": TOKEN});
+    let without = json!({"token": OTHER_TOKEN});
     fixture.store(HOST_WITH_PORT, &with_port);
     fixture.store(HOST, &without);
     assert_eq!(fixture.stored(HOST_WITH_PORT), with_port);

@@ -28,7 +28,8 @@ fn tunnel(mut client: TcpStream, target: SocketAddr) -> io::Result<()> {
     skip_request_head(&client)?;
     let server = TcpStream::connect(target)?;
     client.write_all(b"HTTP/1.1 200 Connection established\r\n\r\n")?;
-    let (from, to) = (client.try_clone()?, server.try_clone()?);
+    let from = client.try_clone()?;
+    let to = server.try_clone()?;
     thread::spawn(move || forward(from, to));
     forward(server, client)
 }

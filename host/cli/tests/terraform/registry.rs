@@ -173,7 +173,8 @@ impl Response {
     }
 
     fn new(status: &'static str, header: &str, body: impl Into<Vec<u8>>) -> Self {
-        let (header, body) = (header.to_owned(), body.into());
+        let header = header.to_owned();
+        let body = body.into();
         Self {
             status,
             header,

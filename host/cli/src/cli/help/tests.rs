@@ -8,7 +8,8 @@ const WIDTH: usize = 80;
 
 /// The program and all of its visible commands except `help`, each with its path.
 fn commands() -> Vec<(String, Command)> {
-    let (mut all, mut pending) = (Vec::new(), vec![(String::new(), documented())]);
+    let mut all = Vec::new();
+    let mut pending = vec![(String::new(), documented())];
     while let Some((path, command)) = pending.pop() {
         for child in command.get_subcommands() {
             if !child.is_hide_set() && child.get_name() != "help" {

@@ -78,9 +78,14 @@ pub(crate) fn run(global: &Global, helper: Option<&str>, command: &Install) -> a
 /// The file in which `tofu login` has saved tokens without a helper.
 fn file_with_tokens() -> Option<PathBuf> {
     let shared = Some(home().ok()?.join(HOME_DIRECTORY)).filter(|path| path.exists());
-    let path = (shared.or(xdg_directory("XDG_CONFIG_HOME"))?).join("credentials.tfrc.json");
+    let path = shared
+        .or(xdg_directory("XDG_CONFIG_HOME"))?
+        .join("credentials.tfrc.json");
     let bytes = file::read(&path, 1 << 20).ok()?;
-    (str::from_utf8(&bytes).ok()?.contains("\"token\"")).then_some(path)
+    str::from_utf8(&bytes)
+        .ok()?
+        .contains("\"token\"")
+        .then_some(path)
 }
 
 fn install(directory: &Path, link: &Path, program: &Path) -> anyhow::Result<&'static str> {
@@ -90,18 +95,15 @@ fn install(directory: &Path, link: &Path, program: &Path) -> anyhow::Result<&'st
     if fs::read_link(link).is_ok_and(|target| target == program) {
         return Ok("already installed");
     }
-    match is_installed(link, "move it away, then install again")? {
-        false => {
-            symlink(program, link).with_context(failed)?;
-            Ok("installed")
-        }
-        true => {
-            // Replace the link atomically, because a client may use it at any time.
-            let new = directory.join(format!(".{HELPER_PROGRAM}.{}", std::process::id()));
-            symlink(program, &new).with_context(failed)?;
-            fs::rename(&new, link).with_context(failed)?;
-            Ok("installed, replacing another link")
-        }
+    if is_installed(link, "move it away, then install again")? {
+        // Replace the link atomically, because a client may use it at any time.
+        let new = directory.join(format!(".{HELPER_PROGRAM}.{}", std::process::id()));
+        symlink(program, &new).with_context(failed)?;
+        fs::rename(&new, link).with_context(failed)?;
+        Ok("installed, replacing another link")
+    } else {
+        symlink(program, link).with_context(failed)?;
+        Ok("installed")
     }
 }
 
@@ -126,23 +128,23 @@ fn uninstall_everywhere() -> anyhow::Result<()> {
             .iter()
             .filter(|link| fs::symlink_metadata(link).is_ok()),
     );
-    match present.is_empty() {
-        true => links.iter().try_for_each(|link| uninstall(link)),
-        false => present.iter().try_for_each(|link| uninstall(link)),
+    if present.is_empty() {
+        links.iter().try_for_each(|link| uninstall(link))
+    } else {
+        present.iter().try_for_each(|link| uninstall(link))
     }
 }
 
 fn uninstall(link: &Path) -> anyhow::Result<()> {
     let shown = files::shown(link);
-    let outcome = match is_installed(
+    let outcome = if is_installed(
         link,
         "keyhost did not install it; remove it yourself if you no longer need it",
     )? {
-        false => "not installed",
-        true => {
-            fs::remove_file(link).with_context(|| format!("{shown} cannot be removed"))?;
-            "removed"
-        }
+        fs::remove_file(link).with_context(|| format!("{shown} cannot be removed"))?;
+        "removed"
+    } else {
+        "not installed"
     };
     files::print(format!("{outcome}: {shown}\n"))
 }

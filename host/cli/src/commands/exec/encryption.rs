@@ -120,9 +120,12 @@ impl Setup {
         self.agent.prefetch(&self.invocation);
         let (confirmed, unlocked) = side_by_side(
             || self.module.providers().confirm(),
-            || match self.expects_tofu(command) {
-                true => self.invocation.unlock(&self.agent),
-                false => Ok(()),
+            || {
+                if self.expects_tofu(command) {
+                    self.invocation.unlock(&self.agent)
+                } else {
+                    Ok(())
+                }
             },
         );
         confirmed?;
@@ -161,7 +164,8 @@ impl Setup {
         command: &Exec,
         access: Access,
     ) -> anyhow::Result<Option<Zeroizing<String>>> {
-        let (config, is_tofu) = (self.module.config(), self.invocation.is_tofu());
+        let config = self.module.config();
+        let is_tofu = self.invocation.is_tofu();
         let is_migrating = self.migration != Migration::None;
         if config.targets().all(|name| name == TargetName::Storage) && !is_migrating {
             if self.invocation.mode == Mode::Wrapper {

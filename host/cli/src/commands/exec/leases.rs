@@ -45,9 +45,10 @@ impl<'a> LeaseManager<'a> {
         events: Sender<Event>,
         variables: &Map<String, Value>,
     ) -> anyhow::Result<Self> {
-        let supervisor = match command.addresses.is_empty() {
-            true => None,
-            false => Some(Supervisor::start(global, command, events, variables)?),
+        let supervisor = if command.addresses.is_empty() {
+            None
+        } else {
+            Some(Supervisor::start(global, command, events, variables)?)
         };
         Ok(Self {
             global,

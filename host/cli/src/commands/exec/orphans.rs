@@ -60,7 +60,9 @@ impl Mark {
     }
 
     fn is_in(&self, bytes: &[u8]) -> bool {
-        (bytes.windows(self.0.len())).any(|part| part == self.0.as_bytes())
+        bytes
+            .windows(self.0.len())
+            .any(|part| part == self.0.as_bytes())
     }
 }
 

@@ -150,7 +150,9 @@ fn block_signals(command: &mut Command) {
 /// Clears a blocked signal, and returns whether it was pending.
 #[allow(unsafe_code)]
 fn take_pending(signal: i32) -> bool {
-    let (wanted, mut pending, mut taken) = (set_of(&[signal]), set_of(&[]), 0);
+    let wanted = set_of(&[signal]);
+    let mut pending = set_of(&[]);
+    let mut taken = 0;
     // SAFETY: every pointer refers to an initialized local variable.
     unsafe {
         libc::sigpending(&raw mut pending) == 0

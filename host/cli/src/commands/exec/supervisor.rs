@@ -223,9 +223,10 @@ pub(super) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
     for error in &errors {
         stderr::warning(&error);
     }
-    match errors.is_empty() {
-        true => Ok(()),
-        false => Err(CommandEnded(1).into()),
+    if errors.is_empty() {
+        Ok(())
+    } else {
+        Err(CommandEnded(1).into())
     }
 }
 

@@ -26,10 +26,8 @@ pub(crate) fn install_chosen(config: &Path, guards: &Guards) -> anyhow::Result<S
     let mut report = String::new();
     if guards.all_guards {
         let directory = files::parent(config);
-        let (roots, unused) = (
-            find_root_modules(directory)?,
-            guard::find_unused_modules(directory),
-        );
+        let roots = find_root_modules(directory)?;
+        let unused = guard::find_unused_modules(directory);
         let is_empty = roots.is_empty() && unused.is_empty();
         if is_wanted && (is_empty || Outline::read(directory, &Inputs::default()).is_module) {
             report += &install(config)?;
@@ -66,9 +64,10 @@ fn unguarded(modules: &[PathBuf]) -> impl Iterator<Item = &Path> {
 fn report_missing(modules: &[PathBuf]) -> String {
     let line = |module| format!("{} has no guard yet\n", files::shown(module));
     let lines: String = unguarded(modules).map(line).collect();
-    match lines.is_empty() {
-        true => lines,
-        false => lines + "run `keyhost init --all-guards` to write them\n",
+    if lines.is_empty() {
+        lines
+    } else {
+        lines + "run `keyhost init --all-guards` to write them\n"
     }
 }
 
@@ -77,12 +76,13 @@ fn report_missing(modules: &[PathBuf]) -> String {
 fn report_unused(modules: &[PathBuf]) -> String {
     let line = |module| format!("{} has no guard, backend or state\n", files::shown(module));
     let lines: String = unguarded(modules).map(line).collect();
-    match lines.is_empty() {
-        true => lines,
-        false => format!(
+    if lines.is_empty() {
+        lines
+    } else {
+        format!(
             "{lines}in each that is a root module, run `keyhost init --print guard > {}`\n",
             guard::FILE_NAME
-        ),
+        )
     }
 }
 
@@ -113,11 +113,12 @@ fn install(config: &Path) -> anyhow::Result<String> {
 /// Returns a line that tells the user to force-add `path` if Git ignores it, or else an empty
 /// string.
 pub(crate) fn report_ignored(path: &Path) -> String {
-    match is_listed_by_git(path, &["--others", "--ignored", "--exclude-standard"]) {
-        true => format!(
+    if is_listed_by_git(path, &["--others", "--ignored", "--exclude-standard"]) {
+        format!(
             "git ignores it: run `git add --force {}`\n",
             files::in_shell(path)
-        ),
-        false => String::new(),
+        )
+    } else {
+        String::new()
     }
 }

@@ -93,9 +93,10 @@ fn ignore(config: &Path) -> anyhow::Result<String> {
 
 /// Keeps the passphrase file out of git, if it exists.
 pub(super) fn ignore_if_present(config: &Path) -> anyhow::Result<String> {
-    match config.with_file_name(FILE).exists() {
-        true => ignore(config),
-        false => Ok(String::new()),
+    if config.with_file_name(FILE).exists() {
+        ignore(config)
+    } else {
+        Ok(String::new())
     }
 }
 

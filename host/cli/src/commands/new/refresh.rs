@@ -34,7 +34,8 @@ pub(super) fn update(directory: &Path) -> anyhow::Result<bool> {
             help = "restore it from version control, or update keyhost"
         )
     })?;
-    let (mut outdated, mut edited) = (Vec::new(), Vec::new());
+    let mut outdated = Vec::new();
+    let mut edited = Vec::new();
     for name in BTreeSet::from_iter(old.keys().chain(new.keys())) {
         match read(directory, name)? {
             found if found.as_deref() == new.get(name).map(String::as_bytes) => {}

@@ -134,13 +134,14 @@ pub(super) fn run(global: &Global, command: &Add) -> anyhow::Result<()> {
     } else if component.contents.interface.is_kms()
         && previous.is_none_or(|previous| previous.kms_grants.is_empty())
     {
-        stderr::help(&match target.has_key_provider(name) {
-            true => format!(
+        stderr::help(&if target.has_key_provider(name) {
+            format!(
                 "run `keyhost pin {name}` to grant the KMS requests of the key_provider \"{name}\" blocks"
-            ),
-            false => format!(
+            )
+        } else {
+            format!(
                 "once a key_provider \"{name}\" block names your key, run `keyhost pin {name}` to grant its KMS requests"
-            ),
+            )
         });
     }
     Ok(())
@@ -166,7 +167,8 @@ fn signer_policy(
             (None, Some(Signer::Keyless { trusted_root, .. })) => trusted_root.clone(),
             (None, _) => None,
         };
-        let (identity, issuer) = (identity.clone(), issuer.clone());
+        let identity = identity.clone();
+        let issuer = issuer.clone();
         return Ok(Policy::new(
             &Signer::Keyless {
                 identity,
@@ -211,10 +213,12 @@ fn portable_path(directory: &Path, path: &Path) -> anyhow::Result<String> {
         path.canonicalize()
             .with_context(|| format!("cannot find {}", files::shown(path)))
     };
-    let (directory, file) = (resolve(&directory.join("."))?, resolve(path)?);
-    let path = match path.is_absolute() && !file.starts_with(&directory) {
-        true => path.to_owned(),
-        false => lookup::relative_to(&directory, &file),
+    let directory = resolve(&directory.join("."))?;
+    let file = resolve(path)?;
+    let path = if path.is_absolute() && !file.starts_with(&directory) {
+        path.to_owned()
+    } else {
+        lookup::relative_to(&directory, &file)
     };
     Ok(path
         .to_str()
@@ -256,8 +260,9 @@ fn confirm_grants(name: &str, plan: &mut GrantPlan) -> anyhow::Result<()> {
         );
     }
     let granted: Vec<_> = plan.all().map(ToString::to_string).collect();
-    match granted.is_empty() {
-        true => Ok(()),
-        false => files::print(format!("Granted: {}\n", granted.join(", "))),
+    if granted.is_empty() {
+        Ok(())
+    } else {
+        files::print(format!("Granted: {}\n", granted.join(", ")))
     }
 }

@@ -22,11 +22,10 @@ pub(super) fn run(global: &Global, command: &Pull) -> anyhow::Result<()> {
         return Err(UsageError::new(message).into());
     }
     let config = global.load_config()?;
-    let (store, credentials) = (
-        Store::new(store_directory()?),
-        Credentials::from_environment(),
-    );
-    let (mut downloads, mut report) = (Vec::new(), String::new());
+    let store = Store::new(store_directory()?);
+    let credentials = Credentials::from_environment();
+    let mut downloads = Vec::new();
+    let mut report = String::new();
     let components = config.chosen_components(&command.components)?;
     for component in &components {
         let name = &component.name;

@@ -52,7 +52,8 @@ fn text(path: &Path, size: usize, inspection: &Inspection) -> String {
                 Ok(parameters) => parameters_text(parameters),
                 Err(reason) => format!("\n    cannot be read: {}", sanitize(reason)),
             };
-            let (key, length) = (sanitize(&entry.key), entry.length);
+            let key = sanitize(&entry.key);
+            let length = entry.length;
             row("metadata", &format!("{key}, {length} bytes{parameters}"));
         }
         if facts.more > 0 {

@@ -47,9 +47,10 @@ pub(super) fn run(
     let config = global.load_config()?;
     batch.tune_for(&config);
     let targets = Targets::new(global, &config, files);
-    let outputs = match destination.in_place {
-        true => &paths,
-        false => destination.output.as_slice(),
+    let outputs = if destination.in_place {
+        &paths
+    } else {
+        destination.output.as_slice()
     };
     // A named configuration applies to every file.
     let states = (global.named_config().is_none() && !outputs.is_empty())
@@ -58,9 +59,10 @@ pub(super) fn run(
     let results = batch.map(|path| {
         rewrite_file(path, destination, &failure, |bytes| {
             let (sealed, outcome) = change(&targets, bytes)?;
-            let written = match destination.in_place {
-                true => outcome.changed.then_some(path),
-                false => destination.output.as_deref(),
+            let written = if destination.in_place {
+                outcome.changed.then_some(path)
+            } else {
+                destination.output.as_deref()
             };
             if let (Some(states), Some(file)) = (&states, written) {
                 states.check_write(file, &config, &global.workspace())?;

@@ -94,9 +94,10 @@ fn heading(place: &Place<'_>, status: &Status, is_drill: bool) -> String {
         (true, true) => "the recovery identity decrypts it",
         (true, false) => "the recovery identity does not decrypt it",
     };
-    match status.exists {
-        true => format!("{name}: {encrypted}, {verdict}\n"),
-        false => format!("{name}: no state\n"),
+    if status.exists {
+        format!("{name}: {encrypted}, {verdict}\n")
+    } else {
+        format!("{name}: no state\n")
     }
 }
 
@@ -106,9 +107,10 @@ fn key_rows(status: &Status) -> String {
     let mut row = |label: &str, value: &str| text += &format_row(label, value);
     for provider in &status.providers {
         let version = status.key_versions.get(provider);
-        match version.is_some() || status.unrecorded_versions.contains(provider) {
-            true => row("provider", &with_version(provider, version)),
-            false => row("provider", provider),
+        if version.is_some() || status.unrecorded_versions.contains(provider) {
+            row("provider", &with_version(provider, version))
+        } else {
+            row("provider", provider)
         }
     }
     if let Some(team) = &status.team {
@@ -124,9 +126,10 @@ fn key_rows(status: &Status) -> String {
             let lines: Vec<_> = versions
                 .map(|it| with_version(&it.subject(), it.version.as_ref()))
                 .collect();
-            match lines.is_empty() {
-                true => row("member", provider),
-                false => row("member", &lines.join("\n")),
+            if lines.is_empty() {
+                row("member", provider)
+            } else {
+                row("member", &lines.join("\n"))
             }
         }
     } else if !status.providers.is_empty() && status.readers.recipients.is_empty() {
@@ -212,7 +215,8 @@ fn line(global: &Global, command: &cli::Status, step: &Step) -> String {
             advice.command(&format!("keyhost rekey --key-file {file}"))
         }
         Step::RekeyModule(directory, options) => {
-            let (options, directory) = (words(options), files::in_shell(directory));
+            let options = words(options);
+            let directory = files::in_shell(directory);
             advice.command(&format!("keyhost rekey{options} {directory}"))
         }
     }

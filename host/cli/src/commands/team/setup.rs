@@ -38,10 +38,12 @@ pub(super) fn init(global: &Global, team: &Team, command: &TeamInit) -> anyhow::
         members: members(&command.members)?,
         recovery: members(&command.recovery)?,
     };
-    let (own, nearest) = (own_config(global), global.config_path());
-    let global = &match own.exists() {
-        true => global.searching(Search::Nearest),
-        false => global.clone(),
+    let own = own_config(global);
+    let nearest = global.config_path();
+    let global = &if own.exists() {
+        global.searching(Search::Nearest)
+    } else {
+        global.clone()
     };
     let config = nearest.exists().then(|| global.load_config_without_state());
     let config = config.transpose()?;
@@ -77,7 +79,8 @@ fn create_configured(
     keys: &Keys,
     command: &TeamInit,
 ) -> anyhow::Result<String> {
-    let (may_be_lost, own) = (!key.path().exists() && !key.varies(), own_config(global));
+    let may_be_lost = !key.path().exists() && !key.varies();
+    let own = own_config(global);
     let mut report = create(key, keys)?;
     if own.exists() {
         report += &guard::install_chosen(&own, &command.guards)?;
@@ -126,8 +129,10 @@ fn write_config(global: &Global, path: &Path, keys: &Keys) -> anyhow::Result<Str
 }
 
 pub(super) fn convert(global: &Global, arguments: &[PathBuf]) -> anyhow::Result<()> {
-    let (config, path) = (global.load_config_without_state()?, global.config_path());
-    let (providers, name) = (providers(global, &config), files::shown(&path));
+    let config = global.load_config_without_state()?;
+    let path = global.config_path();
+    let providers = providers(global, &config);
+    let name = files::shown(&path);
     ensure!(
         !TeamKey::is_configured(&providers),
         message!(
@@ -206,7 +211,8 @@ fn create_for(global: &Global, path: &Path, text: &str, keys: &Keys) -> anyhow::
         encryption: None,
         ..global.inputs()?
     };
-    let (source, directory) = (Source::new(files::shown(path), text), path.parent());
+    let source = Source::new(files::shown(path), text);
+    let directory = path.parent();
     let config = Config::parse(source, Syntax::Hcl, directory.unwrap_or(path), &inputs)?;
     let providers = providers(global, &config);
     let key = TeamKey::find(&providers, None)?;
@@ -218,10 +224,8 @@ fn create_for(global: &Global, path: &Path, text: &str, keys: &Keys) -> anyhow::
 }
 
 fn create(key: &TeamKey<'_>, keys: &Keys) -> anyhow::Result<String> {
-    let (outcome, file) = (
-        key.create(&keys.members, &keys.recovery)?,
-        files::shown(key.path()),
-    );
+    let outcome = key.create(&keys.members, &keys.recovery)?;
+    let file = files::shown(key.path());
     let verb = if outcome.changes.is_empty() {
         "kept the existing"
     } else {

@@ -23,9 +23,10 @@ impl Planner {
     pub(super) fn apply(&mut self, apply: &Apply) {
         let index = self.model.repository.module_in(apply.slot);
         let module = self.model.repository.modules[index].clone();
-        let mut launch = match module.is_terragrunt() {
-            true => self.terragrunt_launch(index, apply),
-            false => self.tofu_launch(index, apply),
+        let mut launch = if module.is_terragrunt() {
+            self.terragrunt_launch(index, apply)
+        } else {
+            self.tofu_launch(index, apply)
         };
         // Mock outputs are not allowed in an apply, so a dependency without a state is applied
         // first.
@@ -74,10 +75,8 @@ impl Planner {
     }
 
     fn tofu_launch(&self, index: usize, apply: &Apply) -> Launch {
-        let (module, data) = (
-            &self.model.repository.modules[index],
-            self.model.data[index],
-        );
+        let module = &self.model.repository.modules[index];
+        let data = self.model.data[index];
         let requested = StateId {
             module: index,
             environment: apply.environment % module.environments(),
@@ -118,10 +117,10 @@ impl Planner {
         let dependency = self.model.repository.modules[index].dependency;
         let changes = apply.edit == Some(Edit::Change);
 
-        self.download = match dependency.is_some_and(|unit| changes || self.model.is_blocked(unit))
-        {
-            true => Download::Unset,
-            false => apply.download,
+        self.download = if dependency.is_some_and(|unit| changes || self.model.is_blocked(unit)) {
+            Download::Unset
+        } else {
+            apply.download
         };
         let model = &self.model;
         // Avoid `--all` if a unit may be refused, because the outcome for the other units would

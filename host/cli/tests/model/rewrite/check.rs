@@ -31,7 +31,8 @@ impl Baseline {
         let (encryption, state) = world.decrypt().expect("the prepared state is readable");
         assert!(PRESERVED.iter().all(|field| !state[field].is_null()));
         assert!(operation.is_conversion() || encryption != operation.goal());
-        let (command, size) = (operation.command(), world.stored().len());
+        let command = operation.command();
+        let size = world.stored().len();
         world.save();
         let mut calls = Vec::new();
         if operation.is_conversion() && cfg!(target_os = "linux") {
@@ -105,7 +106,8 @@ impl Baseline {
 
     /// Checks that the state is readable and has its old contents, and returns its encryption.
     fn check_state(&self, world: &mut World) -> Result<Encryption, Failure> {
-        let (decrypted, size) = (world.decrypt(), world.stored().len());
+        let decrypted = world.decrypt();
+        let size = world.stored().len();
         ensure!(
             decrypted.is_some(),
             Unreadable,
@@ -124,7 +126,8 @@ impl Baseline {
 
     /// Invariant 2.
     fn check_effect(&self, world: &mut World) -> Checked {
-        let (encryption, config) = (self.check_state(world)?, world.read("keyhost.hcl"));
+        let encryption = self.check_state(world)?;
+        let config = world.read("keyhost.hcl");
         ensure!(
             encryption == self.operation.goal(),
             FalsePass,

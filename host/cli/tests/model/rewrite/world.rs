@@ -155,7 +155,10 @@ impl World {
             }
             Some(_) => Encryption::EarlierGeneration,
         };
-        (decrypted.readers.contains(OPERATOR)).then_some((encryption, decrypted.state))
+        decrypted
+            .readers
+            .contains(OPERATOR)
+            .then_some((encryption, decrypted.state))
     }
 
     pub(super) fn report(&mut self, name: &str, failure: Failure) -> String {

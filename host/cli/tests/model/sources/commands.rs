@@ -81,9 +81,10 @@ pub(crate) fn regenerate(fault: Option<WriteFault>) -> String {
 }
 
 pub(crate) fn retire(zone: &str, removes_fallbacks: bool) -> String {
-    let option = match removes_fallbacks {
-        true => " --remove-fallbacks",
-        false => "",
+    let option = if removes_fallbacks {
+        " --remove-fallbacks"
+    } else {
+        ""
     };
     format!("cd {zone} && keyhost team retire --key key_provider.team.main{option}")
 }

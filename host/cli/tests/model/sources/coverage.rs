@@ -74,10 +74,10 @@ pub(crate) fn situations(stages: &[Stage]) -> Situations {
 }
 
 fn read(model: &Model, start: Start, source: usize) -> Conditions {
-    let (state, verdict) = (model.states[source], model.verdict(start, source));
-    let (is_read, is_refused) = (verdict == Verdict::Read, |cause| {
-        verdict == Verdict::Refused(cause)
-    });
+    let state = model.states[source];
+    let verdict = model.verdict(start, source);
+    let is_read = verdict == Verdict::Read;
+    let is_refused = |cause| verdict == Verdict::Refused(cause);
     let is_other_key = is_refused(Refusal::OtherKey) || is_refused(Refusal::OtherKeyForBlock);
     let block = model.block.filter(|_| start == Start::Plain);
     let has_fallback = block.is_some_and(|block| block.chain(Some(source)).fallback.is_some());

@@ -34,7 +34,8 @@ pub(crate) fn revision(state: State) -> String {
 
 pub(crate) fn data_sources(model: &Model, sandbox: &Sandbox) -> Files {
     let block = |source: usize| {
-        let (name, path) = (SOURCES[source], state_path(sandbox, source));
+        let name = SOURCES[source];
+        let path = state_path(sandbox, source);
         format!(
             r#"data "terraform_remote_state" "{name}" {{
   backend = "local"

@@ -127,9 +127,10 @@ impl Model {
             return Verdict::Refused(refusal);
         }
         if key == Key::Unencrypted {
-            return match self.reads_unencrypted(start, Some(source)) {
-                true => Verdict::Read,
-                false => Verdict::Refused(Refusal::Unencrypted),
+            return if self.reads_unencrypted(start, Some(source)) {
+                Verdict::Read
+            } else {
+                Verdict::Refused(Refusal::Unencrypted)
             };
         }
         // Anyone can encrypt for an `age` key, so only a team key tells a forgery apart.

@@ -149,10 +149,8 @@ impl Planner {
         if !self.model.has_team() {
             return;
         }
-        let (action, edited) = (
-            Action::Retire { removes_fallbacks },
-            self.model.config.without_forgeable_fallbacks(),
-        );
+        let action = Action::Retire { removes_fallbacks };
+        let edited = self.model.config.without_forgeable_fallbacks();
         if !removes_fallbacks || edited == self.model.config {
             return self.push(action);
         }

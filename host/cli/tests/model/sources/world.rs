@@ -81,7 +81,8 @@ impl World {
     /// Runs a command, which must name all of the causes, and succeed if there is none.
     fn expect(&mut self, command: &str, causes: &[Refusal]) -> Checked {
         let succeeded = self.transcript.run(&self.sandbox, command).succeeded;
-        let (transcript, mut causes) = (&self.transcript, causes.iter().copied());
+        let transcript = &self.transcript;
+        let mut causes = causes.iter().copied();
         transcript.check_outcome(succeeded, causes.next())?;
         causes.try_for_each(|cause| transcript.check_cause(cause))
     }

@@ -95,7 +95,8 @@ pub(crate) fn prepare_module(repository: &Repository, module: usize) -> Option<S
 /// A command that prints a state's revision without `keyhost exec`, so that `tofu` decrypts it with
 /// the module's committed `encryption` block.
 pub(crate) fn read_with_block(repository: &Repository, id: StateId) -> String {
-    let (directory, workspace) = (repository.directory(id.module), WORKSPACES[id.workspace]);
+    let directory = repository.directory(id.module);
+    let workspace = WORKSPACES[id.workspace];
     format!("cd {directory} && TF_WORKSPACE={workspace} tofu output -raw revision")
 }
 
@@ -111,9 +112,10 @@ pub(crate) fn tofu(model: &Model, launch: &Launch) -> String {
         ));
     }
     let command = launch_command(model, launch);
-    match variables.is_empty() {
-        true => command,
-        false => format!("export {}; {command}", variables.join(" ")),
+    if variables.is_empty() {
+        command
+    } else {
+        format!("export {}; {command}", variables.join(" "))
     }
 }
 
@@ -128,7 +130,8 @@ fn launch_command(model: &Model, launch: &Launch) -> String {
             .collect();
         commands.join(" && ")
     };
-    let (plain, wrapped) = (joined(""), joined("keyhost exec -- "));
+    let plain = joined("");
+    let wrapped = joined("keyhost exec -- ");
     let script = |script: String| format!("keyhost exec -- sh -c {}", shell_word(&script));
     match launch.start {
         Start::InModule => format!("cd {directory} && {wrapped}"),

@@ -49,7 +49,8 @@ pub(crate) const VERIFY_REFUSED: &str = "verify: refused";
 pub(crate) fn situations(stages: &[Stage]) -> Situations {
     let mut found = Situations::new();
     for (before, stage) in stages.iter().zip(&stages[1..]) {
-        let (before, refusal) = (&before.model, stage.refusal);
+        let before = &before.model;
+        let refusal = stage.refusal;
         let conditions = match &stage.action {
             Action::Tofu(launch) if launch.verb == Verb::Apply => {
                 found.extend(planted(before, stage, launch));
@@ -95,7 +96,9 @@ pub(crate) fn situations(stages: &[Stage]) -> Situations {
 type Conditions = Vec<(&'static str, bool)>;
 
 fn apply(before: &Model, stage: &Stage, launch: &Launch) -> Conditions {
-    let (id, start, state) = (launch.state, launch.start, before.states.get(&launch.state));
+    let id = launch.state;
+    let start = launch.start;
+    let state = before.states.get(&launch.state);
     let file = before.file(stage.actor.checkout, before.team_of(id));
     if let Some(refusal) = stage.refusal {
         let lists_removed = state.is_some_and(|state| !state.excluded.is_disjoint(&file.members));
@@ -211,7 +214,9 @@ fn retire(before: &Model, stage: &Stage) -> Conditions {
     let Stage { model, refusal, .. } = stage;
     let is_exposed = |id: StateId| {
         let current = model.file(stage.actor.checkout, model.team_of(id)).names();
-        (model.states[&id].version).is_some_and(|it| !model.readers(it).is_subset(&current))
+        model.states[&id]
+            .version
+            .is_some_and(|it| !model.readers(it).is_subset(&current))
     };
     vec![
         (

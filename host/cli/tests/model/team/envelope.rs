@@ -27,9 +27,12 @@ impl Envelope {
     /// Returns every copy of an entry: at the top level, and inside `external` providers' entries.
     pub(crate) fn entries(&self, name: &str) -> Vec<String> {
         let meta = self.0["meta"].as_object().into_iter().flatten();
-        let copy = |(key, entry): (&String, &Value)| match key == name {
-            true => String::from_utf8(decode(entry)).ok(),
-            false => Some(parse(entry).pointer(&nested(name))?.as_str()?.to_owned()),
+        let copy = |(key, entry): (&String, &Value)| {
+            if key == name {
+                String::from_utf8(decode(entry)).ok()
+            } else {
+                Some(parse(entry).pointer(&nested(name))?.as_str()?.to_owned())
+            }
         };
         meta.filter_map(copy).collect()
     }

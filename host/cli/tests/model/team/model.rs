@@ -203,10 +203,8 @@ impl Model {
         let Some(version) = state.version else {
             return state.forgery.map(Refusal::Forged);
         };
-        let (file, writer) = (
-            self.file(checkout, self.team_of(id)),
-            &self.versions[version],
-        );
+        let file = self.file(checkout, self.team_of(id));
+        let writer = &self.versions[version];
         if writer.current == file.current {
             None
         } else if file.retired.contains(&writer.current) {

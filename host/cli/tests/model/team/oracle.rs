@@ -57,9 +57,12 @@ impl Oracle {
     /// obtained.
     pub(crate) fn read_key_file(&mut self, text: &str) -> Contents {
         let mut contents = Contents::default();
-        let (mut ids, mut unwrapped, mut history) = (Vec::new(), Vec::new(), Vec::new());
+        let mut ids = Vec::new();
+        let mut unwrapped = Vec::new();
+        let mut history = Vec::new();
         let mut metadata = None;
-        let (mut authenticated, mut mac) = (String::new(), Vec::new());
+        let mut authenticated = String::new();
+        let mut mac = Vec::new();
         let decode = |field| STANDARD.decode(field).unwrap_or_default();
         for line in text.lines().map(str::trim).filter(|line| !line.is_empty()) {
             match line.split(' ').collect::<Vec<_>>()[..] {
@@ -135,7 +138,8 @@ impl Oracle {
     /// whose secret decrypts the state.
     pub(crate) fn read_state(&mut self, state: &[u8]) -> (Decrypted, Option<String>) {
         let mut decrypted = self.identities.decrypt(state).unwrap_or_default();
-        let (envelope, mut generation) = (Envelope::parse(state), None);
+        let envelope = Envelope::parse(state);
+        let mut generation = None;
         let salt = |entry: &String| {
             let metadata: Value = serde_json::from_str(entry).unwrap_or_default();
             envelope::decode(&metadata["salt"])
@@ -172,10 +176,8 @@ fn provider_key(passphrase: Name, metadata: &str) -> Option<Vec<u8>> {
     let entries: Value = serde_json::from_str(metadata).ok()?;
     let entry: Value = serde_json::from_str(entries[PROVIDER].as_str()?).ok()?;
     let iterations = serde_json::from_value(entry["iterations"].clone()).ok()?;
-    let (salt, passphrase) = (
-        envelope::decode(&entry["salt"]),
-        files::passphrase(passphrase),
-    );
+    let salt = envelope::decode(&entry["salt"]);
+    let passphrase = files::passphrase(passphrase);
     let mut key = vec![0; serde_json::from_value(entry["key_length"].clone()).ok()?];
     pbkdf2::derive(
         pbkdf2::PBKDF2_HMAC_SHA256,
@@ -192,7 +194,8 @@ fn generation_id(secret: &[u8]) -> String {
 }
 
 fn derive(secret: &[u8], salt: &[u8], label: &str) -> [u8; 32] {
-    let (info, mut key) = ([b"keyhost team v1 ", label.as_bytes()], [0; 32]);
+    let info = [b"keyhost team v1 ", label.as_bytes()];
+    let mut key = [0; 32];
     let extracted = hkdf::Salt::new(hkdf::HKDF_SHA256, salt).extract(secret);
     let output = extracted.expand(&info, hkdf::HKDF_SHA256);
     output

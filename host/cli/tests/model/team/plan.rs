@@ -112,7 +112,8 @@ impl Planner {
         }: Step,
     ) {
         let repository = &self.model.repository;
-        let (module, checkouts) = (repository.module_in(slot), repository.checkouts);
+        let module = repository.module_in(slot);
+        let checkouts = repository.checkouts;
         let team = repository.modules[module].team;
         actor.checkout %= checkouts;
         match operation {

@@ -82,7 +82,8 @@ fn check_entries(model: &Model, sandbox: &Sandbox, entries: &[Value]) -> Checked
             "{} entries have the location of {name}",
             own.len()
         );
-        let (entry, matches) = (own[0], !model.is_stale(id));
+        let entry = own[0];
+        let matches = !model.is_stale(id);
         ensure!(
             entry["error"].is_null(),
             Unreadable,

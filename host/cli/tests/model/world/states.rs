@@ -40,7 +40,8 @@ impl World {
     pub(super) fn check_states(&mut self, model: &Model, locations: &[StateId]) -> Checked {
         let files = self.state_files(model);
         for id in locations {
-            let (name, file) = (describe::state(&model.repository, *id), files.get(id));
+            let name = describe::state(&model.repository, *id);
+            let file = files.get(id);
             let Some(expected) = model.states.get(id) else {
                 ensure!(
                     file.is_none(),

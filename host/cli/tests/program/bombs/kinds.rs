@@ -28,9 +28,10 @@ fn repeat(template: &str, [open, close]: [char; 2], count: usize) -> String {
             let numbered = repeated
                 .replace('%', &number.to_string())
                 .replace('^', &(number + 1).to_string());
-            text += &match numbered.contains('~') {
-                true => numbered.replace('~', &types(number)),
-                false => numbered,
+            text += &if numbered.contains('~') {
+                numbered.replace('~', &types(number))
+            } else {
+                numbered
             };
         }
         rest = after;

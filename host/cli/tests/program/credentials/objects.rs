@@ -88,7 +88,8 @@ fn an_object_with_many_properties_does_not_time_out() {
     };
     // Comparing each name with all earlier ones would take quadratic time. The large object is just
     // below the size limit. A ratio holds on any machine, and the fastest runs exclude stalls.
-    let (mut small, mut large) = (Duration::MAX, Duration::MAX);
+    let mut small = Duration::MAX;
+    let mut large = Duration::MAX;
     let is_linear = (0..10).any(|_| {
         small = small.min(store(2_300));
         large = large.min(store(23_000));

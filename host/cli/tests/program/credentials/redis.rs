@@ -99,7 +99,8 @@ fn concurrent_first_writes_to_a_file_store_agree_on_its_encryption_key() {
         let start = Barrier::new(hosts.len());
         thread::scope(|scope| {
             for host in hosts {
-                let (fixture, start) = (&fixture, &start);
+                let fixture = &fixture;
+                let start = &start;
                 scope.spawn(move || {
                     start.wait();
                     assert_success(&fixture.store(host, &object(host)), "");

@@ -32,7 +32,8 @@ fn equal_tokens_have_different_records() {
     fixture.store_token("example.com");
     fixture.store_token("example.org");
     let record = |host| fixture.storage().get(RECORDS, host).expect("read");
-    let (com, org) = (record("example.com"), record("example.org"));
+    let com = record("example.com");
+    let org = record("example.org");
     assert_ne!(com, org);
     fixture.store_token("example.com");
     assert_ne!(record("example.com"), com);

@@ -54,7 +54,9 @@ impl Aws {
     /// Provider attributes that assume an IAM role with permission to both encrypt and decrypt.
     fn role_attributes(&self) -> String {
         let part = |number: usize| self.resources["reader"][number].as_str().expect("a key");
-        let (id, secret, role) = (part(0), part(1), self.text("role"));
+        let id = part(0);
+        let secret = part(1);
+        let role = self.text("role");
         format!(
             "    access_key = \"{id}\"\n    secret_key = \"{secret}\"\n    assume_role = {{\n      role_arn = \"{role}\"\n      duration = \"15m\"\n      tags = {{ team = \"ops\" }}\n    }}"
         )
@@ -141,11 +143,10 @@ fn metadata_is_compatible_with_opentofu() {
 #[ignore = "needs moto: `make test-all`"]
 fn a_role_is_assumed_through_a_profile_or_an_attribute() {
     let aws = Aws::start();
-    let (reader, role) = (&aws.resources["reader"], aws.text("role"));
-    let (id, secret) = (
-        reader[0].as_str().expect("id"),
-        reader[1].as_str().expect("secret"),
-    );
+    let reader = &aws.resources["reader"];
+    let role = aws.text("role");
+    let id = reader[0].as_str().expect("id");
+    let secret = reader[1].as_str().expect("secret");
     let endpoint = [("AWS_ENDPOINT_URL", &*aws.endpoint)];
 
     let chain = aws.fixture("    profile = \"ops\"");

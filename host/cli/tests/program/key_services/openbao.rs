@@ -93,8 +93,10 @@ impl OpenBao {
 fn encrypting_and_decrypting_each_need_only_their_own_permission() {
     let bao = OpenBao::start();
     let fixture = bao.fixture("");
-    let (writer, reader) = (bao.token("writer"), bao.token("reader"));
-    let (writer, reader) = ([("BAO_TOKEN", &*writer)], [("VAULT_TOKEN", &*reader)]);
+    let writer = bao.token("writer");
+    let reader = bao.token("reader");
+    let writer = [("BAO_TOKEN", &*writer)];
+    let reader = [("VAULT_TOKEN", &*reader)];
     fixture.round_trip(&writer, &reader);
     let denied = fixture.run(&["state", "decrypt", "state.json"], &writer);
     assert_failure(
@@ -184,7 +186,8 @@ struct Signer {
 impl Signer {
     fn new() -> Self {
         let key = rcgen::KeyPair::generate().expect("a key");
-        let (public, private) = (key.public_key_pem(), key.serialize_der());
+        let public = key.public_key_pem();
+        let private = key.serialize_der();
         let random = ring::rand::SystemRandom::new();
         let algorithm = &ring::signature::ECDSA_P256_SHA256_FIXED_SIGNING;
         let key = ring::signature::EcdsaKeyPair::from_pkcs8(algorithm, &private, &random);
@@ -239,7 +242,8 @@ fn a_ci_job_logs_in_with_a_jwt() {
         let times = (now - 1, now + 600);
         signer.sign(&json!({ "sub": "job", "aud": audience, "nbf": times.0, "exp": times.1 }))
     };
-    let (right, wrong) = (token("bao"), token("other"));
+    let right = token("bao");
+    let wrong = token("other");
     fixture.round_trip(&[("TF_VAR_token", &right)], &[("TF_VAR_token", &right)]);
     let denied = fixture.run(&["provide", &fixture.address], &[("TF_VAR_token", &wrong)]);
     assert_failure(

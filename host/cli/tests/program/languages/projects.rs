@@ -53,7 +53,8 @@ fn each_kind(
     configure: impl Fn(&Path, &mut Command),
 ) {
     let parent = directory(&format!("projects-{language}-{}", kinds[0]));
-    let (project, previous) = (parent.join("my_own-plugin"), parent.join("before"));
+    let project = parent.join("my_own-plugin");
+    let previous = parent.join("before");
     for kind in kinds {
         let mut new = Command::new(KEYHOST);
         // With the name in `kms-templates.md`, both tests share one compilation.

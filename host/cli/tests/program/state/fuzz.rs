@@ -59,7 +59,8 @@ impl Random {
     }
 
     fn range(&mut self, length: usize) -> std::ops::Range<usize> {
-        let (one, other) = (self.below(length + 1), self.below(length + 1));
+        let one = self.below(length + 1);
+        let other = self.below(length + 1);
         one.min(other)..one.max(other)
     }
 }
@@ -149,7 +150,9 @@ fn mutated_envelopes_decrypt_to_the_exact_plaintext_or_fail() {
     let target = config.target(&TargetName::State).expect("target");
     let encryption = StateEncryption::new(target, &providers);
     let mut random = Random(SEED);
-    let (mut opened, mut rejected, mut unparsed) = (0, 0, 0);
+    let mut opened = 0;
+    let mut rejected = 0;
+    let mut unparsed = 0;
     for round in 0..ROUNDS {
         let bytes = mutate(&mut random, text("envelope"));
         let context = || format!("round {round}: {}", String::from_utf8_lossy(&bytes));

@@ -28,7 +28,8 @@ fn programs_have_the_same_outcome_as_in_opentofu() {
         let result = result.map(|output| hex::encode(output.keys.encryption_key.expose()));
         let result = result.map_err(|error| error.to_string());
 
-        let (first, second) = (&vector["steps"][0], &vector["steps"][1]);
+        let first = &vector["steps"][0];
+        let second = &vector["steps"][1];
         let round_trips = second["DecryptionMatchesPreviousEncryption"] == true;
         let agrees = match &result {
             Ok(key) => round_trips && first["EncryptionKeyHex"] == *key,

@@ -54,7 +54,8 @@ fn check_equal_except_salt(ours: &str, theirs: &str) -> Result<(), String> {
             None => Ok(text.to_owned()),
         }
     };
-    let (ours, theirs) = (without_salt(ours)?, without_salt(theirs)?);
+    let ours = without_salt(ours)?;
+    let theirs = without_salt(theirs)?;
     if ours == theirs {
         Ok(())
     } else {
@@ -124,7 +125,8 @@ fn pbkdf2_keys_match_opentofu() {
         let second = &vector["second"];
         let metadata_of =
             |field| Ok::<_, String>([(address.to_owned(), text(second, field)?.to_owned())].into());
-        let (stored, new) = (metadata_of("meta_in")?, metadata_of("meta_out")?);
+        let stored = metadata_of("meta_in")?;
+        let new = metadata_of("meta_out")?;
         check_stored_metadata(
             &encryption,
             address,

@@ -134,7 +134,8 @@ fn every_plaintext_encrypts_as_opentofu_encrypts_it() {
         if compact != ours {
             return Err(format!("not compact: {ours}"));
         }
-        let (expected, actual) = (without_random_bytes(theirs)?, without_random_bytes(&ours)?);
+        let expected = without_random_bytes(theirs)?;
+        let actual = without_random_bytes(&ours)?;
         if expected != actual {
             return Err(format!("expected {expected}, got {actual}"));
         }
@@ -163,7 +164,8 @@ fn encryption_succeeds_and_fails_as_in_opentofu() {
                 Err(message) => check_no_secret(&message),
             };
         }
-        let (ours, theirs) = (ours?, vector["envelope"].as_str().ok_or("no envelope")?);
+        let ours = ours?;
+        let theirs = vector["envelope"].as_str().ok_or("no envelope")?;
         if theirs == plaintext {
             return if ours == plaintext {
                 Ok(())
@@ -171,7 +173,8 @@ fn encryption_succeeds_and_fails_as_in_opentofu() {
                 Err(format!("not passed through: {ours}"))
             };
         }
-        let (expected, actual) = (without_random_bytes(theirs)?, without_random_bytes(&ours)?);
+        let expected = without_random_bytes(theirs)?;
+        let actual = without_random_bytes(&ours)?;
         if expected == actual {
             Ok(())
         } else {

@@ -128,14 +128,12 @@ fn report(report: &Report) -> anyhow::Result<String> {
         let (label, count) = &mut counts[index];
         *count += 1;
         for finding in findings {
-            let (
-                check,
-                Finding {
-                    case,
-                    expected,
-                    actual,
-                },
-            ) = (result.check.id, finding);
+            let check = result.check.id;
+            let Finding {
+                case,
+                expected,
+                actual,
+            } = finding;
             details += &match with_block(finding) {
                 Some(text) => format!("  {check} {label}: {text}\n"),
                 None => {
@@ -195,10 +193,8 @@ impl Installed {
         match files::read(&previous.path) {
             Ok(bytes) if Digest::of(&bytes) == sha256 => load(&bytes),
             _ => {
-                let (credentials, bar) = (
-                    Credentials::from_environment(),
-                    download_bar(&previous.name),
-                );
+                let credentials = Credentials::from_environment();
+                let bar = download_bar(&previous.name);
                 load(&keyhost_oci::pull(previous, directory, &credentials, bar).ok()?)
             }
         }
@@ -248,10 +244,8 @@ pub(super) fn check_metadata(
     (previous, installed): (&ComponentConfig, Option<&Installed>),
     new: Candidate<'_>,
 ) -> anyhow::Result<()> {
-    let (name, old) = (
-        &previous.name,
-        installed.map(|installed| &installed.described),
-    );
+    let name = &previous.name;
+    let old = installed.map(|installed| &installed.described);
     let is_found = global.named_config().is_none();
     let environments = unit::environments(&global.config_path(), is_found, &global.inputs()?);
     let configs = environments.iter().flat_map(|it| &it.configs).flatten();
@@ -358,9 +352,10 @@ pub(super) fn check_metadata(
             ))
         }
         Outcome::Skipped(reason) => {
-            let message = match is_resource {
-                true => "cannot compare the outputs of the two releases",
-                false => "cannot check that the new release reads existing metadata",
+            let message = if is_resource {
+                "cannot compare the outputs of the two releases"
+            } else {
+                "cannot check that the new release reads existing metadata"
             };
             if is_used && !command.skip_compliance {
                 bail!(message!(

@@ -47,10 +47,10 @@ impl Summary {
     }
 
     pub(super) fn changes_since(&self, old: &Self) -> String {
-        let details = match old.details.is_empty() {
-            true => "  (no earlier version is available to compare attributes and grants with)\n"
-                .to_owned(),
-            false => diff(&old.details, &self.details),
+        let details = if old.details.is_empty() {
+            "  (no earlier version is available to compare attributes and grants with)\n".to_owned()
+        } else {
+            diff(&old.details, &self.details)
         };
         match diff(&old.origin, &self.origin) + &details {
             changes if changes.is_empty() => "Changes: none\n".to_owned(),
@@ -87,7 +87,8 @@ fn details(
         line("version", &descriptor.version),
     ];
     for attribute in &descriptor.attributes {
-        let (name, kind) = (&attribute.name, attribute.kind);
+        let name = &attribute.name;
+        let kind = attribute.kind;
         let requirement = requirement(attribute);
         let visibility = if kind.is_hidden() { ", secret" } else { "" };
         lines.push(line(

@@ -16,7 +16,8 @@ use crate::team::files::{CONFIGURATION, KEY_FILE};
 
 impl World {
     pub(super) fn store(&mut self, model: &Model, source: usize) -> Checked {
-        let (state, name) = (model.states[source], SOURCES[source]);
+        let state = model.states[source];
+        let name = SOURCES[source];
         let revision = files::revision(state);
         let directory = format!("../{revision}");
         let produced = self

@@ -60,7 +60,8 @@ impl World {
         for (name, script) in commands::STAND_INS {
             // A file that this process opens for writing can leak into another thread's child, and
             // cannot be executed meanwhile.
-            let (path, script) = (format!("$SANDBOX/faults/{name}"), shell_word(script));
+            let path = format!("$SANDBOX/faults/{name}");
+            let script = shell_word(script);
             self.sandbox
                 .prepare(&format!("printf %s {script} >{path} && chmod +x {path}"));
         }

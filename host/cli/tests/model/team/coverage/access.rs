@@ -15,7 +15,9 @@ pub(crate) const STEPS_TWO_FILES: &str = "steps: two key files";
 pub(crate) const STEPS_UNLISTED: &str = "steps: only another person, from another branch";
 
 pub(super) fn conditions(stage: &Stage, Who { name, by_key }: Who) -> Conditions {
-    let (model, checkout, refusal) = (&stage.model, stage.actor.checkout, stage.refusal);
+    let model = &stage.model;
+    let checkout = stage.actor.checkout;
+    let refusal = stage.refusal;
     let knows = |generation| {
         let mut versions = model.versions.iter();
         versions.any(|it| it.members.contains(name) && it.generations.contains(&generation))

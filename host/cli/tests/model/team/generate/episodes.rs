@@ -94,9 +94,10 @@ fn old_branch(
     replaces: bool,
 ) -> impl Strategy<Value = Vec<Step>> {
     let run = |checkout, operation| step(checkout, Just(main_slot), Just(operation));
-    let (removal, shares) = match replaces {
-        true => (SET_PASSPHRASE, 0.95),
-        false => (Change::Remove(PEOPLE[1]), 0.2),
+    let (removal, shares) = if replaces {
+        (SET_PASSPHRASE, 0.95)
+    } else {
+        (Change::Remove(PEOPLE[1]), 0.2)
     };
     steps([
         (shares, run(here, Operation::Change(SET_PASSPHRASE))),

@@ -29,7 +29,8 @@ impl Planner {
     /// Ends a case by following the printed steps for someone. No keyhost command merges a branch
     /// or brings an absent state, so the operator does that first.
     pub(super) fn offboard(&mut self, checkout: usize) {
-        let (actor, who) = (operator(checkout), self.candidates()[0]);
+        let actor = operator(checkout);
+        let who = self.candidates()[0];
         for from in 0..self.model.repository.checkouts {
             if self.model.obstacles(checkout).any(Refusal::needs_merge) {
                 self.pull(actor, from);
@@ -50,7 +51,8 @@ impl Planner {
     fn candidates(&self) -> Vec<Who> {
         let mut names = Names::from_iter(self.model.versions.iter().flat_map(KeyFile::names));
         names.remove(OPERATOR);
-        let (time, count) = (self.model.time, names.len());
+        let time = self.model.time;
+        let count = names.len();
         let by_key = time / count % 2 == 1;
         let mut all = Vec::from_iter(names.into_iter().map(|name| Who { name, by_key }));
         all.rotate_left(time % count);

@@ -48,7 +48,8 @@ impl Planner {
 
     pub(super) fn saved_plan(&mut self, actor: Actor, module: usize, apply: Apply, change: Change) {
         let launch = self.launch(actor, module, apply, Verb::SavePlan);
-        let (team, revision) = (self.model.team_of(launch.state), self.model.time);
+        let team = self.model.team_of(launch.state);
+        let revision = self.model.time;
         let refusal = self.model.refusal(actor, launch.state);
         self.push(actor, Action::Tofu(launch), refusal);
         if refusal.is_some() {
@@ -75,8 +76,10 @@ impl Planner {
     }
 
     fn launch(&self, actor: Actor, module: usize, apply: Apply, verb: Verb) -> Launch {
-        let (model, state) = (&self.model, self.state_of(module, apply));
-        let (kind, team) = (model.repository.modules[module].kind, model.team_of(state));
+        let model = &self.model;
+        let state = self.state_of(module, apply);
+        let kind = model.repository.modules[module].kind;
+        let team = model.team_of(state);
         let history = &model.file(actor.checkout, team).history;
         let outdated = history.iter().copied().find(|version| {
             *version != model.checkouts[actor.checkout][team]

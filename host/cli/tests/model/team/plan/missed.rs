@@ -7,8 +7,10 @@ use crate::team::refusal::Refusal;
 impl Planner {
     /// Deletes every module but one, starting with `module`, so that `rekey` has something to do.
     pub(super) fn miss(&mut self, checkout: usize, module: usize, change: Change, apply: Apply) {
-        let (actor, modules) = (operator(checkout), &self.model.repository.modules);
-        let (team, count) = (modules[module].team, modules.len());
+        let actor = operator(checkout);
+        let modules = &self.model.repository.modules;
+        let team = modules[module].team;
+        let count = modules.len();
         let deleted = Vec::from_iter((module..module + count - 1).map(|it| it % count));
         self.change(actor, team, change);
         self.model.deleted.extend(&deleted);
@@ -24,7 +26,8 @@ impl Planner {
     }
 
     fn recover(&mut self, checkout: usize, module: usize) {
-        let (model, mut refusal) = (&mut self.model, None);
+        let model = &mut self.model;
+        let mut refusal = None;
         for (id, state) in model.states.clone() {
             match model.problem(checkout, id) {
                 _ if id.module != module => {}

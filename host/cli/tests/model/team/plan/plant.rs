@@ -23,7 +23,8 @@ impl Planner {
         probe: Probe,
         apply: Apply,
     ) {
-        let (victim, id) = (operator(checkout), self.state_of(module, apply));
+        let victim = operator(checkout);
+        let id = self.state_of(module, apply);
         let fallback = (Forgery::OwnTeam, OUTSIDER, None);
         let (forgery, person, version) = self.forger(victim, id, forgery).unwrap_or(fallback);
         let forged = State {
@@ -62,7 +63,8 @@ impl Planner {
         id: StateId,
         forgery: Forgery,
     ) -> Option<(Forgery, Name, Option<Version>)> {
-        let (model, team) = (&self.model, self.model.team_of(id));
+        let model = &self.model;
+        let team = self.model.team_of(id);
         let (person, version) = match forgery {
             Forgery::Plaintext | Forgery::PublicKeys | Forgery::OwnTeam => (OUTSIDER, None),
             Forgery::ParentKey if !model.repository.has_parent(team) => return None,

@@ -17,7 +17,8 @@ pub(crate) struct Conflict {
 
 impl Planner {
     pub(super) fn pull(&mut self, mut actor: Actor, from: usize) {
-        let (mut conflicts, mut updates) = (Vec::new(), Vec::new());
+        let mut conflicts = Vec::new();
+        let mut updates = Vec::new();
         for team in 0..self.model.repository.teams().len() {
             let versions = [actor.checkout, from].map(|it| self.model.checkouts[it][team]);
             let [ours, theirs] = self.sides(versions);
@@ -25,13 +26,14 @@ impl Planner {
                 continue;
             }
             let passphrase = ours.provider_side(theirs).and_then(KeyFile::passphrase);
-            match theirs.history.is_superset(&ours.history) {
-                true => updates.push(team),
-                false => conflicts.push(Conflict {
+            if theirs.history.is_superset(&ours.history) {
+                updates.push(team)
+            } else {
+                conflicts.push(Conflict {
                     team,
                     versions,
                     passphrase,
-                }),
+                })
             }
         }
         if conflicts.is_empty() && updates.is_empty() {

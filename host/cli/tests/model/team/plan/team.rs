@@ -7,10 +7,8 @@ use crate::team::refusal::Refusal;
 
 impl Planner {
     pub(super) fn change(&mut self, actor: Actor, team: usize, change: Change) {
-        let (file, version) = (
-            self.model.file(actor.checkout, team),
-            self.model.versions.len(),
-        );
+        let file = self.model.file(actor.checkout, team);
+        let version = self.model.versions.len();
         let change = with_valid_name(&self.model.versions, file, change).unwrap_or(Change::Rotate);
         let is_self_removal = change == Change::Remove(actor.person);
         let refusal = self

@@ -18,7 +18,8 @@ use crate::team::refusal::Refusal;
 impl World {
     /// Checks invariant 10 in `team.rs`.
     pub(super) fn check_access(&mut self, stage: &Stage, who: Who) -> Result<Output, Failure> {
-        let (model, checkout) = (&stage.model, stage.actor.checkout);
+        let model = &stage.model;
+        let checkout = stage.actor.checkout;
         for name in (0..model.repository.checkouts).map(files::checkout_name) {
             let fetch = format!("git fetch -q ../{name} +HEAD:refs/remotes/{name}");
             self.sandbox.prepare(&fetch);
@@ -47,7 +48,8 @@ impl World {
 
     /// Checks invariant 11 in `team.rs`. The model does not follow the changes that the steps make.
     pub(super) fn offboard(&mut self, stage: &Stage, who: Who) -> Checked {
-        let (model, output) = (&stage.model, self.check_access(stage, who)?);
+        let model = &stage.model;
+        let output = self.check_access(stage, who)?;
         // The only manual step that changes a file is for the parent's `age` block.
         if output.stdout.contains("  # Remove age1") {
             let entry = format!("{:?}, ", self.oracle.identities.recipient(who.name));
@@ -92,9 +94,10 @@ impl World {
 
     /// Runs the check, which must not pass while the person has access.
     fn without(&mut self, model: &Model, who: Who) -> Result<Output, Failure> {
-        let word = match who.by_key {
-            true => self.oracle.identities.recipient(who.name),
-            false => who.name,
+        let word = if who.by_key {
+            self.oracle.identities.recipient(who.name)
+        } else {
+            who.name
         };
         let command = format!("keyhost status --check --without {word}");
         let output = self.transcript.run(&self.sandbox, &command);

@@ -15,7 +15,8 @@ use crate::team::plan::{Plant, Stage};
 
 impl World {
     pub(super) fn plant(&mut self, stage: &Stage, plant: &Plant) -> Checked {
-        let (model, forged) = (&stage.model, self.forge(stage, plant)?);
+        let model = &stage.model;
+        let forged = self.forge(stage, plant)?;
         let genuine = self.state_file(model, plant.state);
         let planted = match plant.forgery {
             Forgery::SwappedRecovery => transplant(RECOVERY_ENTRY, &forged, &genuine),

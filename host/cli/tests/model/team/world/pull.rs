@@ -30,7 +30,8 @@ impl World {
     }
 
     fn merge(&mut self, stage: &Stage, conflict: &Conflict) -> Result<bool, Failure> {
-        let (repository, [ours, theirs]) = (&stage.model.repository, conflict.versions);
+        let repository = &stage.model.repository;
+        let [ours, theirs] = conflict.versions;
         let path = format!("{}/{KEY_FILE}", repository.teams()[conflict.team]);
         let path = self.sandbox.checkout.join(path);
         let text = fs::read_to_string(&path).expect("read a key file");

@@ -28,7 +28,8 @@ impl World {
 
     pub(super) fn check_states(&mut self, model: &Model) -> Checked {
         for id in model.locations() {
-            let (name, bytes) = (model.name(id), self.state_file(model, id));
+            let name = model.name(id);
+            let bytes = self.state_file(model, id);
             let Some(state) = model.states.get(&id) else {
                 ensure!(
                     bytes.is_empty(),
@@ -116,9 +117,11 @@ impl World {
             .check_outcome(output.succeeded, stage.refusal)?;
         let entries = serde_json::from_str::<Vec<Value>>(&output.stdout);
         ensure!(entries.is_ok(), WrongReport, "status printed no JSON array");
-        let (model, entries) = (&stage.model, entries.unwrap_or_default());
+        let model = &stage.model;
+        let entries = entries.unwrap_or_default();
         for id in model.states.keys() {
-            let (name, path) = (model.name(*id), Some(self.state_path(model, *id)));
+            let name = model.name(*id);
+            let path = Some(self.state_path(model, *id));
             let directory = model.repository.directory(id.module);
             // An entry with an error has no location, so match it by directory and workspace.
             let is_own = |entry: &&Value| match location(&self.sandbox, entry) {
@@ -135,7 +138,8 @@ impl World {
                 "{name} has {} entries",
                 own.len()
             );
-            let (entry, problem) = (own[0], model.problem(stage.actor.checkout, *id));
+            let entry = own[0];
+            let problem = model.problem(stage.actor.checkout, *id);
             ensure!(
                 entry["matches"] == problem.is_none(),
                 WrongReport,
