@@ -65,9 +65,10 @@ fn run_command(command: Option<&str>) -> Result<(), String> {
         _ => return Err(format!("unknown command\n\n{USAGE}")),
     };
     let mut stdout = io::stdout();
-    let written = match is_output_closed() {
-        true => Err(io::Error::other("the stream is closed")),
-        false => stdout.write_all(text.as_bytes()),
+    let written = if is_output_closed() {
+        Err(io::Error::other("the stream is closed"))
+    } else {
+        stdout.write_all(text.as_bytes())
     };
     written
         .and_then(|()| stdout.flush())

@@ -53,9 +53,10 @@ fn argument(declared: &Declared) -> Attribute {
     Attribute {
         name: declared.name.clone(),
         kind: kind(declared.kind),
-        role: match declared.required {
-            true => Role::Required,
-            false => Role::Optional,
+        role: if declared.required {
+            Role::Required
+        } else {
+            Role::Optional
         },
         sensitive: matches!(declared.kind, Kind::Passphrase | Kind::Key),
         description: format!("{}{form}{default}", declared.description),

@@ -174,7 +174,8 @@ fn lease_of(private: &Value) -> Lease {
     Lease {
         private: private.to_string().into_bytes(),
         renew_at: after.map(|after| SystemTime::now() + after),
-        ends_at: (config(private).contains_key("ends_after"))
+        ends_at: config(private)
+            .contains_key("ends_after")
             .then(|| SystemTime::now() + milliseconds(config(private), "ends_after")),
     }
 }

@@ -92,7 +92,8 @@ impl Leases {
             let detail = "the system's random number generator failed";
             vec![Diagnostic::error("Cannot open the resource", detail)]
         })?;
-        let (resources, name) = (Arc::clone(&self.resources), type_name.to_owned());
+        let resources = Arc::clone(&self.resources);
+        let name = type_name.to_owned();
         let opened = blocking(move || resources.open(&name, &config))
             .await
             .map_err(|diagnostics| ensure_error(diagnostics, "The resource was not opened"))?;
@@ -131,7 +132,8 @@ impl Leases {
         let Some(private) = lease.update(|state| state.private.clone()) else {
             return response;
         };
-        let (resources, name) = (Arc::clone(&self.resources), type_name.to_owned());
+        let resources = Arc::clone(&self.resources);
+        let name = type_name.to_owned();
         let renewed = blocking(move || resources.renew(&name, &private)).await;
         let renewed = renewed.map_err(|diagnostics| {
             response.diagnostics = ensure_error(diagnostics, "The lease was not renewed");
@@ -153,7 +155,9 @@ impl Leases {
                 Err(()) => response.renew_at = next_renewal(retry_time(state.ends_at)),
             }
             // Terraform discards the diagnostics of a renewal, so keep them for the close response.
-            (response.diagnostics).retain(|it| !state.warnings.contains(it));
+            response
+                .diagnostics
+                .retain(|it| !state.warnings.contains(it));
             state.warnings.extend_from_slice(&response.diagnostics);
             response.token = token(&lease.id, &state.private);
         });
@@ -212,7 +216,8 @@ impl Leases {
         let Some(state) = lease.take() else {
             return Vec::new();
         };
-        let (resources, name) = (Arc::clone(&self.resources), lease.type_name.clone());
+        let resources = Arc::clone(&self.resources);
+        let name = lease.type_name.clone();
         let has_expired = state.has_expired || state.is_past_end();
         let close = blocking(move || resources.close(&name, &state.private));
         let mut diagnostics = state.warnings;

@@ -73,7 +73,8 @@ pub(crate) fn accept(
                 continue;
             };
             let handshake = timeout(HANDSHAKE_TIMEOUT, acceptor.accept(stream));
-            let (options, connected) = (Arc::clone(&options), Arc::clone(&connected));
+            let options = Arc::clone(&options);
+            let connected = Arc::clone(&connected);
             let accepted = accepted.clone();
             tokio::spawn(async move {
                 match handshake.await {

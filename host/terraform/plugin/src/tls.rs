@@ -155,7 +155,8 @@ mod tests {
 
     #[test]
     fn verifies_an_openssl_signature() {
-        let (key, signature) = (decode(PUBLIC_KEY), decode(SIGNATURE));
+        let key = decode(PUBLIC_KEY);
+        let signature = decode(SIGNATURE);
         assert!(
             EcdsaP521
                 .verify_signature(&key, b"keyhost", &signature)

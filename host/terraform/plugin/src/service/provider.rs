@@ -69,7 +69,8 @@ impl Provider {
     ) -> Result<Vec<Diagnostic>, Vec<Diagnostic>> {
         let resource_type = self.resource_type(&request.type_name).await?;
         let config = Config::decode(request.config.as_ref(), &resource_type.attributes)?;
-        let (resources, name) = (Arc::clone(&self.resources), resource_type.name.clone());
+        let resources = Arc::clone(&self.resources);
+        let name = resource_type.name.clone();
         blocking(move || Ok(resources.validate(&name, config.known()))).await
     }
 
@@ -78,7 +79,8 @@ impl Provider {
         request: open_resource::Request,
     ) -> Result<open_resource::Response, Vec<Diagnostic>> {
         let resource_type = self.resource_type(&request.type_name).await?;
-        let (name, attributes) = (&resource_type.name, &resource_type.attributes);
+        let name = &resource_type.name;
+        let attributes = &resource_type.attributes;
         let config = Config::decode(request.config.as_ref(), attributes)?;
         if !config.unknown().is_empty() {
             let client = request.client_capabilities;

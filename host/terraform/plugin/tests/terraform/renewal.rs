@@ -33,7 +33,8 @@ resource "terraform_data" "consumer" {{
 /// The number of renewals of the plan's lease and of the apply's. The plan has none, unless the
 /// machine is slow.
 fn renewals(calls: &Calls) -> [usize; 2] {
-    let (leases, renewals) = (calls.of("open"), calls.of("renew"));
+    let leases = calls.of("open");
+    let renewals = calls.of("renew");
     [0, 1].map(|phase| {
         let prefix = format!("{} ", leases[phase]);
         renewals.iter().filter(|it| it.starts_with(&prefix)).count()
