@@ -144,10 +144,8 @@ pub fn kms_login(data: &[u8]) {
 /// Parses a KMS response, in which `$KEY` and `$TOKEN` are placeholders for the data key and the
 /// credential. Neither may be visible in the result.
 pub fn kms_response(data: &[u8]) {
-    let (key, encoded_key) = (
-        "example key of 24 bytes.",
-        "ZXhhbXBsZSBrZXkgb2YgMjQgYnl0ZXMu",
-    );
+    let key = "example key of 24 bytes.";
+    let encoded_key = "ZXhhbXBsZSBrZXkgb2YgMjQgYnl0ZXMu";
     let token = "s.Zq81vLmW0pXe47TbKd92";
     let body = String::from_utf8_lossy(data)
         .replace("$KEY", encoded_key)
@@ -192,9 +190,10 @@ pub fn component(data: &[u8]) {
 /// Parses a configuration in HCL or JSON.
 pub fn configuration(data: &[u8]) {
     if let Ok(text) = std::str::from_utf8(data) {
-        let syntax = match text.trim_start().starts_with('{') {
-            true => Syntax::Json,
-            false => Syntax::Hcl,
+        let syntax = if text.trim_start().starts_with('{') {
+            Syntax::Json
+        } else {
+            Syntax::Hcl
         };
         read(text, syntax, None);
     }
@@ -227,9 +226,10 @@ pub fn module_file(data: &[u8]) {
 pub fn backend(data: &[u8]) {
     let text = String::from_utf8_lossy(data);
     let (file, value) = text.split_once('\0').unwrap_or((&text, ""));
-    let syntax = match file.trim_start().starts_with('{') {
-        true => Syntax::Json,
-        false => Syntax::Hcl,
+    let syntax = if file.trim_start().starts_with('{') {
+        Syntax::Json
+    } else {
+        Syntax::Hcl
     };
     if tofu::has_data_source(file.as_bytes(), value) {
         assert!(file.contains("terraform_remote_state"));
@@ -238,7 +238,8 @@ pub fn backend(data: &[u8]) {
     if let Ok(Some(block)) = BackendBlock::parse(source, syntax)
         && !may_have_effects(&text)
     {
-        let (context, overrides) = (Context::default(), [format!("name={value}")]);
+        let context = Context::default();
+        let overrides = [format!("name={value}")];
         let result = block.evaluate(
             "/nonexistent".as_ref(),
             &context,
@@ -287,10 +288,12 @@ pub fn description(data: &[u8]) {
     let text = String::from_utf8_lossy(data);
     let mut lines = text.split('\n');
     let mut next = || lines.next().map(str::to_owned);
-    let (id, version) = (next().unwrap_or_default(), next().unwrap_or_default());
+    let id = next().unwrap_or_default();
+    let version = next().unwrap_or_default();
     let mut attributes = Vec::new();
     while let Some(name) = next() {
-        let (default, description) = (next(), next().unwrap_or_default());
+        let default = next();
+        let description = next().unwrap_or_default();
         let kind = TYPES[description.len() % TYPES.len()];
         let default = default.as_deref().filter(|default| !default.is_empty());
         let required = default.is_none();
