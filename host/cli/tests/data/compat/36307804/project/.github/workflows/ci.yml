@@ -1,0 +1,111 @@
+# Builds and tests every change. A tag such as v1.2.3 also publishes and signs the component.
+name: ci
+on: [push, pull_request]
+
+permissions:
+  contents: read
+
+jobs:
+  compliance:
+    runs-on: ubuntu-latest
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          # The tags are needed to find the previous release.
+          fetch-depth: 0
+          persist-credentials: false
+      # Set the variable KEYHOST_REPOSITORY to the OWNER/NAME that publishes keyhost, under
+      # Settings > Secrets and variables > Actions > Variables. If that repository is private, also
+      # set the secret KEYHOST_TOKEN to a token that can read its contents, and the variable
+      # KEYHOST_SHA256 to the digest of the release's Linux-x86_64 archive.
+      - if: vars.KEYHOST_REPOSITORY == ''
+        run: echo "::error::Set the repository variable KEYHOST_REPOSITORY" && exit 1
+      - uses: actions/checkout@v7
+        with:
+          repository: ${{ vars.KEYHOST_REPOSITORY }}
+          ref: v0.5.0
+          token: ${{ secrets.KEYHOST_TOKEN || github.token }}
+          path: .keyhost
+          persist-credentials: false
+      - name: Install keyhost
+        uses: ./.keyhost/compliance
+        with:
+          repository: ${{ vars.KEYHOST_REPOSITORY }}
+          token: ${{ secrets.KEYHOST_TOKEN || github.token }}
+          sha256: ${{ vars.KEYHOST_SHA256 }}
+          components: ""
+      - if: hashFiles('go.mod') != ''
+        uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+      - run: make
+      # `make test` then checks that this build decrypts what that release encrypted.
+      # If a release fails, delete its tag: otherwise the next one is compared with it.
+      - name: Build the previous release
+        run: |
+          tag=$(git describe --tags --abbrev=0 --match 'v[0-9]*' HEAD^ 2> /dev/null) || exit 0
+          git worktree add --detach "$RUNNER_TEMP/previous" "$tag"
+          make -C "$RUNNER_TEMP/previous"
+          echo "AGAINST=$RUNNER_TEMP/previous/acme.wasm" >> "$GITHUB_ENV"
+      - run: make test REPORT="--format junit --output compliance.junit.xml"
+      - uses: actions/upload-artifact@v7
+        if: always()
+        with:
+          name: compliance
+          path: compliance.junit.xml
+      # The remaining steps hand a release, such as the tag v1.2.3, to the publish job.
+      - name: Prepare the release
+        if: startsWith(github.ref, 'refs/tags/v')
+        run: |
+          mkdir release
+          make test REPORT="--format in-toto --output release/test-result.json"
+          cp "acme.wasm" "acme.compliance.toml" release/
+      - uses: actions/upload-artifact@v7
+        if: startsWith(github.ref, 'refs/tags/v')
+        with:
+          name: release
+          path: release/
+
+  # A separate job, so that the component's build never holds the signing identity.
+  publish:
+    if: startsWith(github.ref, 'refs/tags/v')
+    needs: compliance
+    runs-on: ubuntu-latest
+    permissions:
+      id-token: write
+      packages: write
+    steps:
+      - uses: actions/download-artifact@v8
+        with:
+          name: release
+      - uses: actions/checkout@v7
+        with:
+          repository: ${{ vars.KEYHOST_REPOSITORY }}
+          ref: v0.5.0
+          token: ${{ secrets.KEYHOST_TOKEN || github.token }}
+          path: .keyhost
+          persist-credentials: false
+      - name: Install keyhost
+        uses: ./.keyhost/compliance
+        with:
+          repository: ${{ vars.KEYHOST_REPOSITORY }}
+          token: ${{ secrets.KEYHOST_TOKEN || github.token }}
+          sha256: ${{ vars.KEYHOST_SHA256 }}
+          components: ""
+      - uses: sigstore/cosign-installer@6f9f17788090df1f26f669e9d70d6ae9567deba6 # v4.1.2
+      # Keyless signing records the repository's name in Sigstore's public transparency log.
+      - name: Push, sign and attest
+        env:
+          REGISTRY: ghcr.io
+          TOKEN: ${{ github.token }}
+        run: |
+          cosign login "$REGISTRY" --username "$GITHUB_ACTOR" --password-stdin <<< "$TOKEN"
+          reference="oci://$REGISTRY/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}"
+          pushed=$(keyhost push "acme.wasm" "$reference" \
+            --annotation "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY")
+          cosign sign --yes "$pushed"
+          cosign attest --yes --predicate test-result.json \
+            --type https://in-toto.io/attestation/test-result/v0.1 "$pushed"
+          echo "    keyhost add $reference" \
+            "--certificate-identity $GITHUB_SERVER_URL/$GITHUB_WORKFLOW_REF" \
+            "--certificate-oidc-issuer https://token.actions.githubusercontent.com" >> "$GITHUB_STEP_SUMMARY"
