@@ -1,7 +1,7 @@
 # make demo           build keyhost, then test, pin and use a component
 # make test           test the program, the sandbox and the bundled components with real tofu; needs no root
 # make test-all       add the tests with servers, other guest languages and models
-# make test-tofu      test with the OpenTofu release at the path TOFU, whatever its version
+# make test-tofu      run the tests of test-all with the OpenTofu release at the path TOFU
 # make test-quick     run the unit tests
 # make check          check formatting, lints, documentation and dependencies
 # make compat         check the public Rust API against the last release
@@ -107,16 +107,15 @@ test: basic-tools rust-guests test-install
 
 # TIERS=test-all leaves out what `make test` runs.
 TIERS = test test-all
-test-all: guests without-compiler test-install
+test-all test-tofu: guests without-compiler test-install
 	@# Otherwise several tests would compile each of these at once.
 	@for guest in $(GUESTS)/pbkdf2-*.wasm; do $(KEYHOST) --cache-dir "$(CACHE)" inspect $$guest >/dev/null || exit; done
-	@$(call RUN_TESTS,$(TIERS))
+	@$(WITH_TOFU) $(call RUN_TESTS,$(TIERS))
 
-test-tofu: RUN_OPTIONS = --only host/test-support/any-tofu.txt
-test-tofu: tools rust-guests test-install
-	@[ -f "$(TOFU)" ] || { echo "error: set TOFU to the path of a tofu program" >&2; exit 1; }
-	@trap '$(INSTALL_TOOLS) tofu' EXIT; ln -sf "$$(realpath "$(TOFU)")" "$(TOOLS)/bin/tofu" && \
-		CHECKPOINT_DISABLE=1 tofu version && $(call RUN_TESTS,test test-all)
+test-tofu: WITH_TOFU = sh host/test-support/with-tofu.sh "$(TOFU)" env
+ifneq ($(filter test-tofu,$(MAKECMDGOALS)),)
+$(if $(TOFU),,$(error set TOFU to the path of a tofu program))
+endif
 
 # The unit tests, and the integration tests that need no guest, server or other program.
 QUICK_TESTS = callbacks component_editing distribution http_client layout messages refusals

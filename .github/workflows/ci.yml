@@ -57,8 +57,14 @@ jobs:
 
   newest-tofu:
     if: github.event_name == 'schedule'
+    strategy:
+      fail-fast: false
+      matrix:
+        tier: [test, test-all]
     runs-on: ubuntu-24.04
-    container: rust:1.95-bookworm
+    container:
+      image: rust:1.95-bookworm
+      options: --init --cap-add SYS_ADMIN --security-opt apparmor=unconfined
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v7
@@ -73,7 +79,11 @@ jobs:
           curl --fail --silent --show-error --location --remote-name "$releases/download/v$version/tofu_${version}_{linux_amd64.zip,SHA256SUMS}"
           sha256sum --check --ignore-missing "tofu_${version}_SHA256SUMS"
           unzip "tofu_${version}_linux_amd64.zip" tofu
-      - run: make test-tofu TOFU=/tmp/tofu
+      - run: git config --global --add safe.directory "$PWD"
+      - run: rustup component add rustfmt clippy
+      - run: make test-tofu TOFU=/tmp/tofu TIERS="$TIER" SKIPS=deny
+        env:
+          TIER: ${{ matrix.tier }}
 
   platforms:
     strategy:

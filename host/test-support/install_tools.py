@@ -122,7 +122,7 @@ def from_path(name, links):
 
 
 def is_pinned_tofu(program: str) -> bool:
-    """The transcripts expect one version's messages, and change the environment that a shim needs."""
+    """A version manager's shim does not count, because the transcripts change the environment that it needs."""
     with tempfile.TemporaryDirectory() as home:
         environment = {"HOME": home, "PATH": home, "CHECKPOINT_DISABLE": "1"}
         run = subprocess.run([program, "version"], env=environment, capture_output=True, text=True, check=False)
