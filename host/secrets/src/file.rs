@@ -48,6 +48,7 @@ pub fn read(path: &Path, maximum: usize) -> io::Result<Zeroizing<Vec<u8>>> {
 pub fn read_stream(path: &Path, maximum: usize) -> io::Result<Zeroizing<Vec<u8>>> {
     let mut file = open(path)?;
     let kind = file.metadata()?.file_type();
+
     // Refuse devices, because a repository can contain a symbolic link to a device that never ends
     // or that waits for input.
     if kind.is_char_device() || kind.is_block_device() {
@@ -56,6 +57,7 @@ pub fn read_stream(path: &Path, maximum: usize) -> io::Result<Zeroizing<Vec<u8>>
     if !kind.is_fifo() {
         return read_open(&file, maximum);
     }
+
     let mut first = [0];
     let deadline = Instant::now() + WRITER_TIMEOUT;
     let length = loop {
@@ -66,6 +68,7 @@ pub fn read_stream(path: &Path, maximum: usize) -> io::Result<Zeroizing<Vec<u8>>
             result => break result?,
         }
     };
+
     fcntl_setfl(&file, OFlags::empty())?;
     read_from(first[..length].chain(file), maximum)
 }
@@ -105,6 +108,7 @@ fn read_to_end(
     if expected > maximum {
         return Err(too_large());
     }
+
     let mut buffer = allocate(expected.max(MINIMUM_BUFFER));
     let mut length = 0;
     while length <= maximum {
@@ -117,6 +121,7 @@ fn read_to_end(
             buffer.clear();
             buffer = larger;
         }
+
         let end = buffer.len() - aead::OVERHEAD;
         match source.read(&mut buffer[length..end]) {
             Ok(0) => {
@@ -128,6 +133,7 @@ fn read_to_end(
             Err(error) => return Err(error),
         }
     }
+
     Err(too_large())
 }
 

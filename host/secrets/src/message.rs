@@ -46,6 +46,7 @@ impl Message {
         let summary = lines.next();
         let advice = lines.clone().filter_map(|line| line.strip_prefix(HELP));
         let causes = lines.filter(|line| !line.starts_with(HELP));
+
         let message = Self::from_lines(summary.into_iter().chain(causes));
         advice.fold(message, Self::help)
     }
@@ -55,6 +56,7 @@ impl Message {
             summary: lines.next().unwrap_or_default().to_owned(),
             ..Self::default()
         };
+
         for line in lines {
             match line.strip_prefix(INDENT) {
                 Some(cause) => message.causes.push(cause.to_owned()),
@@ -158,8 +160,11 @@ impl Message {
     pub fn one_line(&self) -> String {
         let causes = self.causes.iter().flat_map(|cause| [": ", cause]);
         let advice = self.advice.iter().flat_map(|advice| ["; ", advice]);
-        let parts = [&*self.summary].into_iter().chain(causes).chain(advice);
-        parts.collect()
+        [&*self.summary]
+            .into_iter()
+            .chain(causes)
+            .chain(advice)
+            .collect()
     }
 
     /// Like [`Message::one_line`], for a message that contains untrusted text.
@@ -189,9 +194,10 @@ impl Display for Message {
         for cause in &self.causes {
             write!(formatter, "\n{INDENT}{cause}")?;
         }
-        self.advice
-            .iter()
-            .try_for_each(|advice| write!(formatter, "\n{}", help_line(advice)))
+        for advice in &self.advice {
+            write!(formatter, "\n{}", help_line(advice))?;
+        }
+        Ok(())
     }
 }
 
@@ -228,8 +234,10 @@ impl Explain for String {
 /// An I/O error has advice if it was created from a [`Message`].
 impl Explain for io::Error {
     fn explain(&self) -> Message {
-        let message = self.get_ref().and_then(|inner| inner.downcast_ref());
-        message.cloned().unwrap_or_else(|| Message::new(self))
+        self.get_ref()
+            .and_then(|inner| inner.downcast_ref())
+            .cloned()
+            .unwrap_or_else(|| Message::new(self))
     }
 }
 

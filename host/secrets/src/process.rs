@@ -33,21 +33,24 @@ pub fn quietly<T>(work: impl FnOnce() -> T) -> T {
 /// reading this process's memory. Call it at the start of `main`. If the kernel refuses a setting,
 /// the error is ignored.
 pub fn harden() {
-    let none = Rlimit {
-        current: Some(0),
-        maximum: Some(0),
-    };
     // A panic message could contain a secret, so print only the location.
     panic::set_hook(Box::new(|panic| {
         if !QUIET.get() {
-            let location = panic.location().map(ToString::to_string);
-            let location = location.unwrap_or_default();
+            let location = panic
+                .location()
+                .map(ToString::to_string)
+                .unwrap_or_default();
             let _ = writeln!(
                 io::stderr(),
                 "error: keyhost panicked at {location}. This is a bug: please report it"
             );
         }
     }));
+
+    let none = Rlimit {
+        current: Some(0),
+        maximum: Some(0),
+    };
     // Either call prevents core dumps, so it is acceptable for one to fail.
     let _ = setrlimit(Resource::Core, none);
     #[cfg(target_os = "linux")]

@@ -33,12 +33,14 @@ impl Secret {
 
     /// Borrows the secret bytes.
     pub fn expose(&self) -> &[u8] {
-        &self.0.0
+        let Bytes(bytes) = &*self.0;
+        bytes
     }
 
     /// Returns the bytes as an owned buffer. They are copied only if other references exist.
     pub fn into_bytes(self) -> Zeroizing<Vec<u8>> {
-        std::mem::take(&mut Arc::unwrap_or_clone(self.0).0)
+        let Bytes(bytes) = &mut Arc::unwrap_or_clone(self.0);
+        std::mem::take(bytes)
     }
 
     /// The number of bytes.

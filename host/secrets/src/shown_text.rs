@@ -3,7 +3,6 @@
 //! secrets.
 
 mod key_material;
-
 mod search;
 
 use std::path::Path;
@@ -51,6 +50,7 @@ pub fn path(path: &Path) -> String {
     if key_material::is_in(path) {
         return "[redacted: looks like a key or token, not a path]".to_owned();
     }
+
     let text = path.display().to_string();
     if text.starts_with("::") {
         sanitize(&format!("./{text}"))
@@ -88,8 +88,9 @@ impl Redactions {
     /// As much of each secret as [`Self::sanitize`] needs in order to mask it.
     #[doc(hidden)]
     pub fn masked(&self) -> impl Iterator<Item = &[u8]> {
-        let secrets = self.secrets.iter();
-        secrets.map(|it| &it.expose()[..it.len().min(MAXIMUM_PATTERN_LENGTH)])
+        self.secrets
+            .iter()
+            .map(|secret| &secret.expose()[..secret.len().min(MAXIMUM_PATTERN_LENGTH)])
     }
 
     /// Whether `body` contains one of the secrets, or 16 consecutive letters and digits of one:
@@ -108,22 +109,8 @@ impl Redactions {
     pub fn sanitize(&self, text: &str) -> String {
         let text = &text[..text.floor_char_boundary(MAXIMUM_SEARCHED)];
         let beginning = &text[..text.floor_char_boundary(MAXIMUM_SHOWN)];
-        let mut hidden = self.secret_ranges(text).into_iter().peekable();
-        let mut redacted = String::new();
-        let mut covered = 0;
-        for (offset, character) in beginning.char_indices() {
-            while let Some((_, end)) = hidden.next_if(|(start, _)| *start <= offset) {
-                if end > covered {
-                    if offset >= covered {
-                        redacted.push_str(MARKER);
-                    }
-                    covered = end;
-                }
-            }
-            if offset >= covered {
-                redacted.push(character);
-            }
-        }
+
+        let redacted = redact(beginning, self.secret_ranges(text));
         let is_regrouped = |secret: &[u8]| {
             secret.len() <= redacted.len()
                 && search::contains_regrouped(redacted.as_bytes(), secret)
@@ -131,30 +118,8 @@ impl Redactions {
         if self.is_escaped_in(&redacted) || self.masked().any(is_regrouped) {
             return MARKER.to_owned();
         }
-        // Shorten runs of spaces. A long run could wrap the line and make the rest look like
-        // keyhost's own output.
-        let mut spaces = 0;
-        let mut rest = redacted.chars().filter(|character| {
-            spaces = if character.is_whitespace() && !character.is_control() {
-                spaces + 1
-            } else {
-                0
-            };
-            spaces <= MAXIMUM_SPACES
-        });
-        let mut shown = String::new();
-        for character in rest.by_ref().take(MAXIMUM_CHARACTERS) {
-            push(&mut shown, character);
-        }
-        let is_cut = beginning.len() < text.len() || rest.next().is_some();
-        if is_cut && !shown.ends_with('…') {
-            shown.push('…');
-        }
-        // Escape a leading `::`, because GitHub Actions treats such a log line as a command.
-        if shown.trim_start().starts_with("::") {
-            shown.insert(0, '\\');
-        }
-        shown
+
+        printable_line(&redacted, beginning.len() < text.len())
     }
 
     /// See [`Redactions::sanitize`].
@@ -168,12 +133,10 @@ impl Redactions {
         if !text.contains(['\\', '%', '&']) {
             return false;
         }
+
         let plain = unescaped(text.as_bytes());
-        let mut secrets = self.secrets.iter();
-        secrets.any(|secret| {
-            let start = &secret.expose()[..secret.len().min(MAXIMUM_PATTERN_LENGTH)];
-            memmem::find(&plain, &unescaped(start)).is_some()
-        })
+        self.masked()
+            .any(|secret| memmem::find(&plain, &unescaped(secret)).is_some())
     }
 
     /// The byte ranges of secrets in `text`, sorted.
@@ -188,9 +151,63 @@ impl Redactions {
                 ranges.push((start, end));
             }
         }
+
         ranges.sort_unstable();
         ranges
     }
+}
+
+/// Replaces the sorted byte ranges with [`MARKER`]. Ranges that overlap share one marker.
+fn redact(text: &str, ranges: Vec<(usize, usize)>) -> String {
+    let mut hidden = ranges.into_iter().peekable();
+    let mut redacted = String::new();
+    let mut covered = 0;
+
+    for (offset, character) in text.char_indices() {
+        while let Some((_, end)) = hidden.next_if(|(start, _)| *start <= offset) {
+            if end > covered {
+                if offset >= covered {
+                    redacted.push_str(MARKER);
+                }
+                covered = end;
+            }
+        }
+        if offset >= covered {
+            redacted.push(character);
+        }
+    }
+
+    redacted
+}
+
+/// Escapes text and limits its length. `is_partial` says that its end was already cut off.
+fn printable_line(text: &str, is_partial: bool) -> String {
+    // Shorten runs of spaces. A long run could wrap the line and make the rest look like
+    // keyhost's own output.
+    let mut spaces = 0;
+    let mut rest = text.chars().filter(|character| {
+        spaces = if character.is_whitespace() && !character.is_control() {
+            spaces + 1
+        } else {
+            0
+        };
+        spaces <= MAXIMUM_SPACES
+    });
+
+    let mut shown = String::new();
+    for character in rest.by_ref().take(MAXIMUM_CHARACTERS) {
+        push(&mut shown, character);
+    }
+    let is_cut = is_partial || rest.next().is_some();
+    if is_cut && !shown.ends_with('…') {
+        shown.push('…');
+    }
+
+    // Escape a leading `::`, because GitHub Actions treats such a log line as a command.
+    if shown.trim_start().starts_with("::") {
+        shown.insert(0, '\\');
+    }
+    shown
 }
 
 /// Sanitizes untrusted text for display, without redacting any secrets.
@@ -216,13 +233,18 @@ pub fn cut(text: &str) -> String {
 fn patterns(secret: &Secret) -> Vec<Zeroizing<Vec<u8>>> {
     let bytes = &secret.expose()[..secret.len().min(MAXIMUM_SHOWN)];
     let mut patterns = search::encodings(&bytes[..bytes.len().min(MAXIMUM_PATTERN_LENGTH)]);
+
     // Printing splits a secret of several lines, such as a PEM key, or drops its final newline.
     if bytes.contains(&b'\n') {
-        let lines = bytes.split(|byte| *byte == b'\n').take(MAXIMUM_LINES);
-        let lines = lines.map(<[u8]>::trim_ascii);
-        let lines = lines.filter(|line| line.len() >= MINIMUM_LINE_LENGTH);
-        patterns.extend(lines.map(|line| Zeroizing::new(line.to_vec())));
+        let lines = bytes
+            .split(|byte| *byte == b'\n')
+            .take(MAXIMUM_LINES)
+            .map(<[u8]>::trim_ascii)
+            .filter(|line| line.len() >= MINIMUM_LINE_LENGTH)
+            .map(|line| Zeroizing::new(line.to_vec()));
+        patterns.extend(lines);
     }
+
     for pattern in &mut patterns {
         pattern.truncate(MAXIMUM_PATTERN_LENGTH);
     }
@@ -246,22 +268,24 @@ pub fn unescaped(text: &[u8]) -> Zeroizing<Vec<u8>> {
             (b'&', [b'#', digits @ ..]) => entity(digits),
             _ => None,
         };
+
         // `\u` and `&#` escapes denote characters. The others denote bytes.
         let names_character = matches!((first, after), (b'&', _) | (b'\\', [b'u', ..]));
         match found {
             Some((code, length)) => {
                 rest = &after[length..];
-                match char::from_u32(code).filter(|_| names_character) {
-                    Some(character) => {
+                match char::from_u32(code) {
+                    Some(character) if names_character => {
                         plain.extend_from_slice(character.encode_utf8(&mut [0; 4]).as_bytes());
                     }
-                    None => plain.push(code.to_le_bytes()[0]),
+                    _ => plain.push(code.to_le_bytes()[0]),
                 }
             }
             None if *first == b'\\' => {}
             None => plain.push(*first),
         }
     }
+
     plain
 }
 
@@ -306,10 +330,11 @@ fn push(text: &mut String, character: char) {
     if begins_command(text, character) {
         text.push('\\');
     }
+
     if is_harmless(character) {
-        text.push(character)
+        text.push(character);
     } else {
-        text.extend(character.escape_unicode())
+        text.extend(character.escape_unicode());
     }
 }
 

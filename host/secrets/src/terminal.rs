@@ -57,6 +57,7 @@ pub fn interact<T>(action: impl FnOnce() -> T) -> T {
     let Some(suspend) = SUSPEND.get() else {
         return action();
     };
+
     let mut action = Some(action);
     let mut result = None;
     suspend(&mut || result = action.take().map(|action| action()));

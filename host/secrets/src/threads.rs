@@ -20,6 +20,7 @@ pub fn begin<'scope, T: Send + 'scope>(
         let work = shared.lock().unwrap_or_else(PoisonError::into_inner).take();
         work.map(|work| work())
     };
+
     let started = Builder::new().spawn_scoped(scope, run_once.clone());
     move || {
         let done = match started {
@@ -56,19 +57,22 @@ pub fn side_by_side<A: Send, B>(
 pub fn map<T: Sync, R: Send>(items: &[T], threads: usize, work: impl Fn(&T) -> R + Sync) -> Vec<R> {
     let next = AtomicUsize::new(0);
     let worker = || -> Vec<(usize, R)> {
-        let indices = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
-        indices
+        std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed))
             .map_while(|index| Some((index, work(items.get(index)?))))
             .collect()
     };
+
     let mut results = scope(|scope| {
         let others: Vec<_> = (1..threads.min(items.len()))
             .map(|_| begin(scope, worker))
             .collect();
         let mut results = worker();
-        results.extend(others.into_iter().flat_map(|join| join()));
+        for join in others {
+            results.extend(join());
+        }
         results
     });
+
     results.sort_by_key(|(index, _)| *index);
     results.into_iter().map(|(_, result)| result).collect()
 }

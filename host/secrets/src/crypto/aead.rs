@@ -34,6 +34,7 @@ pub fn seal_in_place(
     buffer.resize(length + OVERHEAD, 0);
     buffer.copy_within(..length, NONCE_LENGTH);
     buffer[..NONCE_LENGTH].copy_from_slice(&random::bytes(NONCE_LENGTH)?);
+
     apply(Operation::Seal, key, &mut buffer, associated_data)?;
     // The buffer now holds only ciphertext, so it need not be wiped.
     Ok(std::mem::take(&mut *buffer))
@@ -45,6 +46,7 @@ fn with_spare_capacity(bytes: Zeroizing<Vec<u8>>) -> Zeroizing<Vec<u8>> {
     if bytes.capacity() - bytes.len() >= OVERHEAD {
         return bytes;
     }
+
     let mut larger = Zeroizing::new(Vec::with_capacity(bytes.len() + OVERHEAD));
     larger.extend_from_slice(&bytes);
     larger
@@ -62,6 +64,7 @@ pub fn open_in_place(
     associated_data: &[u8],
 ) -> Result<(), CryptoError> {
     apply(Operation::Open, key, sealed, associated_data)?;
+
     let length = sealed.len() - OVERHEAD;
     sealed.copy_within(NONCE_LENGTH..NONCE_LENGTH + length, 0);
     // After the move, the end of the buffer still holds some of the plaintext, so wipe it before
@@ -109,19 +112,23 @@ where
             "an AES-GCM key must have 16, 24 or 32 bytes, not {length}"
         ));
     };
+
     let length = data.len();
-    let parts = data.split_first_chunk_mut::<NONCE_LENGTH>();
-    let parts = parts.and_then(|(nonce, rest)| Some((nonce, rest.split_last_chunk_mut()?)));
+    let parts = data
+        .split_first_chunk_mut::<NONCE_LENGTH>()
+        .and_then(|(nonce, rest)| Some((nonce, rest.split_last_chunk_mut()?)));
     let Some((nonce, (text, tag))) = parts else {
         return invalid(format!(
             "the encrypted data has {length} bytes, but the minimum is {OVERHEAD}"
         ));
     };
+
     let nonce = (&*nonce).into();
     match operation {
         Operation::Seal => {
-            let computed_tag = cipher.encrypt_inout_detached(nonce, associated_data, text.into());
-            let Ok(computed_tag) = computed_tag else {
+            let Ok(computed_tag) =
+                cipher.encrypt_inout_detached(nonce, associated_data, text.into())
+            else {
                 return invalid("the plaintext is too long".to_owned());
             };
             *tag = computed_tag.into();

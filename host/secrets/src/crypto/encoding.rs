@@ -59,6 +59,7 @@ pub fn xor(a: &Secret, b: &Secret) -> Result<Secret, CryptoError> {
             b.len()
         )));
     }
+
     let bytes = a.expose().iter().zip(b.expose()).map(|(a, b)| a ^ b);
     Ok(Secret::new(bytes.collect()))
 }

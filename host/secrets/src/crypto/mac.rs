@@ -18,6 +18,7 @@ pub fn hmac(key: &Secret, message: &[u8], hash: HashFunction) -> Result<Vec<u8>,
         mac.update(message);
         Ok(mac.finalize().into_bytes().to_vec())
     }
+
     match hash {
         HashFunction::Sha256 => compute::<Hmac<Sha256>>(key, message),
         HashFunction::Sha512 => compute::<Hmac<Sha512>>(key, message),
@@ -30,12 +31,13 @@ pub fn hmac(key: &Secret, message: &[u8], hash: HashFunction) -> Result<Vec<u8>,
 /// [`CryptoError::InvalidParameter`] if `length` exceeds 255 times the digest length.
 pub fn hkdf(key: &Secret, info: &[u8], length: usize) -> Result<Secret, CryptoError> {
     let mut output = vec![0; length];
-    let expanded = Hkdf::<Sha256>::new(None, key.expose()).expand(info, &mut output);
-    expanded.map_err(|_| {
-        CryptoError::InvalidParameter(format!(
-            "the hkdf length must be at most 8160 bytes, not {length}"
-        ))
-    })?;
+    Hkdf::<Sha256>::new(None, key.expose())
+        .expand(info, &mut output)
+        .map_err(|_| {
+            CryptoError::InvalidParameter(format!(
+                "the hkdf length must be at most 8160 bytes, not {length}"
+            ))
+        })?;
     Ok(Secret::new(output))
 }
 

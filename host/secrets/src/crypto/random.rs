@@ -23,6 +23,7 @@ impl Random {
         let Some(generator) = &mut self.0 else {
             return bytes(length);
         };
+
         let mut bytes = vec![0; length];
         generator.fill_bytes(&mut bytes);
         Ok(bytes)

@@ -27,6 +27,7 @@ pub(super) fn is_in(path: &Path) -> bool {
     let missing = existing.and_then(|existing| path.strip_prefix(existing).ok());
     let text = missing.unwrap_or(path).to_string_lossy();
     let text = text.trim();
+
     let lower_case = text.to_ascii_lowercase();
     MARKERS.iter().any(|marker| lower_case.contains(marker))
         || text.contains("AGE-PLUGIN-")
@@ -36,8 +37,10 @@ pub(super) fn is_in(path: &Path) -> bool {
 
 /// Whether `text` looks like a hexadecimal key, or a UUID such as an AppRole secret ID.
 fn is_hex(text: &str) -> bool {
-    let mut bytes = text.bytes();
-    text.len() >= MINIMUM_HEX_LENGTH && bytes.all(|byte| byte.is_ascii_hexdigit() || byte == b'-')
+    text.len() >= MINIMUM_HEX_LENGTH
+        && text
+            .bytes()
+            .all(|byte| byte.is_ascii_hexdigit() || byte == b'-')
 }
 
 /// Whether `text` ends in a long word that looks like random base64. Two in five characters of
@@ -50,11 +53,12 @@ fn is_token(text: &str) -> bool {
         .trim_end_matches('=')
         .as_bytes()
         .rsplit(is_separator)
-        .next();
-    let word = word.unwrap_or_default();
+        .next()
+        .unwrap_or_default();
     let capitals = word
         .windows(2)
         .filter(|pair| pair[0] != b'/' && pair[1].is_ascii_uppercase());
+
     word.len() >= MINIMUM_TOKEN_LENGTH
         && capitals.count() * 12 >= word.len()
         && word.iter().any(u8::is_ascii_lowercase)

@@ -22,6 +22,7 @@ pub(super) fn contains(body: &[u8], secret: &[u8]) -> bool {
     // Compare only letters and digits, so that line wrapping and separators cannot hide a secret.
     let compact_body = alphanumeric(body);
     let compact: Vec<_> = encodings.iter().map(|text| alphanumeric(text)).collect();
+
     let mut fragments = HashSet::new();
     for (encoding, compact) in encodings.iter().zip(&compact) {
         fragments.extend(compact.windows(FRAGMENT));
@@ -34,6 +35,7 @@ pub(super) fn contains(body: &[u8], secret: &[u8]) -> bool {
             return true;
         }
     }
+
     compact_body
         .windows(FRAGMENT)
         .any(|window| fragments.contains(window))
@@ -44,11 +46,12 @@ pub(super) fn contains_regrouped(text: &[u8], secret: &[u8]) -> bool {
     let text = alphanumeric(text);
     let mut unpadded = Zeroizing::new(Vec::with_capacity(secret.len() * "ff, ".len()));
     let _ = write!(unpadded, "{secret:x?}");
-    let mut forms = encodings(secret)
+
+    encodings(secret)
         .into_iter()
         .chain([unpadded])
-        .map(|it| alphanumeric(&it));
-    forms.any(|it| it.len() >= FRAGMENT && memmem::find(&text, &it).is_some())
+        .map(|form| alphanumeric(&form))
+        .any(|form| form.len() >= FRAGMENT && memmem::find(&text, &form).is_some())
 }
 
 /// Returns the signature if `secret` is a JWT. Only the signature is searched for: a JWT is useless
@@ -70,6 +73,7 @@ pub(super) fn encodings(secret: &[u8]) -> Vec<Zeroizing<Vec<u8>>> {
         STANDARD_NO_PAD.encode(secret).into_bytes(),
         URL_SAFE_NO_PAD.encode(secret).into_bytes(),
     ];
+
     if secret.len() >= DISTINCTIVE {
         // Inside a longer base64 string, the secret starts at any of three alignments, and its
         // last character depends on what follows.
@@ -80,11 +84,13 @@ pub(super) fn encodings(secret: &[u8]) -> Vec<Zeroizing<Vec<u8>>> {
                 all.push(encoded);
             }
         }
+
         let mut decimal = Vec::with_capacity(secret.len() * "255, ".len());
         // Writing to a vector cannot fail.
         let _ = write!(decimal, "{secret:?}");
         all.push(decimal);
     }
+
     all.into_iter().map(Zeroizing::new).collect()
 }
 

@@ -64,6 +64,7 @@ impl Budget {
             };
             Some(Budget::new(mib))
         });
+
         GLOBAL.as_ref().ok_or(BudgetError::InvalidVariable)
     }
 
@@ -90,19 +91,25 @@ impl Budget {
     /// Waits until other derivations have released enough memory.
     pub(super) fn reserve(&self, kib: u32) -> Result<Reservation<'_>, BudgetError> {
         self.check(kib)?;
+
         let mib = kib.div_ceil(1024);
         let free = self.free_mib.lock().unwrap_or_else(PoisonError::into_inner);
-        let free = self.released.wait_while(free, |free| *free < mib);
-        *free.unwrap_or_else(PoisonError::into_inner) -= mib;
+        let mut free = self
+            .released
+            .wait_while(free, |free| *free < mib)
+            .unwrap_or_else(PoisonError::into_inner);
+        *free -= mib;
         Ok(Reservation { budget: self, mib })
     }
 }
 
 impl Drop for Reservation<'_> {
     fn drop(&mut self) {
-        let free = self.budget.free_mib.lock();
-        *free.unwrap_or_else(PoisonError::into_inner) += self.mib;
-        self.budget.released.notify_all();
+        let Budget {
+            free_mib, released, ..
+        } = self.budget;
+        *free_mib.lock().unwrap_or_else(PoisonError::into_inner) += self.mib;
+        released.notify_all();
     }
 }
 

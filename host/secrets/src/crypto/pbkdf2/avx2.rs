@@ -36,6 +36,7 @@ pub(super) fn derive_into(password: &[u8], salt: &[u8], iterations: u32, key: &m
     let Some(scheduler) = &*SCHEDULER else {
         return false;
     };
+
     let blocks = start(password, salt, key.len());
     for (block, bytes) in blocks.into_iter().zip(key.chunks_mut(BLOCK_LENGTH)) {
         scheduler
@@ -55,8 +56,10 @@ fn start(password: &[u8], salt: &[u8], key_length: usize) -> Vec<Box<Block>> {
     let prf = pbkdf2::pbkdf2::<prf::Sha512>(password, salt, 1, &mut first)
         .and_then(|()| prf::Sha512::new_from_slice(password))
         .expect("HMAC accepts keys of any length");
-    let digests = first.as_chunks::<BLOCK_LENGTH>().0.iter();
+
+    let (digests, _) = first.as_chunks::<BLOCK_LENGTH>();
     digests
+        .iter()
         .map(|digest| Block::new(prf.key_states(), digest))
         .collect()
 }

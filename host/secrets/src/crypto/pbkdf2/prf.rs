@@ -43,14 +43,15 @@ macro_rules! prf {
             fn new(key: &Key<Self>) -> Self {
                 let state = |pad: u8| {
                     let mut block = Zeroizing::new([pad; $block_length]);
-                    block
-                        .iter_mut()
-                        .zip(key)
-                        .for_each(|(byte, key)| *byte ^= key);
+                    for (byte, key) in block.iter_mut().zip(key) {
+                        *byte ^= key;
+                    }
+
                     let mut state = $initial;
                     $compress(&mut state, &[*block]);
                     state
                 };
+
                 Self {
                     key: Rc::new(KeyStates {
                         inner: Zeroizing::new(state(0x36)),
@@ -96,6 +97,7 @@ macro_rules! prf {
                     self.compress();
                     self.block.fill(0);
                 }
+
                 self.block[$block_length - 8..]
                     .copy_from_slice(&(8 * message_length).to_be_bytes());
                 self.compress();
@@ -116,6 +118,7 @@ macro_rules! prf {
                     free[..chunk.len()].copy_from_slice(chunk);
                     self.buffered += chunk.len();
                     data = rest;
+
                     if self.buffered == $block_length {
                         self.compress();
                     }
@@ -126,6 +129,7 @@ macro_rules! prf {
         impl FixedOutput for $name {
             fn finalize_into(mut self, output: &mut Output<Self>) {
                 self.pad(self.blocks * $block_length + self.buffered as u64);
+
                 self.buffered = output.len();
                 Self::write(&self.state, &mut self.block[..output.len()]);
                 self.state = *self.key.outer;

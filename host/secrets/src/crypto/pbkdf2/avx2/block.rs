@@ -19,6 +19,7 @@ impl Block {
         let mut block = Box::<Self>::default();
         block.key[0] = *inner;
         block.key[1] = *outer;
+
         for (word, bytes) in block.last.iter_mut().zip(first.as_chunks().0) {
             *word = u64::from_be_bytes(*bytes);
         }

@@ -29,6 +29,7 @@ impl Kernel {
                 _ => lanes::iterate(blocks, iterations),
             }
         }
+
         // Wipe the stack, because the kernels spill HMAC key states to it. With those, an attacker
         // could test passphrase guesses cheaply.
         zeroize::zeroize_stack::<STACK_SIZE>();

@@ -26,6 +26,7 @@ pub(super) fn iterate(blocks: &mut [&mut Block], iterations: u32) {
     let key = [0, 1].map(|half| gather(blocks, |block| &block.key[half]));
     let mut last = gather(blocks, |block| &block.last);
     let mut sum = gather(blocks, |block| &block.sum);
+
     for _ in 0..iterations {
         for state in &key {
             compress(state, &mut last);
@@ -34,6 +35,7 @@ pub(super) fn iterate(blocks: &mut [&mut Block], iterations: u32) {
             *sum = xor(*sum, *last);
         }
     }
+
     for (lane, block) in blocks.iter_mut().enumerate() {
         *block.last = select(&last, lane);
         *block.sum = select(&sum, lane);
@@ -73,8 +75,10 @@ fn compress(state: &Words, digest: &mut Words) {
     let splat = |word: u64| _mm256_set1_epi64x(word.cast_signed());
     let mut w = [splat(0); 16];
     for i in 0..8 {
-        (w[i], w[i + 8]) = (digest[i], splat(PADDING[i]));
+        w[i] = digest[i];
+        w[i + 8] = splat(PADDING[i]);
     }
+
     let mut working = *state;
     for (group, k) in K.as_chunks::<16>().0.iter().enumerate() {
         unroll!(i in [0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15] {
@@ -85,14 +89,17 @@ fn compress(state: &Words, digest: &mut Words) {
             let majority = xor(and(xor(a, b), xor(b, c)), b);
             let t1 = add(add(add(h, add(w[i], splat(k[i]))), choice), s1);
             working = [add(add(t1, majority), s0), a, b, c, add(d, t1), e, f, g];
+
             if group < 4 {
-                let (x, y) = (w[(i + 1) % 16], w[(i + 14) % 16]);
+                let x = w[(i + 1) % 16];
+                let y = w[(i + 14) % 16];
                 let s0 = xor(xor(rotate!(x, 1), rotate!(x, 8)), shift_right::<7>(x));
                 let s1 = xor(xor(rotate!(y, 19), rotate!(y, 61)), shift_right::<6>(y));
                 w[i] = add(add(w[i], s0), add(w[(i + 9) % 16], s1));
             }
         });
     }
+
     for i in 0..8 {
         digest[i] = add(state[i], working[i]);
     }

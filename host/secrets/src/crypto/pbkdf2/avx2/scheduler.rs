@@ -59,11 +59,13 @@ impl Scheduler {
             block,
             remaining: iterations,
         });
+
         loop {
             if let Some(block) = state.finished.remove(&id) {
                 self.offer_work(&state);
                 return block;
             }
+
             state = match batch_size(state.queue.len(), state.idle_cores) {
                 0 => self
                     .changed

@@ -36,11 +36,13 @@ fn compress(state: &[u64; 8], digest: &mut [u64; 8]) {
         load(&PADDING, 0),
         load(&PADDING, 1),
     ];
+
     // Passing the schedule through memory is cheaper than extracting each word from its vector.
     let mut inputs = [[0; 4]; 4];
     for i in 0..4 {
         inputs[i] = store(add(w[i], load(&K, i)));
     }
+
     let mut high = half::<1>(w[3]);
     let mut working = *state;
     unroll!(group in [1 2 3 4] {
@@ -63,10 +65,12 @@ fn compress(state: &[u64; 8], digest: &mut [u64; 8]) {
             black_box(());
         });
     });
+
     black_box(&mut inputs);
     unroll!(i in [0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15] {
         working = round(working, inputs[i / 4][i % 4]);
     });
+
     for i in 0..8 {
         digest[i] = state[i].wrapping_add(working[i]);
     }
