@@ -38,15 +38,16 @@ impl Type {
         if let Expression::FuncCall(call) = expression {
             return Self::of_call(call);
         }
+
         // In JSON, the type expression is a string.
         if let Some(text) = expression.as_str() {
             let inner: Expression = timeout::parse(text).ok()?;
-            return if inner.is_str() {
-                None
-            } else {
-                Self::of(&inner)
-            };
+            if inner.is_str() {
+                return None;
+            }
+            return Self::of(&inner);
         }
+
         match expression.as_variable()?.as_str() {
             "string" => Some(Self::Primitive(types::Type::String)),
             "number" => Some(Self::Primitive(types::Type::Number)),
@@ -63,19 +64,23 @@ impl Type {
         let [inner] = arguments[..] else {
             return None;
         };
+
         match call.name.name.as_str() {
             "list" => Some(Self::Collection(Collection::List, Self::of(inner)?.into())),
             "set" => Some(Self::Collection(Collection::Set, Self::of(inner)?.into())),
             "map" => Some(Self::Collection(Collection::Map, Self::of(inner)?.into())),
-            "tuple" => {
-                let elements = inner.as_array()?.iter().map(Self::of);
-                Some(Self::Tuple(elements.collect::<Option<_>>()?))
-            }
-            "object" => {
-                let fields = inner.as_object()?.iter();
-                let fields = fields.map(|(name, field)| Field::of(name, field.expr()));
-                Some(Self::Object(fields.collect::<Option<_>>()?))
-            }
+            "tuple" => inner
+                .as_array()?
+                .iter()
+                .map(Self::of)
+                .collect::<Option<_>>()
+                .map(Self::Tuple),
+            "object" => inner
+                .as_object()?
+                .iter()
+                .map(|(name, field)| Field::of(name, field.expr()))
+                .collect::<Option<_>>()
+                .map(Self::Object),
             _ => None,
         }
     }
@@ -106,7 +111,7 @@ impl Type {
             Self::Object(fields) => types::Type::object(
                 fields
                     .iter()
-                    .map(|it| (it.name.as_str().into(), it.kind.plain()))
+                    .map(|field| (field.name.as_str().into(), field.kind.plain()))
                     .collect(),
             ),
         }
@@ -118,13 +123,13 @@ impl Type {
             (Self::Collection(Collection::Map, kind), Value::Mapping(_, fields)) => {
                 let fields = fields
                     .iter()
-                    .map(|(name, it)| Ok((name.clone(), kind.coerce(it)?)));
+                    .map(|(name, field)| Ok((name.clone(), kind.coerce(field)?)));
                 Value::object(fields.collect::<Result<_>>()?)
             }
             (Self::Collection(_, kind), Value::Sequence(_, elements)) => Value::tuple(
                 elements
                     .iter()
-                    .map(|it| kind.coerce(it))
+                    .map(|element| kind.coerce(element))
                     .collect::<Result<_>>()?,
             ),
             (Self::Tuple(kinds), Value::Sequence(_, elements)) => {
@@ -133,20 +138,22 @@ impl Type {
                 if wanted != found {
                     return Err(format!("a tuple of {wanted} elements, not {found}").into());
                 }
+
                 let elements = kinds
                     .iter()
                     .zip(elements.iter())
-                    .map(|(kind, it)| kind.coerce(it));
+                    .map(|(kind, element)| kind.coerce(element));
                 Value::tuple(elements.collect::<Result<_>>()?)
             }
             (Self::Object(fields), Value::Mapping(_, given)) => {
                 let fields = fields
                     .iter()
-                    .map(|it| Ok((it.name.as_str().into(), it.value(given)?)));
+                    .map(|field| Ok((field.name.as_str().into(), field.value(given)?)));
                 return fields.collect::<Result<_>>().map(Value::object);
             }
             _ => value.clone(),
         };
+
         let target = self.plain();
         let wanted = target.name().replace("set", "list");
         let found = filled.kind().name();
@@ -155,28 +162,30 @@ impl Type {
             _ if wanted == found => format!("{wanted} whose elements have one type").into(),
             _ => format!("{wanted}, not {found}").into(),
         })?;
-        limit::spend(converted.size().bytes).map(|()| converted)
+
+        limit::spend(converted.size().bytes)?;
+        Ok(converted)
     }
 }
 
 impl Field {
     fn of(name: &ObjectKey, kind: &Expression) -> Option<Self> {
         let name = match name {
-            ObjectKey::Ident(name) => name.as_str(),
-            ObjectKey::Expression(name) => name.as_str()?,
+            ObjectKey::Ident(name) => name.as_str().to_owned(),
+            ObjectKey::Expression(name) => name.as_str()?.to_owned(),
         };
-        let name = name.to_owned();
-        let optional = kind.as_func_call();
-        let optional = optional.filter(|call| call.name.name.as_str() == "optional");
+
+        let optional = kind
+            .as_func_call()
+            .filter(|call| call.name.name.as_str() == "optional");
         let Some(optional) = optional else {
-            let kind = Type::of(kind)?;
-            let default = None;
             return Some(Self {
                 name,
-                kind,
-                default,
+                kind: Type::of(kind)?,
+                default: None,
             });
         };
+
         let mut arguments = optional.args.iter();
         let kind = Type::of(arguments.next()?)?;
         let default = match arguments.next() {
@@ -192,6 +201,7 @@ impl Field {
                 kind.apply(&value.ok()?).ok()?
             }
         };
+
         Some(Self {
             name,
             kind,
@@ -204,7 +214,8 @@ impl Field {
         match (object.get(self.name.as_str()), &self.default) {
             (None, None) => Err(format!("an object with {}", self.name).into()),
             (None | Some(Value::Null(_)), Some(default)) => {
-                limit::spend(default.size().bytes).map(|()| default.clone())
+                limit::spend(default.size().bytes)?;
+                Ok(default.clone())
             }
             (Some(value), _) => self.kind.coerce(value),
         }

@@ -27,27 +27,21 @@ pub(crate) fn convert(value: &Value, target: AttributeType) -> Result<Json, &'st
             _ => Err(mismatch),
         },
         AttributeType::ListOfString => match value {
-            Value::Array(elements) => {
-                let strings = elements
-                    .iter()
-                    .map(|element| text(element).map(Json::String));
-                let strings = strings.collect::<Option<_>>();
-                strings
-                    .map(Json::Array)
-                    .ok_or("a list with elements of another type")
-            }
+            Value::Array(elements) => elements
+                .iter()
+                .map(|element| text(element).map(Json::String))
+                .collect::<Option<_>>()
+                .map(Json::Array)
+                .ok_or("a list with elements of another type"),
             _ => Err(mismatch),
         },
         AttributeType::MapOfString => match value {
-            Value::Object(fields) => {
-                let strings = fields
-                    .iter()
-                    .map(|(name, field)| Some((name.clone(), Json::String(text(field)?))));
-                let strings = strings.collect::<Option<_>>();
-                strings
-                    .map(Json::Object)
-                    .ok_or("an object with values of another type")
-            }
+            Value::Object(fields) => fields
+                .iter()
+                .map(|(name, field)| Some((name.clone(), Json::String(text(field)?))))
+                .collect::<Option<_>>()
+                .map(Json::Object)
+                .ok_or("an object with values of another type"),
             _ => Err(mismatch),
         },
         AttributeType::Object => match value {
@@ -74,6 +68,7 @@ fn format_number(number: &Number) -> Option<String> {
     if number.is_i64() || number.is_u64() {
         return Some(number.to_string());
     }
+
     let float = number.as_f64().filter(|float| float.fract() != 0.0)?;
     let digits = format!("{float:e}")
         .split('e')
@@ -87,11 +82,12 @@ fn format_number(number: &Number) -> Option<String> {
 pub(super) fn number(value: &Value) -> Option<Number> {
     match value {
         Value::Number(number) => Some(*number),
-        Value::String(text) => {
-            let signed = text.parse::<i64>().map(Number::from).ok();
-            let integer = signed.or_else(|| text.parse::<u64>().map(Number::from).ok());
-            integer.or_else(|| Number::from_f64(text.parse().ok()?))
-        }
+        Value::String(text) => text
+            .parse::<i64>()
+            .map(Number::from)
+            .or_else(|_| text.parse::<u64>().map(Number::from))
+            .ok()
+            .or_else(|| Number::from_f64(text.parse().ok()?)),
         _ => None,
     }
 }
@@ -104,6 +100,7 @@ fn json_number(number: &Number) -> Option<Json> {
     if let Some(integer) = number.as_u64() {
         return Some(integer.into());
     }
+
     let float = number.as_f64()?;
     if float.fract() == 0.0 && float.abs() <= MAXIMUM_EXACT_INTEGER {
         #[allow(clippy::cast_possible_truncation)]
@@ -122,8 +119,9 @@ pub(super) fn command(value: &Value) -> Option<Vec<String>> {
 
 /// The bytes of a list of numbers, such as `[1, 2, 255]`.
 pub(crate) fn bytes(value: &Value) -> Option<Vec<u8>> {
-    let elements = value.as_array()?.iter();
-    elements
+    value
+        .as_array()?
+        .iter()
         .map(|element| match element {
             Value::String(text) => text.parse().ok(),
             _ => u8::try_from(element.as_u64()?).ok(),

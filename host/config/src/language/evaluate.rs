@@ -65,13 +65,17 @@ impl Scope {
     }
 
     pub(crate) fn new(directory: &Path, symbols: Symbols) -> Self {
-        let variables = symbols.variables.iter();
-        let given = variables.filter_map(|(name, it)| Some((name.clone(), it.value.clone()?)));
+        let given = symbols
+            .variables
+            .iter()
+            .filter_map(|(name, variable)| Some((name.clone(), variable.value.clone()?)))
+            .collect();
+
         Self {
             paths: paths(directory, &std::env::current_dir().unwrap_or_default()),
             workspace: workspace::chosen(directory),
             costs: Mutex::default(),
-            variables: Mutex::new(given.collect()),
+            variables: Mutex::new(given),
             locals: Mutex::default(),
             symbols,
         }
@@ -90,8 +94,10 @@ impl Scope {
     }
 
     pub(crate) fn has_command(&self) -> bool {
-        let mut variables = self.symbols.variables.values();
-        variables.any(|variable| matches!(variable.source, Some((SecretSource::Command(..), _))))
+        self.symbols
+            .variables
+            .values()
+            .any(|variable| matches!(variable.source, Some((SecretSource::Command(..), _))))
     }
 
     pub(crate) fn source(&self, variable: &str) -> Option<&SecretSource> {
@@ -100,17 +106,21 @@ impl Scope {
     }
 
     pub(crate) fn secret_files(&self) -> impl Iterator<Item = &Path> {
-        let variables = self.symbols.variables.values();
-        variables.filter_map(|variable| match &variable.source {
-            Some((SecretSource::File(path, _), _)) => Some(&**path),
-            _ => None,
-        })
+        self.symbols
+            .variables
+            .values()
+            .filter_map(|variable| match &variable.source {
+                Some((SecretSource::File(path, _), _)) => Some(&**path),
+                _ => None,
+            })
     }
 
     pub(crate) fn sensitive_variables(&self) -> impl Iterator<Item = &str> {
-        let variables = self.symbols.variables.iter();
-        let read = variables.filter(|(_, it)| it.is_sensitive && it.source.is_none());
-        read.map(|(name, _)| name.as_str())
+        self.symbols
+            .variables
+            .iter()
+            .filter(|(_, variable)| variable.is_sensitive && variable.source.is_none())
+            .map(|(name, _)| name.as_str())
     }
 }
 
@@ -151,15 +161,22 @@ impl<'a> Evaluator<'a> {
 
     /// Evaluates an expression. First evaluates and caches the local values that it depends on.
     pub(crate) fn value(self, value: &Expression) -> Result<Value, ConfigError> {
-        let locals = &self.scope.locals;
-        let mut locals = locals.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut locals = self
+            .scope
+            .locals
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+
         // No local value has an empty name, so that name denotes the expression itself.
         let named = |name: &str| self.scope.symbols.locals.get(name).unwrap_or(value);
         let order = graph::order(
             &String::new(),
             |name| {
-                let used = self.locals_in(named(name))?.into_iter();
-                Ok(used.filter(|name| !locals.contains_key(name)).collect())
+                Ok(self
+                    .locals_in(named(name))?
+                    .into_iter()
+                    .filter(|name| !locals.contains_key(name))
+                    .collect())
             },
             |last, cycle| {
                 let path = cycle.join(" → local.");
@@ -167,6 +184,7 @@ impl<'a> Evaluator<'a> {
                 self.error(&named(last).span, message)
             },
         )?;
+
         for name in order.iter().filter(|name| !name.is_empty()) {
             let value = self.evaluate_with(named(name), &locals)?;
             locals.insert(name.clone(), value);
@@ -218,7 +236,7 @@ impl<'a> Evaluator<'a> {
         Ok(self
             .values(is_used)?
             .into_iter()
-            .map(|(name, it)| (name, it.plain(false)))
+            .map(|(name, value)| (name, value.plain(false)))
             .collect())
     }
 
@@ -228,8 +246,12 @@ impl<'a> Evaluator<'a> {
         self,
         is_used: impl Fn(&str) -> bool,
     ) -> Result<BTreeMap<String, Value>, ConfigError> {
-        let values = &self.scope.variables;
-        let mut values = values.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut values = self
+            .scope
+            .variables
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+
         for (name, variable) in &self.scope.symbols.variables {
             if let Some((source, span)) = &variable.source
                 && !values.contains_key(name)
@@ -243,10 +265,12 @@ impl<'a> Evaluator<'a> {
                     }
                 };
                 let secret = secret.map_err(|cause| self.no_value_error(name, span, &cause))?;
+
                 // Normalized only on use, because it is compared with its source again.
                 values.insert(name.clone(), Value::String(secret.into()));
             }
         }
+
         Ok(values.clone())
     }
 
@@ -284,16 +308,21 @@ impl<'a> Evaluator<'a> {
     /// source was already read or whose value an input overrode, and reads no source itself.
     pub(crate) fn read_secrets(self) -> Result<Vec<KeySecret>, ConfigError> {
         let read = self.values(|_| false)?;
-        let variables = self.scope.symbols.variables.iter();
-        let secrets = variables.filter_map(|(name, variable)| {
-            let (source, _) = variable.source.as_ref()?;
-            Some(KeySecret {
-                variable: name.clone(),
-                value: read.get(name)?.as_str()?.as_bytes().into(),
-                is_asked: matches!(source, SecretSource::Command(..)),
-                is_given: variable.value.is_some(),
-            })
-        });
+
+        let secrets = self
+            .scope
+            .symbols
+            .variables
+            .iter()
+            .filter_map(|(name, variable)| {
+                let (source, _) = variable.source.as_ref()?;
+                Some(KeySecret {
+                    variable: name.clone(),
+                    value: read.get(name)?.as_str()?.as_bytes().into(),
+                    is_asked: matches!(source, SecretSource::Command(..)),
+                    is_given: variable.value.is_some(),
+                })
+            });
         Ok(secrets.collect())
     }
 
@@ -305,6 +334,7 @@ impl<'a> Evaluator<'a> {
         let Some((source, span)) = variable.and_then(|variable| variable.source.as_ref()) else {
             return Ok(());
         };
+
         let message = match (source.read(), secret.is_given) {
             (Ok(text), _) if text.as_bytes() == secret.value.expose() => return Ok(()),
             (Err(_), true) => return Ok(()),
@@ -324,8 +354,10 @@ impl<'a> Evaluator<'a> {
 
     /// The local values that an expression refers to. Fails if it uses an unknown name.
     fn locals_in(self, value: &Expression) -> Result<BTreeSet<String>, ConfigError> {
-        let locals = self.scope.symbols.locals_in(&value.expression);
-        locals.map_err(|problem| self.error(&value.span, problem))
+        self.scope
+            .symbols
+            .locals_in(&value.expression)
+            .map_err(|problem| self.error(&value.span, problem))
     }
 
     /// Evaluates an expression whose local values are already in `locals`.
@@ -334,45 +366,69 @@ impl<'a> Evaluator<'a> {
         value: &Expression,
         locals: &BTreeMap<String, Value>,
     ) -> Result<Value, ConfigError> {
-        let used = self.locals_in(value)?.into_iter();
-        let used = used.filter_map(|name| Some((name.as_str().into(), locals.get(&name)?.clone())));
+        let names = self.names_for(value, locals)?;
+        let directory = self.sources.context.working_directory.as_deref();
+        let _access = files::Access::enter(directory, &self.sources.data_files);
+
+        let mut costs = self
+            .scope
+            .costs
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        let Costs { total, each } = &mut *costs;
+        let cost = each.entry((value.span.start, value.span.end)).or_default();
+        let others = *total - *cost;
+
+        let (result, spent) = limit::within(limit::BUDGET - others, || {
+            let result = Interpreter::new(&names).evaluate(&value.expression)?;
+            limit::spend(result.size().bytes)?;
+            Ok(result)
+        });
+        *cost = spent;
+        *total = others + spent;
+
+        result.map_err(|failure| self.error(&value.span, failure))
+    }
+
+    /// The objects that are in scope for an expression, such as `local` and `var`.
+    fn names_for(
+        self,
+        value: &Expression,
+        locals: &BTreeMap<String, Value>,
+    ) -> Result<Vec<(&'static str, Option<Value>)>, ConfigError> {
+        let locals = self
+            .locals_in(value)?
+            .into_iter()
+            .filter_map(|name| Some((name.as_str().into(), locals.get(&name)?.clone())));
+
         let uses = Uses::of(&value.expression);
         let is_used = |name: &str| uses.any_variable || uses.variables.contains(name);
         // Only these are in scope, so no value can depend on a variable that `Uses` does not report.
         let variables = self
             .values(is_used)?
             .into_iter()
-            .filter(|(name, _)| is_used(name));
-        let variables =
-            variables.map(|(name, it)| (name.into(), it.as_str().map(Value::from).unwrap_or(it)));
+            .filter(|(name, _)| is_used(name))
+            .map(|(name, given)| {
+                let normalized = given.as_str().map(Value::from).unwrap_or(given);
+                (name.into(), normalized)
+            });
+
         let context = &self.sources.context;
         let workspace = context.workspace.as_ref().unwrap_or(&self.scope.workspace);
-        let directory = context.working_directory.as_deref();
-        let paths =
-            directory.map_or_else(|| self.scope.paths.clone(), |it| paths(Path::new(""), it));
+        let paths = match &context.working_directory {
+            Some(directory) => paths(Path::new(""), directory),
+            None => self.scope.paths.clone(),
+        };
+
         let mut names = vec![
-            ("local", Some(Value::object(used.collect()))),
+            ("local", Some(Value::object(locals.collect()))),
             ("var", Some(Value::object(variables.collect()))),
             ("path", Some(paths)),
         ];
-        names.extend(
-            workspace::OBJECTS.map(|name| (name, Some(strings([("workspace", workspace)])))),
-        );
-
-        let _access = files::Access::enter(directory, &self.sources.data_files);
-        let Costs { total, each } = &mut *self
-            .scope
-            .costs
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
-        let cost = each.entry((value.span.start, value.span.end)).or_default();
-        let others = *total - *cost;
-        let (result, spent) = limit::within(limit::BUDGET - others, || {
-            let result = Interpreter::new(&names).evaluate(&value.expression)?;
-            limit::spend(result.size().bytes).map(|()| result)
-        });
-        (*cost, *total) = (spent, others + spent);
-        result.map_err(|failure| self.error(&value.span, failure))
+        for name in workspace::OBJECTS {
+            names.push((name, Some(strings([("workspace", workspace)]))));
+        }
+        Ok(names)
     }
 }
 

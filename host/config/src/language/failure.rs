@@ -56,7 +56,11 @@ pub(super) fn all<T>(results: impl IntoIterator<Item = Result<T>>) -> Result<Vec
             Err(failure) => refusal = refusal.or(Some(failure)),
         }
     }
-    refusal.map_or(Ok(values), Err)
+
+    match refusal {
+        Some(failure) => Err(failure),
+        None => Ok(values),
+    }
 }
 
 impl From<Message> for Failure {

@@ -47,8 +47,8 @@ const STRINGS: Table = &[
     ("abspath", files::abspath),
     ("base64decode", encoding::base64decode),
     ("base64encode", encoding::base64encode),
-    ("base64sha256", |it| hashes::of_text(it, SHA256, BASE64)),
-    ("base64sha512", |it| hashes::of_text(it, SHA512, BASE64)),
+    ("base64sha256", |args| hashes::of_text(args, SHA256, BASE64)),
+    ("base64sha512", |args| hashes::of_text(args, SHA512, BASE64)),
     ("basename", files::basename),
     ("chomp", text::chomp),
     ("cidrhost", network::cidrhost),
@@ -57,29 +57,33 @@ const STRINGS: Table = &[
     ("dirname", files::dirname),
     ("file", files::file),
     ("filebase64", files::filebase64),
-    ("filebase64sha256", |it| hashes::of_file(it, SHA256, BASE64)),
-    ("filebase64sha512", |it| hashes::of_file(it, SHA512, BASE64)),
-    ("filemd5", |it| hashes::of_file(it, MD5, HEX)),
-    ("filesha1", |it| hashes::of_file(it, SHA1, HEX)),
-    ("filesha256", |it| hashes::of_file(it, SHA256, HEX)),
-    ("filesha512", |it| hashes::of_file(it, SHA512, HEX)),
+    ("filebase64sha256", |args| {
+        hashes::of_file(args, SHA256, BASE64)
+    }),
+    ("filebase64sha512", |args| {
+        hashes::of_file(args, SHA512, BASE64)
+    }),
+    ("filemd5", |args| hashes::of_file(args, MD5, HEX)),
+    ("filesha1", |args| hashes::of_file(args, SHA1, HEX)),
+    ("filesha256", |args| hashes::of_file(args, SHA256, HEX)),
+    ("filesha512", |args| hashes::of_file(args, SHA512, HEX)),
     ("format", format::format),
     ("indent", text::indent),
     ("join", text::join),
     ("jsonencode", json::jsonencode),
     ("lower", text::lower),
-    ("md5", |it| hashes::of_text(it, MD5, HEX)),
+    ("md5", |args| hashes::of_text(args, MD5, HEX)),
     ("pathexpand", files::pathexpand),
     ("replace", regex::replace),
-    ("sha1", |it| hashes::of_text(it, SHA1, HEX)),
-    ("sha256", |it| hashes::of_text(it, SHA256, HEX)),
-    ("sha512", |it| hashes::of_text(it, SHA512, HEX)),
+    ("sha1", |args| hashes::of_text(args, SHA1, HEX)),
+    ("sha256", |args| hashes::of_text(args, SHA256, HEX)),
+    ("sha512", |args| hashes::of_text(args, SHA512, HEX)),
     ("strrev", text::strrev),
     ("substr", text::substr),
     ("textdecodebase64", encoding::textdecodebase64),
     ("textencodebase64", encoding::textencodebase64),
     ("title", text::title),
-    ("tostring", |it| convert(it, &Type::String)),
+    ("tostring", |args| convert(args, &Type::String)),
     ("trim", text::trim),
     ("trimprefix", text::trimprefix),
     ("trimspace", text::trimspace),
@@ -91,25 +95,31 @@ const STRINGS: Table = &[
 ];
 
 const NUMBERS: Table = &[
-    ("abs", |it| numbers::map(it, Number::abs)),
-    ("ceil", |it| numbers::map(it, |it| it.round(true))),
-    ("floor", |it| numbers::map(it, |it| it.round(false))),
+    ("abs", |args| numbers::map(args, Number::abs)),
+    ("ceil", |args| {
+        numbers::map(args, |number| number.round(true))
+    }),
+    ("floor", |args| {
+        numbers::map(args, |number| number.round(false))
+    }),
     ("index", lists::index),
     ("length", collections::length),
-    ("max", |it| numbers::extreme(it, Ordering::Greater)),
-    ("min", |it| numbers::extreme(it, Ordering::Less)),
+    ("max", |args| numbers::extreme(args, Ordering::Greater)),
+    ("min", |args| numbers::extreme(args, Ordering::Less)),
     ("parseint", numbers::parseint),
     ("pow", numbers::pow),
     ("signum", numbers::signum),
     ("sum", numbers::sum),
-    ("tonumber", |it| convert(it, &Type::Number)),
+    ("tonumber", |args| convert(args, &Type::Number)),
 ];
 
 const FLAGS: Table = &[
-    ("alltrue", |it| {
-        Ok((!lists::flags(it)?.contains(&false)).into())
+    ("alltrue", |args| {
+        Ok((!lists::flags(args)?.contains(&false)).into())
     }),
-    ("anytrue", |it| Ok(lists::flags(it)?.contains(&true).into())),
+    ("anytrue", |args| {
+        Ok(lists::flags(args)?.contains(&true).into())
+    }),
     ("can", identity),
     ("cidrcontains", network::cidrcontains),
     ("contains", lists::contains),
@@ -117,7 +127,7 @@ const FLAGS: Table = &[
     ("fileexists", files::fileexists),
     ("startswith", text::startswith),
     ("strcontains", text::strcontains),
-    ("tobool", |it| convert(it, &Type::Bool)),
+    ("tobool", |args| convert(args, &Type::Bool)),
 ];
 
 const OTHERS: Table = &[
@@ -144,28 +154,29 @@ const OTHERS: Table = &[
     ("regexall", regex::regexall),
     ("reverse", lists::reverse),
     ("sensitive", identity),
-    ("setintersection", |it| lists::filter_set(it, true)),
-    ("setsubtract", |it| {
-        lists::filter_set(values::<2>(it)?, false)
+    ("setintersection", |args| lists::filter_set(args, true)),
+    ("setsubtract", |args| {
+        lists::filter_set(values::<2>(args)?, false)
     }),
     ("setunion", lists::setunion),
     ("slice", lists::slice),
     ("sort", lists::sort),
     ("split", text::split),
-    ("tolist", |it| convert(it, &List.of(Type::Any))),
-    ("tomap", |it| convert(it, &Map.of(Type::Any))),
-    ("toset", |it| convert(it, &Set.of(Type::Any))),
+    ("tolist", |args| convert(args, &List.of(Type::Any))),
+    ("tomap", |args| convert(args, &Map.of(Type::Any))),
+    ("toset", |args| convert(args, &Set.of(Type::Any))),
     ("transpose", collections::transpose),
     ("try", identity),
     ("values", collections::values_of),
-    ("yamldecode", |it| yaml::yamldecode(it, false)),
+    ("yamldecode", |args| yaml::yamldecode(args, false)),
     ("zipmap", collections::zipmap),
 ];
 
 fn find(name: &str) -> Option<(Option<Type>, Function)> {
     FUNCTIONS.iter().find_map(|(kind, table)| {
-        let index = table.binary_search_by_key(&name, |it| it.0).ok()?;
-        Some((kind.clone(), table[index].1))
+        let index = table.binary_search_by_key(&name, |&(name, _)| name).ok()?;
+        let (_, function) = table[index];
+        Some((kind.clone(), function))
     })
 }
 
@@ -176,15 +187,16 @@ pub(super) fn is_known(name: &str) -> bool {
 
 /// The type of a function's result, unless it depends on the arguments or is a collection.
 pub(super) fn result_type(name: &str) -> Option<Type> {
-    find(name)?.0
+    let (kind, _) = find(name)?;
+    kind
 }
 
 /// The names of all functions, for messages.
 pub(super) fn names() -> String {
     let mut names: Vec<_> = FUNCTIONS
         .iter()
-        .flat_map(|it| it.1)
-        .map(|it| it.0)
+        .flat_map(|&(_, table)| table)
+        .map(|&(name, _)| name)
         .collect();
     names.sort_unstable();
     names.join(", ")
@@ -192,14 +204,18 @@ pub(super) fn names() -> String {
 
 pub(super) fn call(name: &str, arguments: &[Value], is_in_try: bool) -> Result<Value> {
     let (_, function) = find(name).ok_or_else(|| unsupported("this function"))?;
+
     // These do not walk their collection, so a loop may call them on a large one.
     if matches!(name, "element" | "length" | "lookup") {
         return function(arguments);
     }
     if name != "keys" {
-        arguments.iter().try_for_each(|it| spend(it.size().bytes))?;
+        for argument in arguments {
+            spend(argument.size().bytes)?;
+        }
     }
-    let is_null_object = |it: &Value| matches!(it, Value::Null(Type::Object(_)));
+
+    let is_null_object = |value: &Value| matches!(value, Value::Null(Type::Object(_)));
     let result = match (name, is_in_try) {
         ("contains", true) if matches!(arguments, [Value::Sequence(..), Value::Null(_)]) => {
             Err(depends_on_version())
@@ -210,7 +226,9 @@ pub(super) fn call(name: &str, arguments: &[Value], is_in_try: bool) -> Result<V
         ("yamldecode", true) => yaml::yamldecode(arguments, true),
         _ => function(arguments),
     }?;
-    spend(result.size().bytes).map(|()| result)
+
+    spend(result.size().bytes)?;
+    Ok(result)
 }
 
 /// For a call that has a value only in newer versions. Outside `try` and `can`, that value is

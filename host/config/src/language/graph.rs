@@ -15,12 +15,14 @@ pub(crate) fn order<T: Clone + Ord, E>(
     let mut seen = BTreeSet::from([start.clone()]);
     // Each entry is a node on the current path, with its unvisited dependencies.
     let mut stack = vec![(start.clone(), references(start)?.into_iter())];
+
     while let Some((node, rest)) = stack.last_mut() {
         let Some(next) = rest.next() else {
             done.push(node.clone());
             stack.pop();
             continue;
         };
+
         if !seen.insert(next.clone()) {
             let Some(position) = stack.iter().position(|(node, _)| *node == next) else {
                 continue;
@@ -32,9 +34,11 @@ pub(crate) fn order<T: Clone + Ord, E>(
             path.push(next.clone());
             return Err(cycle(&path[path.len() - 2], &path));
         }
+
         let dependencies = references(&next)?.into_iter();
         stack.push((next, dependencies));
     }
+
     Ok(done)
 }
 

@@ -37,7 +37,7 @@ fn render(scope: &Interpreter<'_>, elements: Vec<&Element>, is_quoted: bool) -> 
     };
     output
         .write(scope, &elements, None)
-        .map_err(|it| it.with_type(Type::String))?;
+        .map_err(|failure| failure.with_type(Type::String))?;
     Ok(output.text.into())
 }
 
@@ -50,10 +50,10 @@ struct Output {
 fn markers(element: &Element) -> [Strip; 2] {
     match element {
         Element::Literal(_) => [Strip::None; 2],
-        Element::Interpolation(it) => [it.strip; 2],
+        Element::Interpolation(interpolation) => [interpolation.strip; 2],
         Element::Directive(directive) => match &**directive {
-            Directive::If(it) => [it.if_expr.strip, it.endif_expr.strip],
-            Directive::For(it) => [it.for_expr.strip, it.endfor_expr.strip],
+            Directive::If(directive) => [directive.if_expr.strip, directive.endif_expr.strip],
+            Directive::For(directive) => [directive.for_expr.strip, directive.endfor_expr.strip],
         },
     }
 }
@@ -71,7 +71,9 @@ impl Output {
             match element {
                 Element::Literal(text) => {
                     spend(STEP + text.len())?;
-                    let after = elements.get(index + 1).map_or(last, |it| markers(it)[0]);
+                    let after = elements
+                        .get(index + 1)
+                        .map_or(last, |next| markers(next)[0]);
                     let text = if self.is_quoted && around.is_some() && text.contains('\\') {
                         Cow::Owned(unescape(text)?)
                     } else {
@@ -79,30 +81,32 @@ impl Output {
                     };
                     self.literal(&text, before.strip_end(), after.strip_start());
                 }
-                Element::Interpolation(it) => self.text += &scope.evaluate(&it.expr)?.text()?,
+                Element::Interpolation(interpolation) => {
+                    self.text += &scope.evaluate(&interpolation.expr)?.text()?;
+                }
                 Element::Directive(directive) => self.directive(scope, directive)?,
             }
             before = markers(element)[1];
         }
+
         Ok(())
     }
 
     /// Outside quotes, a strip marker affects only the adjacent line.
-    fn literal(&mut self, text: &str, mut strips_start: bool, strips_end: bool) {
+    fn literal(&mut self, text: &str, strips_start: bool, strips_end: bool) {
         let mut lines = text
-            .split_inclusive(|it| it == '\n' && !self.is_quoted)
+            .split_inclusive(|character| character == '\n' && !self.is_quoted)
+            .enumerate()
             .peekable();
-        while let Some(line) = lines.next() {
-            let line = if std::mem::take(&mut strips_start) {
-                line.trim_start()
-            } else {
-                line
-            };
-            self.text += if strips_end && lines.peek().is_none() {
-                line.trim_end()
-            } else {
-                line
-            };
+
+        while let Some((index, mut line)) = lines.next() {
+            if strips_start && index == 0 {
+                line = line.trim_start();
+            }
+            if strips_end && lines.peek().is_none() {
+                line = line.trim_end();
+            }
+            self.text += line;
         }
     }
 
@@ -110,24 +114,25 @@ impl Output {
         let mut write = |scope: &Interpreter<'_>, body: &Template, around| {
             self.write(scope, &Vec::from_iter(body.iter()), Some(around))
         };
+
         match directive {
-            Directive::If(it) => {
-                let head = &it.if_expr;
-                let other = it.else_expr.as_ref();
-                let end = it.endif_expr.strip;
+            Directive::If(directive) => {
+                let head = &directive.if_expr;
+                let other = directive.else_expr.as_ref();
+                let end = directive.endif_expr.strip;
+
                 if scope.evaluate(&head.cond_expr)?.flag()? {
-                    write(
-                        scope,
-                        &head.template,
-                        [head.strip, other.map_or(end, |it| it.strip)],
-                    )
+                    let next = other.map_or(end, |other| other.strip);
+                    write(scope, &head.template, [head.strip, next])
+                } else if let Some(other) = other {
+                    write(scope, &other.template, [other.strip, end])
                 } else {
-                    other.map_or(Ok(()), |it| write(scope, &it.template, [it.strip, end]))
+                    Ok(())
                 }
             }
-            Directive::For(it) => {
-                let head = &it.for_expr;
-                let end = it.endfor_expr.strip;
+            Directive::For(directive) => {
+                let head = &directive.for_expr;
+                let end = directive.endfor_expr.strip;
                 let collection = scope.evaluate(&head.collection_expr)?;
                 scope.for_each((&head.key_var, &head.value_var), &collection, |scope| {
                     write(scope, &head.template, [head.strip, end])

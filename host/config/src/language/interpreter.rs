@@ -33,27 +33,34 @@ impl<'a> Interpreter<'a> {
 
     pub(crate) fn evaluate(&self, expression: &Expression) -> Result<Value> {
         spend(STEP)?;
+
         let value = match expression {
             Expression::Null(_) => Ok(Value::NULL),
             Expression::Bool(flag) => Ok((**flag).into()),
             // The parser has rounded its own copy to 64 bits.
             Expression::Number(number) => number_literal(number),
             Expression::String(text) => spend(text.len()).map(|()| text.as_str().into()),
-            Expression::Array(elements) => {
-                tuple(elements.iter().map(|it| self.evaluate(it)).collect())
-            }
+            Expression::Array(elements) => tuple(
+                elements
+                    .iter()
+                    .map(|element| self.evaluate(element))
+                    .collect(),
+            ),
             Expression::Object(object) => self.object(object),
             Expression::StringTemplate(template) => interpolation::string(self, template),
             Expression::HeredocTemplate(heredoc) => interpolation::heredoc(self, heredoc),
             Expression::Parenthesis(inner) => self.evaluate(inner.inner()),
             Expression::Variable(name) => self.name(name),
             Expression::Conditional(conditional) => operators::conditional(self, conditional),
-            Expression::FuncCall(call) => self.call(call).map_err(|it| it.with_type(Type::Any)),
+            Expression::FuncCall(call) => self
+                .call(call)
+                .map_err(|failure| failure.with_type(Type::Any)),
             Expression::Traversal(traversal) => traversals::evaluate(self, traversal),
             Expression::UnaryOp(operation) => operators::unary(self, operation),
             Expression::BinaryOp(operation) => operators::binary(self, operation),
             Expression::ForExpr(comprehension) => self.comprehension(comprehension),
         };
+
         match &value {
             Ok(value) => value.size().check()?,
             // A loop keeps the message of each failure.
@@ -63,10 +70,8 @@ impl<'a> Interpreter<'a> {
     }
 
     fn name(&self, name: &str) -> Result<Value> {
-        match (
-            self.names.iter().find(|(other, _)| *other == name),
-            self.outer,
-        ) {
+        let found = self.names.iter().find(|(other, _)| *other == name);
+        match (found, self.outer) {
             (Some((_, value)), _) => value.clone().ok_or_else(|| unsupported("this loop")),
             (None, Some(outer)) => outer.name(name),
             (None, None) => Err(Failure::Unsupported(names::unknown())),
@@ -78,8 +83,8 @@ impl<'a> Interpreter<'a> {
             let name = match key {
                 ObjectKey::Ident(name) => spend(name.len()).map(|()| nfc::shared(name))?,
                 ObjectKey::Expression(Expression::Null(_)) => "null".into(),
-                ObjectKey::Expression(Expression::Traversal(it))
-                    if traversals::is_reference(it) =>
+                ObjectKey::Expression(Expression::Traversal(traversal))
+                    if traversals::is_reference(traversal) =>
                 {
                     return Err("a reference that is used as a key must be in parentheses".into());
                 }
@@ -87,21 +92,23 @@ impl<'a> Interpreter<'a> {
             };
             Ok((name, self.evaluate(value)))
         };
+
         let fields = all(written.iter().map(|(key, value)| field(key, value.expr())));
-        object(fields.map_err(|it| it.with_type(Type::Any))?)
+        object(fields.map_err(|failure| failure.with_type(Type::Any))?)
     }
 
     fn bind<T>(
         &self,
-        names: LoopNames<'_>,
+        (key_name, value_name): LoopNames<'_>,
         pair: Option<(Value, Value)>,
         body: impl FnOnce(&Interpreter<'_>) -> T,
     ) -> T {
         let (key, value) = pair.unzip();
         let names = [
-            (names.1.as_str(), value),
-            (names.0.as_ref().map_or("", |it| it.as_str()), key),
+            (value_name.as_str(), value),
+            (key_name.as_ref().map_or("", |name| name.as_str()), key),
         ];
+
         body(&Interpreter {
             names: &names,
             outer: Some(self),
@@ -120,19 +127,29 @@ impl<'a> Interpreter<'a> {
             spend(STEP)?;
             self.bind(names, Some((key, value.clone())), &mut body)
         };
+
         if let Value::Mapping(_, fields) = collection {
-            fields
-                .keys()
-                .try_for_each(|name| spend(STEP + name.len()))?;
-            return sorted(fields)
-                .try_for_each(|(name, it)| visit(Value::String(name.clone()), it));
+            for name in fields.keys() {
+                spend(STEP + name.len())?;
+            }
+            for (name, field) in sorted(fields) {
+                visit(Value::String(name.clone()), field)?;
+            }
+            return Ok(());
         }
+
         // The key of a set's element is the element.
-        let has_index = names.0.is_some() && !collection.kind().is(Collection::Set);
-        let mut elements = collection.elements()?.iter().enumerate();
-        elements.try_for_each(|(index, it)| {
-            visit(if has_index { index.into() } else { it.clone() }, it)
-        })
+        let (key_name, _) = names;
+        let has_index = key_name.is_some() && !collection.kind().is(Collection::Set);
+        for (index, element) in collection.elements()?.iter().enumerate() {
+            let key = if has_index {
+                index.into()
+            } else {
+                element.clone()
+            };
+            visit(key, element)?;
+        }
+        Ok(())
     }
 
     fn comprehension(&self, written: &ForExpr) -> Result<Value> {
@@ -141,22 +158,22 @@ impl<'a> Interpreter<'a> {
             .evaluate(&written.intro.collection_expr)
             .map_err(|failure| {
                 // OpenTofu goes on to visit the valid parts of a collection.
-                let kind = failure.kind().filter(|it| it.family().is_none());
+                let kind = failure.kind().filter(|kind| kind.family().is_none());
                 failure.with_type(kind.map(|_| Type::Any))
             })?;
-        let is_kept = |scope: &Interpreter<'_>| {
-            written
-                .cond
-                .as_ref()
-                .map_or(Ok(true), |it| scope.evaluate(&it.expr)?.flag())
+
+        let is_kept = |scope: &Interpreter<'_>| match &written.cond {
+            Some(condition) => scope.evaluate(&condition.expr)?.flag(),
+            None => Ok(true),
         };
         // OpenTofu checks the condition even if there is no element.
         if let Err(failure @ Failure::Invalid(..)) = self.bind(names, None, is_kept) {
             return Err(failure.with_type(Type::Any));
         }
+
         let mut elements = Vec::new();
         let mut groups = Fields::<Vec<_>>::new();
-        let visited = self.for_each(names, &collection, |scope| {
+        self.for_each(names, &collection, |scope| {
             if is_kept(scope)? {
                 let group = match &written.key_expr {
                     Some(key) => groups.entry(scope.evaluate(key)?.text()?).or_default(),
@@ -165,8 +182,9 @@ impl<'a> Interpreter<'a> {
                 group.push(scope.evaluate(&written.value_expr));
             }
             Ok(())
-        });
-        visited.map_err(|it| it.with_type(Type::Any))?;
+        })
+        .map_err(|failure| failure.with_type(Type::Any))?;
+
         let field = |mut group: Vec<Result<Value>>| match group.len() {
             _ if written.grouping => tuple(group),
             1 => group.swap_remove(0),
@@ -191,13 +209,17 @@ impl<'a> Interpreter<'a> {
             None => Vec::new(),
         };
         spend(STEP * expanded.len())?;
+
         let count = written.len() + expanded.len();
         let scope = Self {
             is_in_try: self.is_in_try || matches!(name, "try" | "can"),
             ..*self
         };
-        let arguments = written.into_iter().map(|it| scope.evaluate(it));
-        let arguments = arguments.chain(expanded.into_iter().map(Ok));
+        let arguments = written
+            .into_iter()
+            .map(|argument| scope.evaluate(argument))
+            .chain(expanded.into_iter().map(Ok));
+
         match name {
             "try" => first_valid(arguments),
             "can" if count != 1 => Err("can: expected one argument".into()),
@@ -205,7 +227,8 @@ impl<'a> Interpreter<'a> {
                 Err(Failure::Invalid(..)) => Ok(false.into()),
                 result => result.map(|_| true.into()),
             },
-            _ => functions::call(name, &all(arguments)?, self.is_in_try).map_err(|it| it.of(name)),
+            _ => functions::call(name, &all(arguments)?, self.is_in_try)
+                .map_err(|failure| failure.of(name)),
         }
     }
 }
@@ -213,7 +236,7 @@ impl<'a> Interpreter<'a> {
 fn number_literal(number: &hcl_edit::Formatted<hcl_edit::Number>) -> Result<Value> {
     let text = number.as_repr().map_or_else(
         || number.value().to_string(),
-        |it| it.replace([' ', '\t'], ""),
+        |written| written.replace([' ', '\t'], ""),
     );
     spend(STEP + text.len())?;
     Number::parse(&text).map(Value::from)
@@ -234,7 +257,7 @@ fn first_valid(results: impl Iterator<Item = Result<Value>>) -> Result<Value> {
 pub(super) fn kind_of(result: &Result<Value>) -> Option<Type> {
     result
         .as_ref()
-        .map_or_else(Failure::kind, |it| Some(it.kind()))
+        .map_or_else(Failure::kind, |value| Some(value.kind()))
 }
 
 pub(super) fn tuple(elements: Vec<Result<Value>>) -> Result<Value> {
@@ -242,7 +265,7 @@ pub(super) fn tuple(elements: Vec<Result<Value>>) -> Result<Value> {
     let kinds: Option<_> = elements.iter().map(kind_of).collect();
     all(elements)
         .map(Value::tuple)
-        .map_err(|it| it.with_type(kinds.map(Type::tuple)))
+        .map_err(|failure| failure.with_type(kinds.map(Type::tuple)))
 }
 
 /// The last value of a name wins, but the others must be valid too.
@@ -250,10 +273,10 @@ fn object(fields: Vec<(std::sync::Arc<str>, Result<Value>)>) -> Result<Value> {
     spend(8 * STEP)?;
     let kinds: Option<_> = fields
         .iter()
-        .map(|(name, it)| Some((name.clone(), kind_of(it)?)))
+        .map(|(name, field)| Some((name.clone(), kind_of(field)?)))
         .collect();
-    let fields = all(fields.into_iter().map(|(name, it)| Ok((name, it?))));
-    Ok(Value::object(Fields::from_iter(
-        fields.map_err(|it| it.with_type(kinds.map(Type::object)))?,
-    )))
+
+    let fields = all(fields.into_iter().map(|(name, field)| Ok((name, field?))))
+        .map_err(|failure| failure.with_type(kinds.map(Type::object)))?;
+    Ok(Value::object(Fields::from_iter(fields)))
 }

@@ -28,18 +28,23 @@ pub(crate) fn within<T>(budget: usize, work: impl FnOnce() -> Result<T>) -> (Res
     let outer = LEFT.replace(Some(budget));
     let result = work();
     let result = spend(0).and(result);
-    (result, budget - LEFT.replace(outer).unwrap_or(0))
+
+    let left = LEFT.replace(outer).unwrap_or(0);
+    (result, budget - left)
 }
 
 pub(crate) fn spend(bytes: usize) -> Result<()> {
-    LEFT.set(LEFT.get().and_then(|left| left.checked_sub(bytes)));
-    LEFT.get().map(drop).ok_or_else(|| {
-        Failure::Unsupported(message!(
+    let left = LEFT.get().and_then(|left| left.checked_sub(bytes));
+    LEFT.set(left);
+
+    if left.is_none() {
+        return Err(Failure::Unsupported(message!(
             "keyhost cannot evaluate expressions that process more than {} MiB",
             BUDGET >> 20,
             help = "simplify the expression, or pass its result in a variable"
-        ))
-    })
+        )));
+    }
+    Ok(())
 }
 
 /// The extent of a value or type. A shared part counts each time that it occurs.
@@ -77,15 +82,21 @@ impl Size {
 
 /// The contents of a value or type, which can be cloned and measured in constant time.
 #[derive(Clone, PartialEq, Eq)]
-pub(crate) struct Shared<T>(Arc<(Size, T)>);
+pub(crate) struct Shared<T>(Arc<Measured<T>>);
+
+#[derive(PartialEq, Eq)]
+struct Measured<T> {
+    size: Size,
+    contents: T,
+}
 
 impl<T> Shared<T> {
     pub(super) fn new(size: Size, contents: T) -> Self {
-        Self(Arc::new((size, contents)))
+        Self(Arc::new(Measured { size, contents }))
     }
 
     pub(super) fn size(&self) -> Size {
-        self.0.0
+        self.0.size
     }
 }
 
@@ -93,7 +104,7 @@ impl<T> Deref for Shared<T> {
     type Target = T;
 
     fn deref(&self) -> &T {
-        &self.0.1
+        &self.0.contents
     }
 }
 

@@ -58,6 +58,7 @@ impl Symbols {
             locals: BTreeSet::new(),
         };
         names.visit_expr(expression);
+
         match names.problem {
             None => Ok(names.locals),
             Some(problem) => Err(problem),
@@ -71,13 +72,18 @@ impl Symbols {
             .blocks
             .iter()
             .filter(|block| !["locals", "variable"].contains(&block.name.as_str()));
-        let attributes = body.attributes.iter().map(|it| &it.value.expression);
-        let used: Vec<_> = attributes
+        let used: Vec<_> = body
+            .attributes
+            .iter()
+            .map(|attribute| &attribute.value.expression)
             .chain(blocks.flat_map(|block| block.body.expressions()))
             .collect();
+
         for (name, variable) in &self.variables {
             if let Some(fault) = &variable.fault
-                && used.iter().any(|it| self.has_variable(it, name))
+                && used
+                    .iter()
+                    .any(|expression| self.has_variable(expression, name))
             {
                 return Err(fault.clone());
             }
@@ -87,9 +93,10 @@ impl Symbols {
 
     /// The names of the sensitive variables.
     pub(crate) fn sensitive(&self) -> impl Iterator<Item = &str> {
-        let variables = self.variables.iter();
-        let sensitive = variables.filter(|(_, variable)| variable.is_sensitive);
-        sensitive.map(|(name, _)| name.as_str())
+        self.variables
+            .iter()
+            .filter(|(_, variable)| variable.is_sensitive)
+            .map(|(name, _)| name.as_str())
     }
 
     /// Describes a secret that an expression refers to, directly or through local values.
@@ -102,22 +109,26 @@ impl Symbols {
                 if let Some(name) = self.sensitive().find(|name| uses.variables.contains(*name)) {
                     return Some(format!("the sensitive variable {name}"));
                 }
-                let name = self.sensitive().next().filter(|_| uses.any_variable)?;
-                Some(format!("all variables, including the sensitive {name}"))
+                if uses.any_variable
+                    && let Some(name) = self.sensitive().next()
+                {
+                    return Some(format!("all variables, including the sensitive {name}"));
+                }
+                None
             })
     }
 
     /// Whether an expression might refer to the variable `name`, directly or through local values.
     pub(crate) fn has_variable(&self, expression: &Expression, name: &str) -> bool {
-        let mut uses = self.uses(expression, Uses::of);
-        uses.any(|uses| uses.any_variable || uses.variables.contains(name))
+        self.uses(expression, Uses::of)
+            .any(|uses| uses.any_variable || uses.variables.contains(name))
     }
 
     /// Whether an expression refers to any variable or to the workspace, directly or through local
     /// values.
     pub(crate) fn varies(&self, expression: &Expression) -> bool {
-        let mut uses = self.uses(expression, Uses::of);
-        uses.any(|uses| uses.any_variable || uses.workspace || !uses.variables.is_empty())
+        self.uses(expression, Uses::of)
+            .any(|uses| uses.any_variable || uses.workspace || !uses.variables.is_empty())
     }
 
     /// The variables that an expression refers to, directly or through local values. `None` if it
@@ -130,8 +141,12 @@ impl Symbols {
             }
             variables.extend(uses.variables);
         }
-        let mut declared = variables.iter().filter_map(|name| self.variables.get(name));
-        (!declared.any(|it| it.depends_on_workspace)).then_some(variables)
+
+        let depends_on_workspace = variables
+            .iter()
+            .filter_map(|name| self.variables.get(name))
+            .any(|variable| variable.depends_on_workspace);
+        (!depends_on_workspace).then_some(variables)
     }
 
     /// The references of an expression and of each local value that it depends on.
@@ -142,12 +157,15 @@ impl Symbols {
     ) -> impl Iterator<Item = Uses> + 'a {
         let mut seen = BTreeSet::new();
         let mut pending = vec![expression];
+
         iter::from_fn(move || {
             let uses = of(pending.pop()?);
             for name in &uses.locals {
-                let local = self.locals.get(name);
-                let local = local.filter(|_| seen.insert(name.clone()));
-                pending.extend(local.map(|it| &it.expression));
+                if let Some(local) = self.locals.get(name)
+                    && seen.insert(name.clone())
+                {
+                    pending.push(&local.expression);
+                }
             }
             Some(uses)
         })
@@ -221,6 +239,7 @@ impl NameChecker<'_> {
         if self.symbols.is_restricted {
             self.refuse(RESTRICTED);
         }
+
         let outer = self.bound.len();
         let names = key.into_iter().chain([value]);
         self.bound
@@ -259,11 +278,13 @@ impl Visit for NameChecker<'_> {
             (Some("local"), None) => self.refuse(LOCAL_BY_NAME),
             _ => {}
         }
+
         if node.operators.len() > MAXIMUM_PARTS {
             self.refuse(format!(
                 "a reference can have at most {MAXIMUM_PARTS} parts"
             ));
         }
+
         for operator in &node.operators {
             self.visit_traversal_operator(operator.value());
         }
@@ -279,6 +300,7 @@ impl Visit for NameChecker<'_> {
             [namespace] => namespace.as_str() == "core",
             namespaces => namespaces.is_empty(),
         };
+
         if let Some(message) = unreadable::message(node) {
             self.refuse(message);
         } else if self.symbols.is_restricted {
@@ -291,6 +313,7 @@ impl Visit for NameChecker<'_> {
                 help = "the functions are {known}"
             ));
         }
+
         visit::visit_func_call(self, node);
     }
 
@@ -323,8 +346,10 @@ pub(crate) fn locals(
     body: &Body,
 ) -> Result<BTreeMap<String, document::Expression>, ConfigError> {
     let mut locals = BTreeMap::new();
-    let blocks = body.blocks("locals");
-    for attribute in blocks.flat_map(|block| &block.body.attributes) {
+    for attribute in body
+        .blocks("locals")
+        .flat_map(|block| &block.body.attributes)
+    {
         let name = attribute.name.clone();
         if locals.insert(name, attribute.value.clone()).is_some() {
             let message = format!("the local value \"{}\" is defined twice", attribute.name);
@@ -407,6 +432,7 @@ impl Visit for Uses {
             }
             _ => {}
         }
+
         visit::visit_traversal(self, node);
     }
 }

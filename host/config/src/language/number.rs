@@ -46,6 +46,7 @@ fn shift_rounding(value: BigUint, bits: usize) -> BigUint {
     if bits == 0 {
         return value;
     }
+
     let is_even = (&value >> bits).trailing_zeros() != Some(0);
     if is_even && value.trailing_zeros() == Some(bits - 1) {
         value >> bits
@@ -63,6 +64,7 @@ impl Number {
         let excess = mantissa.bits().saturating_sub(precision);
         let mantissa = shift_rounding(mantissa, excess);
         let zeros = mantissa.trailing_zeros();
+
         Self {
             is_negative: is_negative && zeros.is_some(),
             mantissa: mantissa >> zeros.unwrap_or(0),
@@ -82,14 +84,13 @@ impl Number {
 
     /// Sets the sign of a result, and checks its range.
     fn finish(self, is_negative: bool) -> Result<Self> {
-        if self.exponent.unsigned_abs() <= 4 * MAXIMUM_DIGITS {
-            Ok(Self {
-                is_negative,
-                ..self
-            })
-        } else {
-            Err(out_of_range())
+        if self.exponent.unsigned_abs() > 4 * MAXIMUM_DIGITS {
+            return Err(out_of_range());
         }
+        Ok(Self {
+            is_negative,
+            ..self
+        })
     }
 
     pub(crate) fn parse(text: &str) -> Result<Self> {
@@ -97,24 +98,27 @@ impl Number {
         if matches!(unsigned, "Inf" | "inf") {
             return Err(out_of_range());
         }
+
         let (digits, exponent) = unsigned
             .split_once(['e', 'E', 'p', 'P'])
             .unwrap_or((unsigned, "0"));
         let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
         let digits = [whole, fraction].concat();
-        let is_decimal = !digits.is_empty() && digits.bytes().all(|it| it.is_ascii_digit());
-        let exponent = exponent.parse::<isize>().ok().filter(|_| is_decimal);
-        let exponent = exponent.ok_or("expected a number, found a string")?;
+        let is_decimal = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());
+        let exponent = match exponent.parse::<isize>() {
+            Ok(exponent) if is_decimal => exponent,
+            _ => return Err("expected a number, found a string".into()),
+        };
         if digits.len().max(exponent.unsigned_abs()) > MAXIMUM_DIGITS {
             return Err(out_of_range());
         }
+
         let twos = exponent - fraction.len().cast_signed();
-        let fives = twos
-            - if text.contains(['p', 'P']) {
-                exponent
-            } else {
-                0
-            };
+        let fives = if text.contains(['p', 'P']) {
+            twos - exponent
+        } else {
+            twos
+        };
         let mantissa: BigUint = digits.parse().map_err(|_| out_of_range())?;
         let scale = power(5, fives.unsigned_abs());
         let number = if fives < 0 {
@@ -122,6 +126,7 @@ impl Number {
         } else {
             Self::new(false, mantissa * scale, twos, PARSED)
         };
+
         super::limit::spend(number.cost())?;
         number.finish(text.starts_with('-'))
     }
@@ -130,6 +135,7 @@ impl Number {
         let extra = precision + divisor.bits() + 2;
         let dividend = dividend << extra;
         let quotient = &dividend / divisor;
+
         // One more bit keeps an inexact quotient from passing for a tie.
         let rest = u32::from(&quotient * divisor != dividend);
         Self::new(
@@ -171,8 +177,10 @@ impl Number {
     }
 
     pub(crate) fn to_i64(&self) -> Option<i64> {
-        self.is_integer()
-            .then(|| self.scaled(0).to_string().parse().ok())?
+        if !self.is_integer() {
+            return None;
+        }
+        self.scaled(0).to_string().parse().ok()
     }
 
     /// The mantissa that the number would have with a smaller exponent.
@@ -209,12 +217,17 @@ impl Number {
 
     pub(crate) fn add(&self, other: &Self) -> Self {
         let exponent = self.exponent.min(other.exponent);
-        let [a, b] = [self, other].map(|it| shift(&it.mantissa, it.exponent - exponent));
-        let (is_negative, sum) = match self.is_negative == other.is_negative {
-            true => (self.is_negative, a + b),
-            false if a > b => (self.is_negative, a - b),
-            false => (other.is_negative, b - a),
+        let a = shift(&self.mantissa, self.exponent - exponent);
+        let b = shift(&other.mantissa, other.exponent - exponent);
+
+        let (is_negative, sum) = if self.is_negative == other.is_negative {
+            (self.is_negative, a + b)
+        } else if a > b {
+            (self.is_negative, a - b)
+        } else {
+            (other.is_negative, b - a)
         };
+
         Self::new(
             is_negative,
             sum,
@@ -255,6 +268,7 @@ impl Number {
             (false, true) => return Err(unsupported("a division by zero")),
             _ => {}
         }
+
         let exponent = self.exponent - other.exponent;
         let precision = self.precision.max(other.precision);
         Self::ratio(&self.mantissa, &other.mantissa, exponent, precision)
@@ -265,6 +279,7 @@ impl Number {
         if self.is_zero() || other.is_zero() {
             return Ok(self.clone());
         }
+
         let times = Self::new(
             self.is_negative,
             self.divide(other)?.magnitude(),
@@ -296,6 +311,7 @@ impl Number {
             Some(digits) => Decimal::new(&self.mantissa, self.exponent).rounded(digits),
             None => self.shortest(),
         };
+
         let exponent = decimal.point - 1;
         if (-4..digits.unwrap_or(6).cast_signed()).contains(&exponent) {
             return decimal.positional(self.is_negative);
@@ -310,13 +326,18 @@ impl Number {
         if self.is_exact_integer() {
             return exact;
         }
+
         let spare = self.precision + 1 - self.mantissa.bits();
         let middle = &self.mantissa << spare;
         let is_even = spare > 1;
         let [low, high] = [&middle - 1_u32, &middle + 1_u32]
-            .map(|it| Decimal::new(&it, self.exponent - spare.cast_signed()));
+            .map(|bound| Decimal::new(&bound, self.exponent - spare.cast_signed()));
+
         for length in 1..=exact.digits.len() {
-            let [below, digit, above] = [&low, &exact, &high].map(|it| it.at(length - 1));
+            let below = low.at(length - 1);
+            let digit = exact.at(length - 1);
+            let above = high.at(length - 1);
+
             let may_fall = below != digit || is_even && length == low.digits.len();
             let may_rise =
                 above != digit && (is_even || digit + 1 < above || length < high.digits.len());
@@ -326,6 +347,7 @@ impl Number {
                 _ => return exact.cut(length, may_rise),
             }
         }
+
         exact
     }
 }
@@ -333,13 +355,16 @@ impl Number {
 /// As in OpenTofu, two fractions are equal if their text is.
 impl PartialEq for Number {
     fn eq(&self, other: &Self) -> bool {
-        match self.precision == other.precision || self.is_integer() || other.is_integer() {
-            _ if self.is_zero() => other.is_zero(),
-            true => {
-                (self.is_negative, self.exponent, &self.mantissa)
-                    == (other.is_negative, other.exponent, &other.mantissa)
-            }
-            false => self.text() == other.text(),
+        if self.is_zero() {
+            return other.is_zero();
+        }
+
+        if self.precision == other.precision || self.is_integer() || other.is_integer() {
+            self.is_negative == other.is_negative
+                && self.exponent == other.exponent
+                && self.mantissa == other.mantissa
+        } else {
+            self.text() == other.text()
         }
     }
 }
@@ -380,9 +405,13 @@ impl Decimal {
         while self.digits.last() == Some(if is_up { &9 } else { &0 }) {
             self.digits.pop();
         }
+
         match self.digits.last_mut() {
             Some(last) => *last += u8::from(is_up),
-            None if is_up => (self.digits, self.point) = (vec![1], self.point + 1),
+            None if is_up => {
+                self.digits = vec![1];
+                self.point += 1;
+            }
             None => {}
         }
         self
@@ -391,9 +420,11 @@ impl Decimal {
     fn positional(&self, is_negative: bool) -> String {
         let mut text = String::from(if is_negative { "-" } else { "" });
         for index in (self.point - 1).min(0)..self.point.max(self.digits.len().cast_signed()) {
-            text.extend((index == self.point).then_some('.'));
+            if index == self.point {
+                text.push('.');
+            }
             text.push(char::from(
-                b'0' + usize::try_from(index).map_or(0, |it| self.at(it)),
+                b'0' + usize::try_from(index).map_or(0, |index| self.at(index)),
             ));
         }
         text

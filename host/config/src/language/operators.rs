@@ -13,12 +13,15 @@ pub(super) fn unary(scope: &Interpreter<'_>, operation: &UnaryOp) -> Result<Valu
     let operand = scope.evaluate(&operation.expr);
     let (result, kind) = match operation.operator.value() {
         UnaryOperator::Neg => (
-            operand.and_then(|it| Ok(it.number()?.negate()?.into())),
+            operand.and_then(|value| Ok(value.number()?.negate()?.into())),
             Type::Number,
         ),
-        UnaryOperator::Not => (operand.and_then(|it| Ok((!it.flag()?).into())), Type::Bool),
+        UnaryOperator::Not => (
+            operand.and_then(|value| Ok((!value.flag()?).into())),
+            Type::Bool,
+        ),
     };
-    result.map_err(|it| it.with_type(kind))
+    result.map_err(|failure| failure.with_type(kind))
 }
 
 pub(super) fn binary(scope: &Interpreter<'_>, operation: &BinaryOp) -> Result<Value> {
@@ -32,9 +35,9 @@ pub(super) fn binary(scope: &Interpreter<'_>, operation: &BinaryOp) -> Result<Va
             operator == BinaryOperator::Or,
         ),
         _ => all([left, scope.evaluate(&operation.rhs_expr)])
-            .and_then(|it| compute(&it[0], operator, &it[1])),
+            .and_then(|operands| compute(&operands[0], operator, &operands[1])),
     };
-    result.map_err(|it| it.with_type(result_type(operator)))
+    result.map_err(|failure| failure.with_type(result_type(operator)))
 }
 
 fn result_type(operator: BinaryOperator) -> Type {
@@ -50,6 +53,7 @@ fn compute(a: &Value, operator: BinaryOperator, b: &Value) -> Result<Value> {
         spend(a.size().bytes.min(b.size().bytes))?;
         return Ok(((a == b) == (operator == BinaryOperator::Eq)).into());
     }
+
     let a = a.number()?;
     let b = b.number()?;
     Ok(match operator {
@@ -81,53 +85,64 @@ fn logical(
             Some(_) => Err(failure.clone()),
         },
     };
+
     if matches!(decides(&left), Ok(true)) && evident_type(right) == Some(Type::Bool) {
         return Ok(decisive.into());
     }
+
     let operands = [left, scope.evaluate(right)];
     if all(operands.iter().map(decides))?.contains(&true) {
         return Ok(decisive.into());
     }
-    all(operands.map(|it| it?.flag())).map(|_| (!decisive).into())
+    all(operands.map(|operand| operand?.flag())).map(|_| (!decisive).into())
 }
 
 /// The chosen result, converted to the common type of both.
 pub(super) fn conditional(scope: &Interpreter<'_>, written: &Conditional) -> Result<Value> {
-    let condition = scope.evaluate(&written.cond_expr).and_then(|it| it.flag());
+    let condition = scope
+        .evaluate(&written.cond_expr)
+        .and_then(|value| value.flag());
     let (chosen, other) = match condition {
         Err(failure @ Failure::Unsupported(_)) => return Err(failure),
         Ok(false) => (&written.false_expr, &written.true_expr),
         _ => (&written.true_expr, &written.false_expr),
     };
+
     let chosen = scope.evaluate(chosen);
     if condition.is_ok() && chosen.is_ok() && evident_type(other) == kind_of(&chosen) {
         return chosen;
     }
+
     let other = scope.evaluate(other);
     let common = match (kind_of(&chosen), kind_of(&other)) {
         (Some(Type::Any), kind) if chosen.is_ok() => kind,
         (kind, Some(Type::Any)) if other.is_ok() => kind,
         (Some(Type::Any), _) | (_, Some(Type::Any)) => Some(Type::Any),
-        (Some(a), Some(b)) => Some(unify(&[a, b]).map_err(|it| it.of("conditional"))?),
+        (Some(a), Some(b)) => Some(unify(&[a, b]).map_err(|failure| failure.of("conditional"))?),
         _ => None,
     };
-    condition.map_err(|it| it.with_type(common.clone()))?;
+
+    condition.map_err(|failure| failure.with_type(common.clone()))?;
     let value = chosen.map_err(|failure| {
         let kinds = failure.kind().zip(common.as_ref());
         failure.with_type(kinds.and_then(|(own, common)| own.converted(common).ok()))
     })?;
+
     // OpenTofu may fail to convert a literal with mixed elements to a list or map of another type.
     if scope.is_in_try
         && !value.is_null()
-        && kind_of(&other).is_some_and(|it| it.element().is_some())
+        && kind_of(&other).is_some_and(|kind| kind.element().is_some())
         && value.kind().has_mixed_collections()
     {
         return Err(unsupported(
             "a conditional with these types inside `try` or `can`",
         ));
     }
+
     match (common, other) {
-        (Some(common), _) => value.convert(&common).map_err(|it| it.with_type(common)),
+        (Some(common), _) => value
+            .convert(&common)
+            .map_err(|failure| failure.with_type(common)),
         // Whatever the other type is, OpenTofu leaves a string as it is or rejects the module.
         (None, Err(failure)) if scope.is_in_try || value.kind() != Type::String => {
             Err(untyped(&failure))
@@ -152,9 +167,11 @@ fn evident_type(expression: &Expression) -> Option<Type> {
         Expression::StringTemplate(template) => {
             interpolation::only_interpolation(template).map_or(Some(Type::String), evident_type)
         }
-        Expression::UnaryOp(it) if *it.operator.value() == UnaryOperator::Not => Some(Type::Bool),
+        Expression::UnaryOp(operation) if *operation.operator.value() == UnaryOperator::Not => {
+            Some(Type::Bool)
+        }
         Expression::Number(_) | Expression::UnaryOp(_) => Some(Type::Number),
-        Expression::BinaryOp(it) => Some(result_type(*it.operator.value())),
+        Expression::BinaryOp(operation) => Some(result_type(*operation.operator.value())),
         Expression::FuncCall(call) => functions::result_type(&call.name.name),
         _ => None,
     }

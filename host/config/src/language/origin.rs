@@ -61,6 +61,7 @@ pub(crate) fn of_tofu(
         is_in_module: false,
         ..own.clone()
     };
+
     match assign(&mut theirs, name, module, environment, options) {
         // Without any value, `tofu` prompts for one, and the answer cannot be seen.
         Ok(()) => (
@@ -90,14 +91,21 @@ fn assign(
         set_from_string(variable, name, text, &scope, origin.clone()).map_err(|_| origin)
     };
     let is_set_by = |variable: &mut Variable, path: &Path| {
-        // `tofu` has emptied a pipe, and these paths name other files in this process.
-        let is_private = ["/dev/fd", "/dev/stdin", "/proc"].map(|it| path.starts_with(it));
         let origin = Origin::File(path.to_owned());
-        let is_read = !is_private.contains(&true)
-            && path.is_file()
-            && read_file(&context, path, &scope, [(name, &mut *variable)], &origin).is_ok();
-        is_read.then(|| variable.origin == origin).ok_or(origin)
+        // `tofu` has emptied a pipe, and these paths name other files in this process.
+        let is_private = ["/dev/fd", "/dev/stdin", "/proc"]
+            .iter()
+            .any(|prefix| path.starts_with(prefix));
+        if is_private || !path.is_file() {
+            return Err(origin);
+        }
+
+        match read_file(&context, path, &scope, [(name, &mut *variable)], &origin) {
+            Ok(()) => Ok(variable.origin == origin),
+            Err(_) => Err(origin),
+        }
     };
+
     let directory = module.unwrap_or(Path::new(""));
     for (option, value) in options.iter().rev() {
         match (*option, value.split_once('=')) {
@@ -108,16 +116,22 @@ fn assign(
             _ => {}
         }
     }
-    let files = module.map_or(Ok(ModuleFiles::default()), ModuleFiles::list);
-    let files = files.map_err(|_| Origin::Named("a file of the module".to_owned()))?;
+
+    let files = match module {
+        Some(module) => ModuleFiles::list(module)
+            .map_err(|_| Origin::Named("a file of the module".to_owned()))?,
+        None => ModuleFiles::default(),
+    };
     for path in files.variables.iter().rev() {
         if is_set_by(variable, path)? {
             return Ok(());
         }
     }
+
     if let Some(text) = environment {
         return from_text(variable, text, format!("TF_VAR_{name}"));
     }
+
     for path in files.primary.iter().chain(&files.overrides).rev() {
         if set_default(variable, name, path).map_err(|_| Origin::File(path.clone()))? {
             break;
@@ -133,13 +147,15 @@ fn set_default(variable: &mut Variable, name: &str, path: &Path) -> Result<bool,
     if !(source.text().contains("variable") && source.text().contains(name)) {
         return Ok(false);
     }
+
     let body = Syntax::of(path).parse(source, &MODULE_FILE)?;
-    let block = body.blocks("variable").find(|it| it.labels == [name]);
+    let block = body.blocks("variable").find(|block| block.labels == [name]);
     let default = block.and_then(|block| block.body.attribute("default"));
     // Modules often declare `default = null` for a value that is supplied elsewhere.
-    let Some(default) = default.filter(|it| !it.value.expression.is_null()) else {
+    let Some(default) = default.filter(|default| !default.value.expression.is_null()) else {
         return Ok(false);
     };
+
     let value = Evaluator::new(&sources, &Scope::of_values()).value(&default.value)?;
     let origin = Origin::ModuleDefault(path.to_owned());
     variable

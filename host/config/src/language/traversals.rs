@@ -35,10 +35,12 @@ fn is_splat(step: &TraversalOperator) -> bool {
 
 pub(super) fn evaluate(scope: &Interpreter<'_>, traversal: &Traversal) -> Result<Value> {
     // The parser attaches a minus sign to the digits, although it binds more loosely.
-    if matches!(&traversal.expr, Expression::Number(it) if it.as_repr().is_some_and(|it| it.starts_with('-')))
+    if let Expression::Number(number) = &traversal.expr
+        && number.as_repr().is_some_and(|text| text.starts_with('-'))
     {
         return Err(unsupported("an index or splat after a negative number"));
     }
+
     follow(scope, scope.evaluate(&traversal.expr), &traversal.operators)
 }
 
@@ -46,19 +48,25 @@ fn follow(scope: &Interpreter<'_>, mut result: Result<Value>, mut steps: &Steps)
     while let Some((step, rest)) = steps.split_first() {
         spend(STEP)?;
         let (each, rest) = rest.split_at(reach(step, rest));
+
         result = match result {
             Err(failure @ Failure::Unsupported(_)) => return Err(failure),
             Err(failure) if is_splat(step) => Err(failure.with_type(Type::Any)),
-            Err(failure) if failure.kind().is_some_and(|it| indexes_object(&it, step)) => {
+            Err(failure)
+                if failure
+                    .kind()
+                    .is_some_and(|kind| indexes_object(&kind, step)) =>
+            {
                 Err(failure.with_type(None))
             }
             Err(failure) => {
-                let kind = failure
-                    .kind()
-                    .and_then(|it| match type_after(scope, it, &steps[..1]) {
-                        Ok(kind) => Some(kind),
-                        Err(failure) => failure.kind(),
-                    });
+                let kind =
+                    failure
+                        .kind()
+                        .and_then(|kind| match type_after(scope, kind, &steps[..1]) {
+                            Ok(kind) => Some(kind),
+                            Err(failure) => failure.kind(),
+                        });
                 Err(failure.with_type(kind))
             }
             Ok(value) if is_splat(step) => splat(scope, &value, each),
@@ -66,17 +74,19 @@ fn follow(scope: &Interpreter<'_>, mut result: Result<Value>, mut steps: &Steps)
         };
         steps = rest;
     }
+
     result
 }
 
 /// How many of the following steps a splat applies to each element.
 fn reach(step: &TraversalOperator, rest: &Steps) -> usize {
-    let is_dotted = |it: &&Decorated<TraversalOperator>| {
+    let is_dotted = |step: &&Decorated<TraversalOperator>| {
         matches!(
-            it.value(),
+            step.value(),
             TraversalOperator::GetAttr(_) | TraversalOperator::LegacyIndex(_)
         )
     };
+
     match step {
         TraversalOperator::FullSplat(_) => rest.len(),
         TraversalOperator::AttrSplat(_) => rest.iter().take_while(is_dotted).count(),
@@ -119,35 +129,48 @@ fn splat(scope: &Interpreter<'_>, value: &Value, each: &Steps) -> Result<Value> 
         _ => std::slice::from_ref(value),
     };
     spend(STEP * elements.len())?;
+
     let results = elements
         .iter()
-        .map(|it| follow(scope, Ok(it.clone()), each));
-    let Some(element) = kind.element().filter(|_| !kind.is(Collection::Map)) else {
-        return tuple(results.collect()).map_err(|it| it.with_type(None));
+        .map(|element| follow(scope, Ok(element.clone()), each));
+    let Some(element) = list_or_set_element(&kind) else {
+        return tuple(results.collect()).map_err(|failure| failure.with_type(None));
     };
-    let values = all(results).map_err(|it| it.with_type(None))?;
+
+    let values = all(results).map_err(|failure| failure.with_type(None))?;
     let element = match values.first() {
         Some(first) => first.kind(),
-        None => type_after(scope, element, each).map_err(|it| it.with_type(None))?,
+        None => type_after(scope, element, each).map_err(|failure| failure.with_type(None))?,
     };
+
     spend(element.size().bytes.saturating_mul(values.len()))?;
-    if values.iter().all(|it| it.kind() == element) {
-        Ok(Value::list(element, values))
-    } else {
-        Err(unsupported("a splat whose results differ in type"))
+    if values.iter().any(|value| value.kind() != element) {
+        return Err(unsupported("a splat whose results differ in type"));
     }
+    Ok(Value::list(element, values))
+}
+
+fn list_or_set_element(kind: &Type) -> Option<Type> {
+    if kind.is(Collection::Map) {
+        return None;
+    }
+    kind.element()
 }
 
 /// The type that steps lead to, where there is no value to apply them to.
 fn type_after(scope: &Interpreter<'_>, kind: Type, steps: &Steps) -> Result<Type> {
-    let Some((step, rest)) = steps.split_first().filter(|_| kind != Type::Any) else {
+    if kind == Type::Any {
+        return Ok(kind);
+    }
+    let Some((step, rest)) = steps.split_first() else {
         return Ok(kind);
     };
+
     let (each, rest) = rest.split_at(reach(step, rest));
     let next = match kind.family() {
         _ if is_splat(step) => {
-            let element = kind.element().filter(|_| !kind.is(Collection::Map));
-            let element = element.ok_or_else(|| unsupported("this splat over an empty list"))?;
+            let element = list_or_set_element(&kind)
+                .ok_or_else(|| unsupported("this splat over an empty list"))?;
             Collection::List.of(type_after(scope, element, each)?)
         }
         _ if indexes_object(&kind, step) => key(scope, &kind, step)?.text().map(|_| Type::Any)?,
@@ -157,6 +180,7 @@ fn type_after(scope: &Interpreter<'_>, kind: Type, steps: &Steps) -> Result<Type
         Some(Collection::List) => kind.at(key(scope, &kind, step)?.count()?).ok_or(NO_INDEX)?,
         _ => return Err(format!("{} has no keys", kind.name()).into()),
     };
+
     type_after(scope, next, rest)
 }
 

@@ -57,7 +57,9 @@ impl Type {
     }
 
     pub(crate) fn object(fields: Fields<Self>) -> Self {
-        let sizes = fields.iter().map(|(name, it)| it.size().plus(name.len()));
+        let sizes = fields
+            .iter()
+            .map(|(name, field)| field.size().plus(name.len()));
         Self::Object(Shared::new(sizes.collect(), fields))
     }
 
@@ -104,7 +106,7 @@ impl Type {
     pub(super) fn has_mixed_collections(&self) -> bool {
         self.parts()
             .windows(2)
-            .any(|it| it[0] != it[1] && it.iter().any(|it| it.family().is_some()))
+            .any(|pair| pair[0] != pair[1] && pair.iter().any(|part| part.family().is_some()))
     }
 
     fn is_concrete(&self) -> bool {
@@ -140,9 +142,11 @@ impl Type {
     /// The type that a value of this type has once it is converted to `target`.
     pub(super) fn converted(&self, target: &Self) -> Result<Self> {
         spend(STEP)?;
+
         let mismatch =
             || Failure::from(format!("expected {}, found {}", target.name(), self.name()));
-        let has_keys = |kind: &Self| kind.family().map(|it| it == Collection::Map);
+        let has_keys = |kind: &Self| kind.family().map(|family| family == Collection::Map);
+
         match (self, target) {
             (_, Self::Any) => Ok(self.clone()),
             (Self::Any, _)
@@ -150,22 +154,20 @@ impl Type {
             | (Self::String, Self::Bool | Self::Number) => Ok(target.clone()),
             _ if self == target => Ok(target.clone()),
             _ if has_keys(self) != has_keys(target) => Err(mismatch()),
-            (Self::Tuple(own), Self::Tuple(wanted)) if own.len() == wanted.len() => {
-                let elements = own
-                    .iter()
-                    .zip(wanted.iter())
-                    .map(|(own, it)| own.converted(it));
-                elements.collect::<Result<_>>().map(Self::tuple)
-            }
-            (_, Self::Object(wanted)) => {
-                let fields = wanted.iter().map(|(name, it)| {
-                    Ok((
-                        name.clone(),
-                        self.field(name).ok_or(INCONSISTENT)?.converted(it)?,
-                    ))
-                });
-                fields.collect::<Result<_>>().map(Self::object)
-            }
+            (Self::Tuple(own), Self::Tuple(wanted)) if own.len() == wanted.len() => own
+                .iter()
+                .zip(wanted.iter())
+                .map(|(own, wanted)| own.converted(wanted))
+                .collect::<Result<_>>()
+                .map(Self::tuple),
+            (_, Self::Object(wanted)) => wanted
+                .iter()
+                .map(|(name, wanted)| {
+                    let own = self.field(name).ok_or(INCONSISTENT)?;
+                    Ok((name.clone(), own.converted(wanted)?))
+                })
+                .collect::<Result<_>>()
+                .map(Self::object),
             (_, Self::Collection(collection, element)) => {
                 Ok(collection.of(common_element(*collection, &self.parts(), element)?))
             }
@@ -189,15 +191,17 @@ fn common_element(collection: Collection, parts: &[Type], wanted: &Type) -> Resu
     if parts.is_empty() {
         return Ok(wanted.clone());
     }
+
     let convert = |parts: &[Type], target: &Type| {
         parts
             .iter()
-            .map(|it| it.converted(target))
+            .map(|part| part.converted(target))
             .collect::<Result<Vec<_>>>()
     };
     let parts = convert(parts, wanted)?;
     let common = unify(&parts)?;
     let mut parts = convert(&parts, &common)?;
+
     // An `Any` inside the common type leaves differences, which OpenTofu may unify once more.
     let is_repeated = match collection {
         Collection::List => true,
@@ -207,33 +211,39 @@ fn common_element(collection: Collection, parts: &[Type], wanted: &Type) -> Resu
     if is_repeated && *wanted == Type::Any && !common.is_concrete() {
         parts = convert(&parts, &unify(&parts)?)?;
     }
+
     // Only in a map does a bare `null` take the type of the collections beside it.
-    parts.retain(|it| collection != Collection::Map || *it != Type::Any);
+    parts.retain(|part| collection != Collection::Map || *part != Type::Any);
     parts.dedup();
-    let element = parts.pop().unwrap_or(Type::Any);
-    parts
-        .is_empty()
-        .then_some(element)
-        .ok_or_else(|| INCONSISTENT.into())
+    if parts.len() > 1 {
+        return Err(INCONSISTENT.into());
+    }
+    Ok(parts.pop().unwrap_or(Type::Any))
 }
 
 /// The type to which OpenTofu converts values that must have the same type.
 pub(crate) fn unify(types: &[Type]) -> Result<Type> {
-    types.iter().try_for_each(|it| spend(it.size().bytes))?;
+    for kind in types {
+        spend(kind.size().bytes)?;
+    }
+
     let mut types = types.to_vec();
     types.dedup();
     if let [only] = &types[..] {
         return Ok(only.clone());
     }
+
     let has = |test: fn(&Type) -> bool| types.iter().any(test);
-    if has(|it| matches!(it, Type::Tuple(_))) && has(|it| matches!(it, Type::Object(_))) {
+    if has(|kind| matches!(kind, Type::Tuple(_))) && has(|kind| matches!(kind, Type::Object(_))) {
         return Err(INCONSISTENT.into());
     }
-    let known = || types.iter().filter(|it| **it != Type::Any);
-    let family = known().next().and_then(Type::family);
-    if let Some(family) = family.filter(|_| known().all(|it| it.family() == family)) {
+
+    let known = || types.iter().filter(|kind| **kind != Type::Any);
+    if let Some(family) = known().next().and_then(Type::family)
+        && known().all(|kind| kind.family() == Some(family))
+    {
         let (mut collections, literals): (Vec<_>, Vec<_>) =
-            known().cloned().partition(|it| it.is(family));
+            known().cloned().partition(|kind| kind.is(family));
         let has_null = types.contains(&Type::Any);
         if collections.is_empty() || literals.is_empty() {
             return if has_null {
@@ -242,6 +252,7 @@ pub(crate) fn unify(types: &[Type]) -> Result<Type> {
                 unify_alike(family, &types)
             };
         }
+
         if !has_null && let Ok(merged) = unify_as(family, &literals) {
             collections.push(merged);
             if let Ok(common) = unify_as(family, &collections) {
@@ -249,58 +260,66 @@ pub(crate) fn unify(types: &[Type]) -> Result<Type> {
             }
         }
     }
-    types.sort_by_key(|it| (it.rank(), it.element().map(|it| it.rank())));
-    let common = types
+
+    types.sort_by_key(|kind| (kind.rank(), kind.element().map(|element| element.rank())));
+    types
         .iter()
-        .find(|target| types.iter().all(|it| it.converted(target).is_ok()));
-    common.cloned().ok_or_else(|| INCONSISTENT.into())
+        .find(|target| types.iter().all(|kind| kind.converted(target).is_ok()))
+        .cloned()
+        .ok_or_else(|| INCONSISTENT.into())
 }
 
 /// Unifies tuples or objects of one shape part by part, and anything else as a collection.
 fn unify_alike(family: Collection, types: &[Type]) -> Result<Type> {
     let across = |part: &dyn Fn(&Type) -> Option<Type>| {
-        unify(&Vec::from_iter(types.iter().filter_map(part)))
+        let parts: Vec<_> = types.iter().filter_map(part).collect();
+        unify(&parts)
     };
     let have_one_shape = types.windows(2).all(|pair| match pair {
         [Type::Tuple(a), Type::Tuple(b)] => a.len() == b.len(),
         [Type::Object(a), Type::Object(b)] => {
-            a.len() == b.len() && a.keys().all(|it| b.contains_key(it))
+            a.len() == b.len() && a.keys().all(|name| b.contains_key(name))
         }
         _ => false,
     });
-    match types.first().filter(|_| have_one_shape) {
-        Some(Type::Tuple(first)) => {
-            let elements = (0..first.len()).map(|index| across(&|it| it.at(index)));
-            elements.collect::<Result<_>>().map(Type::tuple)
-        }
-        Some(Type::Object(first)) => {
-            let fields = first
-                .keys()
-                .map(|name| Ok((name.clone(), across(&|it| it.field(name))?)));
-            fields.collect::<Result<_>>().map(Type::object)
-        }
+
+    match types.first() {
+        Some(Type::Tuple(first)) if have_one_shape => (0..first.len())
+            .map(|index| across(&|kind| kind.at(index)))
+            .collect::<Result<_>>()
+            .map(Type::tuple),
+        Some(Type::Object(first)) if have_one_shape => first
+            .keys()
+            .map(|name| Ok((name.clone(), across(&|kind| kind.field(name))?)))
+            .collect::<Result<_>>()
+            .map(Type::object),
         _ => unify_as(family, types),
     }
 }
 
 fn unify_as(family: Collection, types: &[Type]) -> Result<Type> {
-    let element = unify(&Vec::from_iter(types.iter().flat_map(Type::parts)))?;
+    let all_parts: Vec<_> = types.iter().flat_map(Type::parts).collect();
+    let element = unify(&all_parts)?;
     if element.is_concrete() {
-        types
-            .iter()
-            .flat_map(Type::parts)
-            .try_for_each(|it| it.converted(&element).map(drop))?;
-    }
-    // `Any` leaves each collection to find its own type of elements.
-    for parts in types
-        .iter()
-        .map(Type::parts)
-        .filter(|it| element == Type::Any && !it.is_empty())
-    {
-        let is_open = unify(&parts)? == Type::Any && parts.iter().any(|it| *it != Type::Any);
-        if is_open && family != Collection::Map {
-            return Err(INCONSISTENT.into());
+        for part in &all_parts {
+            part.converted(&element)?;
         }
     }
+
+    // `Any` leaves each collection to find its own type of elements.
+    if element == Type::Any {
+        for parts in types
+            .iter()
+            .map(Type::parts)
+            .filter(|parts| !parts.is_empty())
+        {
+            let is_open =
+                unify(&parts)? == Type::Any && parts.iter().any(|part| *part != Type::Any);
+            if is_open && family != Collection::Map {
+                return Err(INCONSISTENT.into());
+            }
+        }
+    }
+
     Ok(family.of(element))
 }

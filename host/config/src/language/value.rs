@@ -6,9 +6,9 @@ use std::sync::Arc;
 use super::failure::{Failure, Result, unsupported};
 use super::functions::json;
 use super::limit::{Shared, Size, spend};
-use super::nfc;
 use super::number::Number;
 use super::types::{Collection, Fields, Type, sorted};
+use super::{convert, nfc};
 use crate::parse::document::parse_bool;
 
 /// Cloning takes constant time. It has no `Debug`, because it may be secret.
@@ -35,6 +35,7 @@ impl Value {
         } else {
             elements
         };
+
         let size = if elements.is_empty() {
             kind.size()
         } else {
@@ -50,7 +51,7 @@ impl Value {
         } else {
             fields
                 .iter()
-                .map(|(name, it)| it.size().plus(name.len()))
+                .map(|(name, field)| field.size().plus(name.len()))
                 .collect()
         };
         Self::Mapping(kind, Shared::new(size, fields))
@@ -64,7 +65,9 @@ impl Value {
     }
 
     pub(crate) fn object(fields: Fields<Self>) -> Self {
-        let kinds = fields.iter().map(|(name, it)| (name.clone(), it.kind()));
+        let kinds = fields
+            .iter()
+            .map(|(name, field)| (name.clone(), field.kind()));
         Self::mapping(Type::object(kinds.collect()), fields)
     }
 
@@ -130,14 +133,18 @@ impl Value {
             Self::Bool(flag) => flag.to_string().into(),
             _ => return Err(self.mismatch("a string")),
         };
-        spend(self.size().bytes).map(|()| text)
+
+        spend(self.size().bytes)?;
+        Ok(text)
     }
 
     pub(crate) fn number(&self) -> Result<Arc<Number>> {
         match self {
-            Self::Number(number) => spend(self.size().bytes)
-                .and(self.refuse_negative_zero())
-                .map(|()| number.clone()),
+            Self::Number(number) => {
+                spend(self.size().bytes)?;
+                self.refuse_negative_zero()?;
+                Ok(number.clone())
+            }
             Self::String(_) => Self::from(Number::parse(&self.text()?)?).number(),
             _ => Err(self.mismatch("a number")),
         }
@@ -146,7 +153,7 @@ impl Value {
     /// In OpenTofu, it equals zero for some functions and collections, but not for others.
     fn refuse_negative_zero(&self) -> Result<()> {
         match self {
-            Self::Number(it) if it.is_zero() && it.is_negative() => {
+            Self::Number(number) if number.is_zero() && number.is_negative() => {
                 Err(unsupported("negative zero"))
             }
             Self::Sequence(_, elements) => elements.iter().try_for_each(Self::refuse_negative_zero),
@@ -186,10 +193,9 @@ impl Value {
     /// As [`Value::elements`], but not for a set, which has no positions.
     pub(crate) fn ordered(&self) -> Result<&[Self]> {
         if self.kind().is(Collection::Set) {
-            Err(self.mismatch("a list"))
-        } else {
-            self.elements()
+            return Err(self.mismatch("a list"));
         }
+        self.elements()
     }
 
     pub(crate) fn fields(&self) -> Result<&Fields<Self>> {
@@ -217,21 +223,27 @@ impl Value {
             (_, Type::Number) => Self::Number(self.number()?),
             (_, Type::Bool) => Self::Bool(self.flag()?),
             (Self::Mapping(_, fields), _) => {
-                if matches!(&kind, Type::Object(wanted) if wanted.keys().any(|it| !fields.contains_key(it)))
+                if let Type::Object(wanted) = &kind
+                    && wanted.keys().any(|name| !fields.contains_key(name))
                 {
                     return Err("the object lacks an attribute".into());
                 }
-                let kept = fields
+
+                let fields = fields
                     .iter()
-                    .filter_map(|(name, it)| Some((name, it, kind.field(name)?)));
-                let fields = kept.map(|(name, it, kind)| Ok((name.clone(), it.cast(kind)?)));
-                Self::mapping(kind.clone(), fields.collect::<Result<_>>()?)
+                    .filter_map(|(name, field)| Some((name, field, kind.field(name)?)))
+                    .map(|(name, field, kind)| Ok((name.clone(), field.cast(kind)?)))
+                    .collect::<Result<_>>()?;
+                Self::mapping(kind, fields)
             }
             _ => {
-                let elements = self.elements()?.iter().enumerate();
-                let elements =
-                    elements.map(|(index, it)| it.cast(kind.at(index).unwrap_or(Type::Any)));
-                Self::sequence(kind.clone(), elements.collect::<Result<_>>()?)
+                let elements = self
+                    .elements()?
+                    .iter()
+                    .enumerate()
+                    .map(|(index, element)| element.cast(kind.at(index).unwrap_or(Type::Any)))
+                    .collect::<Result<_>>()?;
+                Self::sequence(kind, elements)
             }
         })
     }
@@ -245,17 +257,20 @@ impl Value {
             Self::String(text) => (**text).into(),
             Self::Number(number) => {
                 let exact = hcl::Value::from(number.text());
-                let rounded = crate::language::convert::number(&exact).map(hcl::Value::from);
-                let is_same =
-                    |it: &_| crate::language::convert::text(it).as_deref() == exact.as_str();
-                rounded
-                    .filter(|it| may_round || is_same(it))
+                convert::number(&exact)
+                    .map(hcl::Value::from)
+                    .filter(|rounded| {
+                        may_round || convert::text(rounded).as_deref() == exact.as_str()
+                    })
                     .unwrap_or(exact)
             }
-            Self::Sequence(_, elements) => elements.iter().map(|it| it.plain(may_round)).collect(),
+            Self::Sequence(_, elements) => elements
+                .iter()
+                .map(|element| element.plain(may_round))
+                .collect(),
             Self::Mapping(_, fields) => fields
                 .iter()
-                .map(|(name, it)| (&**name, it.plain(may_round)))
+                .map(|(name, field)| (&**name, field.plain(may_round)))
                 .collect(),
         }
     }
@@ -309,14 +324,16 @@ impl From<String> for Value {
 /// Sorts elements of one type into the order in which OpenTofu visits a set, and removes duplicates.
 fn arrange_set(mut elements: Vec<Value>) -> Vec<Value> {
     let mut seen = BTreeSet::new();
-    elements.retain(|it| seen.insert(json::encode(it)));
+    elements.retain(|element| seen.insert(json::encode(element)));
+
     if elements
         .first()
-        .is_some_and(|it| it.kind().family().is_some())
+        .is_some_and(|first| first.kind().family().is_some())
     {
         elements.sort_by_cached_key(sort_key);
         return elements;
     }
+
     elements.sort_by(|a, b| match (a, b) {
         (Value::Bool(a), Value::Bool(b)) => a.cmp(b),
         (Value::Number(a), Value::Number(b)) => a.compare(b),
@@ -334,16 +351,19 @@ fn sort_key(value: &Value) -> String {
         Value::Number(number) => number.general(Some(10)),
         Value::String(text) => quoted(text),
         Value::Sequence(_, elements) => {
-            format!("[{}]", String::from_iter(elements.iter().map(part)))
+            let elements: String = elements.iter().map(part).collect();
+            format!("[{elements}]")
         }
         Value::Mapping(kind, fields) if kind.is(Collection::Map) => {
-            let fields = sorted(fields).map(|(name, it)| quoted(name) + ":" + &part(it));
-            format!("{{{}}}", String::from_iter(fields))
+            let fields: String = sorted(fields)
+                .map(|(name, field)| quoted(name) + ":" + &part(field))
+                .collect();
+            format!("{{{fields}}}")
         }
-        Value::Mapping(_, fields) => format!(
-            "<{}>",
-            String::from_iter(sorted(fields).map(|(_, it)| part(it)))
-        ),
+        Value::Mapping(_, fields) => {
+            let fields: String = sorted(fields).map(|(_, field)| part(field)).collect();
+            format!("<{fields}>")
+        }
     }
 }
 
@@ -360,5 +380,7 @@ fn quoted(text: &str) -> String {
         (_, code @ ..=0xffff) => format!("\\u{code:04x}"),
         (_, code) => format!("\\U{code:08x}"),
     };
-    format!("\"{}\"", String::from_iter(text.chars().map(escape)))
+
+    let escaped: String = text.chars().map(escape).collect();
+    format!("\"{escaped}\"")
 }

@@ -65,18 +65,21 @@ impl Variable {
         let default = self
             .value
             .as_ref()
-            .and_then(|it| serde_json::to_value(it.plain(false)).ok());
-        if default.as_ref() != Some(passed) {
-            let (value, _) = limit::within(limit::BUDGET, || json::decode(&passed.to_string(), 0));
-            // The output of a `command` or `file` is a string, whatever the declared type is.
-            let kind = self
-                .kind
-                .as_ref()
-                .filter(|_| self.source.is_none() || !passed.is_string());
-            self.value = value
-                .ok()
-                .and_then(|it| coerce_to_type(kind, name, it).ok());
+            .and_then(|value| serde_json::to_value(value.plain(false)).ok());
+        if default.as_ref() == Some(passed) {
+            return;
         }
+
+        let (value, _) = limit::within(limit::BUDGET, || json::decode(&passed.to_string(), 0));
+        // The output of a `command` or `file` is a string, whatever the declared type is.
+        let kind = if self.source.is_some() && passed.is_string() {
+            None
+        } else {
+            self.kind.as_ref()
+        };
+        self.value = value
+            .ok()
+            .and_then(|value| coerce_to_type(kind, name, value).ok());
     }
 
     /// Keeps an error as the variable's `fault` if it can wait, and otherwise returns it.
@@ -118,20 +121,8 @@ pub(crate) fn variables(
     files: &[PathBuf],
     inputs: &Inputs,
 ) -> Result<Variables, ConfigError> {
-    let scope = Scope::early(directory);
-    let evaluator = Evaluator::new(sources, &scope);
-    let mut variables = Variables::new();
-    for block in body.blocks("variable") {
-        let name = block.labels.concat();
-        let duplicate_message = format!("the variable \"{name}\" is declared twice");
-        let is_in_module = is_module_file(sources.of(&block.span).name());
-        let mut variable = decode_declaration(evaluator, directory, is_in_module, block)?;
-        let decoded = decode_type_and_default(evaluator, &name, block, &mut variable);
-        variable.defer(decoded)?;
-        if variables.insert(name, variable).is_some() {
-            return Err(sources.error(&block.span, duplicate_message));
-        }
-    }
+    let mut variables = declarations(sources, body, directory)?;
+
     if let Some(read) = &inputs.read {
         for (name, variable) in &mut variables {
             if let Some(value) = read.get(name) {
@@ -141,26 +132,82 @@ pub(crate) fn variables(
         }
         return Ok(variables);
     }
-    for (name, reason) in &sources.context.withheld {
-        let variable = variables.get_mut(name);
-        if let Some(variable) = variable.filter(|variable| variable.source.is_none()) {
-            (variable.value, variable.withheld) = (None, Some(reason.clone()));
-        }
-    }
+
     let context = &sources.context;
-    let scope = Scope::of_values();
-    let counts = |name: &str, rank: Rank| context.outranked.get(name).is_none_or(|it| *it < rank);
-    for (name, text) in &inputs.module_environment {
-        let variable = variables.get_mut(name);
-        let variable = variable.filter(|_| counts(name, Rank::ModuleEnvironment));
-        if let Some(variable) = variable.filter(|variable| variable.source.is_none()) {
-            let origin = Origin::Named(format!("TF_VAR_{name}"));
-            set_from_string(variable, name, text, &scope, origin)?;
+    for (name, reason) in &context.withheld {
+        if let Some(variable) = variables.get_mut(name)
+            && variable.source.is_none()
+        {
+            variable.value = None;
+            variable.withheld = Some(reason.clone());
         }
     }
+
+    let scope = Scope::of_values();
+    set_from_environment(&mut variables, context, inputs, &scope)?;
+    for path in files {
+        let origin = Origin::File(path.clone());
+        let settable = without_source(&mut variables);
+        read_file(context, path, &scope, settable, &origin)?;
+    }
+    set_from_options(&mut variables, sources, inputs, &scope)?;
+    for path in &context.state_files {
+        let origin = given_file("var_files", path);
+        let settable = without_source(&mut variables);
+        read_file(context, path, &scope, settable, &origin)?;
+    }
+
+    Ok(variables)
+}
+
+/// Decodes the `variable` blocks, with their defaults as values.
+fn declarations(
+    sources: &Sources,
+    body: &Body,
+    directory: &Path,
+) -> Result<Variables, ConfigError> {
+    let scope = Scope::early(directory);
+    let evaluator = Evaluator::new(sources, &scope);
+
+    let mut variables = Variables::new();
+    for block in body.blocks("variable") {
+        let name = block.labels.concat();
+        let is_in_module = is_module_file(sources.of(&block.span).name());
+        let mut variable = decode_declaration(evaluator, directory, is_in_module, block)?;
+        let decoded = decode_type_and_default(evaluator, &name, block, &mut variable);
+        variable.defer(decoded)?;
+
+        if variables.contains_key(&name) {
+            let message = format!("the variable \"{name}\" is declared twice");
+            return Err(sources.error(&block.span, message));
+        }
+        variables.insert(name, variable);
+    }
+
+    Ok(variables)
+}
+
+/// Applies `TF_VAR_NAME`, and then `KEYHOST_VAR_NAME`.
+fn set_from_environment(
+    variables: &mut Variables,
+    context: &Context,
+    inputs: &Inputs,
+    scope: &Scope,
+) -> Result<(), ConfigError> {
+    for (name, text) in &inputs.module_environment {
+        if let Some(variable) = variables.get_mut(name)
+            && !is_outranked(context, name, Rank::ModuleEnvironment)
+            && variable.source.is_none()
+        {
+            let origin = Origin::Named(format!("TF_VAR_{name}"));
+            set_from_string(variable, name, text, scope, origin)?;
+        }
+    }
+
     for (name, text) in &inputs.environment {
-        let variable = variables.get_mut(name);
-        if let Some(variable) = variable.filter(|_| counts(name, Rank::Environment)) {
+        if let Some(variable) = variables.get_mut(name)
+            && !is_outranked(context, name, Rank::Environment)
+        {
             if text.is_empty() && variable.source.is_some() {
                 let message = message!(
                     "{OWN_PREFIX}{name} is empty",
@@ -168,39 +215,38 @@ pub(crate) fn variables(
                 );
                 return Err(ConfigError::from(message));
             }
+
             let origin = Origin::Given(format!("{OWN_PREFIX}{name}"));
-            set_from_string(variable, name, text, &scope, origin)?;
+            set_from_string(variable, name, text, scope, origin)?;
         }
     }
-    for path in files {
-        let origin = Origin::File(path.clone());
-        read_file(
-            context,
-            path,
-            &scope,
-            without_source(&mut variables),
-            &origin,
-        )?;
-    }
+
+    Ok(())
+}
+
+/// Applies `--var-file`, and then `--var`.
+fn set_from_options(
+    variables: &mut Variables,
+    sources: &Sources,
+    inputs: &Inputs,
+    scope: &Scope,
+) -> Result<(), ConfigError> {
+    let context = &sources.context;
+
     for path in &inputs.files {
-        let settable = variables.iter_mut().filter(|it| counts(it.0, Rank::File));
-        read_file(
-            context,
-            path,
-            &scope,
-            settable,
-            &given_file("--var-file", path),
-        )?;
+        let origin = given_file("--var-file", path);
+        let settable = variables
+            .iter_mut()
+            .filter(|(name, _)| !is_outranked(context, name, Rank::File));
+        read_file(context, path, scope, settable, &origin)?;
     }
+
     for (name, text) in &inputs.values {
         match variables.get_mut(name) {
-            Some(variable) => set_from_string(
-                variable,
-                name,
-                text,
-                &scope,
-                Origin::Given("--var".to_owned()),
-            )?,
+            Some(variable) => {
+                let origin = Origin::Given("--var".to_owned());
+                set_from_string(variable, name, text, scope, origin)?;
+            }
             None if context.optional_values.contains(name) => {}
             None => {
                 return Err(ConfigError::new(format!(
@@ -210,23 +256,24 @@ pub(crate) fn variables(
             }
         }
     }
-    for path in &context.state_files {
-        let origin = given_file("var_files", path);
-        read_file(
-            context,
-            path,
-            &scope,
-            without_source(&mut variables),
-            &origin,
-        )?;
-    }
-    Ok(variables)
+
+    Ok(())
+}
+
+/// Whether [`Context::outrank`] excludes the sources of this rank for a variable.
+fn is_outranked(context: &Context, name: &str, rank: Rank) -> bool {
+    context
+        .outranked
+        .get(name)
+        .is_some_and(|highest| rank <= *highest)
 }
 
 /// The module's variables files cannot set a variable with a `command` or `file`, because their
 /// values may be meant for an unrelated module variable of the same name.
 fn without_source(variables: &mut Variables) -> impl Iterator<Item = (&String, &mut Variable)> {
-    variables.iter_mut().filter(|(_, it)| it.source.is_none())
+    variables
+        .iter_mut()
+        .filter(|(_, variable)| variable.source.is_none())
 }
 
 fn given_file(setting: &str, path: &Path) -> Origin {
@@ -241,9 +288,11 @@ fn decode_declaration(
 ) -> Result<Variable, ConfigError> {
     let source = secret_source(evaluator, directory, block)?;
     let nullable = block.body.attribute("nullable");
+
     Ok(Variable {
         kind: None,
-        is_nullable: nullable.is_none_or(|it| it.value.expression.as_bool() != Some(false)),
+        is_nullable: nullable
+            .is_none_or(|nullable| nullable.value.expression.as_bool() != Some(false)),
         value: None,
         origin: match source {
             Some(_) => Origin::Given("its `command` or `file`".to_owned()),
@@ -255,7 +304,7 @@ fn decode_declaration(
             .body
             .attributes
             .iter()
-            .any(|it| Uses::of(&it.value.expression).workspace),
+            .any(|attribute| Uses::of(&attribute.value.expression).workspace),
         source,
         withheld: None,
         is_in_module,
@@ -265,10 +314,9 @@ fn decode_declaration(
 
 /// Whether a `variable` block is `sensitive` or `ephemeral`.
 pub(crate) fn is_marked(block: &Block) -> bool {
-    let marks = ["sensitive", "ephemeral"].map(|mark| block.body.attribute(mark));
-    marks
-        .iter()
-        .flatten()
+    ["sensitive", "ephemeral"]
+        .into_iter()
+        .filter_map(|mark| block.body.attribute(mark))
         .any(|mark| mark.value.expression.as_bool() != Some(false))
 }
 
@@ -288,14 +336,16 @@ fn decode_type_and_default(
             evaluator.error(&kind.value.span, message)
         })?);
     }
+
     if let Some(default) = block.body.attribute("default") {
         let value = evaluator.value(&default.value)?;
-        let value = coerce_to_type(variable.kind.as_ref(), name, value);
-        let value = value.map_err(|message| evaluator.error(&default.span, message))?;
+        let value = coerce_to_type(variable.kind.as_ref(), name, value)
+            .map_err(|message| evaluator.error(&default.span, message))?;
         // With a `command` or `file`, the default can only be null, and is dropped.
         variable.value = variable.source.is_none().then_some(value);
         variable.default.clone_from(&variable.value);
     }
+
     Ok(())
 }
 
@@ -305,11 +355,15 @@ fn secret_source(
     directory: &Path,
     block: &Block,
 ) -> Result<Option<(SecretSource, Span)>, ConfigError> {
-    let [command, file] = ["command", "file"].map(|name| block.body.attribute(name));
+    let command = block.body.attribute("command");
+    let file = block.body.attribute("file");
     // Treat `default = null` as no default, because modules often declare it for a value that is
     // supplied elsewhere.
-    let default = block.body.attribute("default");
-    let default = default.filter(|default| !default.value.expression.is_null());
+    let default = block
+        .body
+        .attribute("default")
+        .filter(|default| !default.value.expression.is_null());
+
     let (attribute, source) = match (command, file, default) {
         (None, None, _) => return Ok(None),
         (Some(command), None, None) => {
@@ -317,12 +371,13 @@ fn secret_source(
             (command, SecretSource::Command(words, directory.to_owned()))
         }
         (None, Some(file), None) => {
-            let path = evaluator.value(&file.value)?;
-            let path = path.as_str().filter(|path| !path.is_empty());
+            let value = evaluator.value(&file.value)?;
+            let written = value
+                .as_str()
+                .filter(|path| !path.is_empty())
+                .ok_or_else(|| evaluator.error(&file.value.span, "file must be a path"))?;
             let path =
-                path.ok_or_else(|| evaluator.error(&file.value.span, "file must be a path"))?;
-            let path = expanded(path);
-            let path = path.map_err(|problem| evaluator.error(&file.value.span, problem))?;
+                expanded(written).map_err(|problem| evaluator.error(&file.value.span, problem))?;
             let is_relative = path.is_relative();
             (file, SecretSource::File(directory.join(path), is_relative))
         }
@@ -345,13 +400,19 @@ pub(super) fn read_file<'a>(
     let mut sources = Sources::new(shown_text::path(path));
     let body = Syntax::of(path).parse(sources.add(context.read(path)?), &VARIABLES_FILE)?;
     let evaluator = Evaluator::new(&sources, scope);
+
     // Ignore undeclared variables, because a file may serve several configurations.
-    let attributes = BTreeMap::from_iter(body.attributes.iter().map(|it| (it.name.as_str(), it)));
+    let attributes: BTreeMap<_, _> = body
+        .attributes
+        .iter()
+        .map(|attribute| (attribute.name.as_str(), attribute))
+        .collect();
     for (name, variable) in variables {
         if let Some(attribute) = attributes.get(name.as_ref()) {
             let result = evaluator.value(&attribute.value).and_then(|value| {
-                let set = variable.set(&attribute.name, value, origin.clone());
-                set.map_err(|message| evaluator.error(&attribute.span, message))
+                variable
+                    .set(&attribute.name, value, origin.clone())
+                    .map_err(|message| evaluator.error(&attribute.span, message))
             });
             variable.defer(result)?;
         }
@@ -386,18 +447,21 @@ fn parse_and_set(
         let value = text.into();
         return variable.set(name, value, origin).map_err(ConfigError::new);
     }
+
     let sources = Sources::new(format!("the value of variable {name}"));
     let span = 0..0;
     let expression = native::expression(text).map_err(|error| {
         let message = message!("invalid expression: ", then = error.message);
-        let source = sources.of(&span);
-        source.error_at(error.line, error.column, message)
+        sources
+            .of(&span)
+            .error_at(error.line, error.column, message)
     })?;
     let value = document::Expression {
         expression,
         span: span.clone(),
         from_json: false,
     };
+
     let value = Evaluator::new(&sources, scope).value(&value)?;
     variable.set(name, value, origin).map_err(ConfigError::new)
 }

@@ -18,8 +18,10 @@ pub(super) fn base64_bytes(text: &str) -> Result<Vec<u8>> {
         &base64::alphabet::STANDARD,
         PAD.with_decode_allow_trailing_bits(true),
     );
-    let bytes = LENIENT.decode(text.replace(['\r', '\n'], ""));
-    bytes.map_err(|_| "the string is not standard base64 with padding".into())
+
+    LENIENT
+        .decode(text.replace(['\r', '\n'], ""))
+        .map_err(|_| "the string is not standard base64 with padding".into())
 }
 
 pub(super) fn base64decode(arguments: &[Value]) -> Result<Value> {
@@ -39,6 +41,7 @@ pub(super) fn base64encode(arguments: &[Value]) -> Result<Value> {
 pub(super) fn urlencode(arguments: &[Value]) -> Result<Value> {
     let [text] = strings(arguments)?;
     spend(STEP / 8 * text.len())?;
+
     let encode = |byte: u8| match byte {
         b' ' => "+".to_owned(),
         _ if byte.is_ascii_alphanumeric() || b"-_.~".contains(&byte) => char::from(byte).into(),
@@ -50,6 +53,7 @@ pub(super) fn urlencode(arguments: &[Value]) -> Result<Value> {
 pub(super) fn urldecode(arguments: &[Value]) -> Result<Value> {
     let [text] = strings(arguments)?;
     let text = text.replace('+', " ");
+
     let mut parts = text.split('%');
     let mut bytes = Vec::from(parts.next().unwrap_or_default());
     for part in parts {
@@ -57,6 +61,7 @@ pub(super) fn urldecode(arguments: &[Value]) -> Result<Value> {
         bytes.extend(hex::decode(digits).map_err(|_| "invalid escape")?);
         bytes.extend(rest.bytes());
     }
+
     let text = String::from_utf8(bytes).map_err(|_| unsupported("bytes that are not UTF-8"))?;
     Ok(text.into())
 }
@@ -83,16 +88,20 @@ pub(super) fn textencodebase64(arguments: &[Value]) -> Result<Value> {
 pub(super) fn textdecodebase64(arguments: &[Value]) -> Result<Value> {
     let [text, encoding] = strings(arguments)?;
     let bytes = base64_bytes(&text)?;
+
     let text = match (is_utf16(&encoding)?, bytes.as_chunks()) {
         (true, (pairs, [])) => {
             let units = pairs.iter().copied().map(u16::from_le_bytes);
-            char::decode_utf16(units).map(|it| it.ok()).collect()
+            char::decode_utf16(units)
+                .map(|character| character.ok())
+                .collect()
         }
         (true, _) => None,
         (false, _) => String::from_utf8(bytes).ok(),
     };
-    let text = text.filter(|text| !text.contains(['\u{feff}', '\u{fffd}', '\u{fffe}']));
-    text.map(Value::from)
+
+    text.filter(|text| !text.contains(['\u{feff}', '\u{fffd}', '\u{fffe}']))
+        .map(Value::from)
         .ok_or_else(|| unsupported("invalid text or byte order marks"))
 }
 
@@ -102,23 +111,32 @@ pub(super) fn csvdecode(arguments: &[Value]) -> Result<Value> {
     if text.lines().any(|line| line.contains(['"', '\r'])) {
         return Err(unsupported("quotes or carriage returns in a field"));
     }
+
     let mut lines = text.lines().filter(|line| !line.is_empty());
     let header = lines.next().ok_or("the header is missing")?;
     spend(STEP * text.len())?;
     let names: Vec<_> = header.split(',').map(nfc::shared).collect();
-    let kind = Type::object(names.iter().map(|it| (it.clone(), Type::String)).collect());
+    let kind = Type::object(
+        names
+            .iter()
+            .map(|name| (name.clone(), Type::String))
+            .collect(),
+    );
     if BTreeSet::from_iter(&names).len() != names.len() {
         return Err("the header repeats a name".into());
     }
-    let row = |line: &str| {
-        let fields = names.iter().zip(line.split(','));
-        let fields = fields.map(|(name, field)| (name.clone(), field.into()));
-        (line.split(',').count() == names.len())
-            .then(|| Value::mapping(kind.clone(), fields.collect()))
-    };
-    let rows: Option<Vec<_>> = lines.map(row).collect();
-    Ok(Value::list(
-        kind,
-        rows.ok_or("a row differs from the header in length")?,
-    ))
+
+    let mut rows = Vec::new();
+    for line in lines {
+        if line.split(',').count() != names.len() {
+            return Err("a row differs from the header in length".into());
+        }
+        let fields = names
+            .iter()
+            .zip(line.split(','))
+            .map(|(name, field)| (name.clone(), field.into()))
+            .collect();
+        rows.push(Value::mapping(kind.clone(), fields));
+    }
+    Ok(Value::list(kind, rows))
 }

@@ -52,14 +52,17 @@ fn resolve(path: impl AsRef<Path>) -> PathBuf {
 /// Resolves a function's path argument. As in OpenTofu, `~/` is the home directory.
 fn locate(path: &str) -> Result<PathBuf> {
     spend(STEP * STEP)?;
+
     let literal = resolve(clean(path));
     if !path.starts_with('~') {
         return Ok(literal);
     }
+
     let at_home = at_home(path).map(resolve);
     if !literal.exists() {
         return at_home;
     }
+
     // The file exists under a directory literally named `~`. Existing keys may depend on it, so it
     // is read. But it must not shadow a different file in the home directory, because anyone who
     // can commit a file could then choose the key.
@@ -78,25 +81,23 @@ fn locate(path: &str) -> Result<PathBuf> {
 /// Resolves `.` and `..` lexically, without following symbolic links.
 pub(super) fn abspath(arguments: &[Value]) -> Result<Value> {
     let [path] = strings(arguments)?;
-    let absolute = std::path::absolute(resolve(if path.is_empty() { "." } else { &path }));
-    cleaned(&absolute.map_err(|_| unsupported("a path without a working directory"))?)
-        .map(Value::from)
+    let absolute = std::path::absolute(resolve(if path.is_empty() { "." } else { &path }))
+        .map_err(|_| unsupported("a path without a working directory"))?;
+    cleaned(&absolute).map(Value::from)
 }
 
 /// Replaces a leading `~` with the home directory.
 pub(super) fn pathexpand(arguments: &[Value]) -> Result<Value> {
     let [path] = strings(arguments)?;
-    Ok(if path.starts_with('~') {
-        at_home(&path)?
-    } else {
-        path
+    if !path.starts_with('~') {
+        return Ok(path.into());
     }
-    .into())
+    at_home(&path).map(Value::from)
 }
 
 fn at_home(path: &str) -> Result<String> {
     // OpenTofu would then ask the system for the home directory.
-    if env::var_os("HOME").is_none_or(|it| it.is_empty()) {
+    if env::var_os("HOME").is_none_or(|home| home.is_empty()) {
         return Err(unsupported("`~`, because HOME is not set"));
     }
     cleaned(&expanded(path)?)
@@ -110,6 +111,7 @@ pub(crate) fn expanded(path: &str) -> std::result::Result<PathBuf, String> {
     if !rest.is_empty() && !rest.starts_with('/') {
         return Err("cannot expand another user's home directory".into());
     }
+
     let home = env::var_os("HOME").ok_or("HOME is not set")?;
     let rest = rest.trim_start_matches('/');
     Ok(if rest.is_empty() {
@@ -152,29 +154,33 @@ pub(super) fn fileexists(arguments: &[Value]) -> Result<Value> {
 pub(super) fn read(path: &str) -> Result<Vec<u8>> {
     let path = locate(path)?;
     CURRENT.with_borrow(|(_, watched)| watched.add(&path));
-    keyhost_secrets::file::read(&path, MAXIMUM_FILE_SIZE)
+
+    let bytes = keyhost_secrets::file::read(&path, MAXIMUM_FILE_SIZE)
         .map(|mut bytes| mem::take(&mut *bytes))
         .map_err(|error| match error.kind() {
             io::ErrorKind::FileTooLarge => {
                 unsupported(format!("files over {MAXIMUM_FILE_SIZE} bytes"))
             }
             _ => format!("the file cannot be read: {error}").into(),
-        })
-        .and_then(|bytes| spend(bytes.len()).map(|()| bytes))
+        })?;
+    spend(bytes.len())?;
+    Ok(bytes)
 }
 
 pub(super) fn basename(arguments: &[Value]) -> Result<Value> {
     let [path] = strings(arguments)?;
-    let last = path.rsplit('/').find(|part| !part.is_empty());
-    Ok(last
-        .unwrap_or(if path.is_empty() { "." } else { "/" })
-        .into())
+    let name = match path.rsplit('/').find(|part| !part.is_empty()) {
+        Some(last) => last,
+        None if path.is_empty() => ".",
+        None => "/",
+    };
+    Ok(name.into())
 }
 
 /// Everything before the last slash, with `.` and `..` resolved.
 pub(super) fn dirname(arguments: &[Value]) -> Result<Value> {
     let [path] = strings(arguments)?;
-    Ok(clean(path.trim_end_matches(|it| it != '/')).into())
+    Ok(clean(path.trim_end_matches(|character| character != '/')).into())
 }
 
 /// Resolves `.` and `..` without following symbolic links.
@@ -185,11 +191,12 @@ fn clean(path: &str) -> String {
         match part {
             "" | "." => {}
             ".." if is_absolute || parts.last().is_some_and(|last| *last != "..") => {
-                _ = parts.pop()
+                parts.pop();
             }
             part => parts.push(part),
         }
     }
+
     match parts.join("/") {
         joined if is_absolute => format!("/{joined}"),
         joined if joined.is_empty() => ".".to_owned(),

@@ -17,24 +17,29 @@ pub(super) fn format(arguments: &[Value]) -> Result<Value> {
 pub(super) fn formatlist(arguments: &[Value]) -> Result<Value> {
     let (pattern, arguments) = arguments.split_first().ok_or("expected a format string")?;
     pattern.text()?;
-    let lists: Vec<_> = arguments.iter().map(|it| it.elements().ok()).collect();
-    let mut lengths = lists.iter().flatten().map(|it| it.len());
+
+    let lists: Vec<_> = arguments
+        .iter()
+        .map(|value| value.elements().ok())
+        .collect();
+    let mut lengths = lists.iter().flatten().map(|list| list.len());
     let length = lengths.next().unwrap_or(1);
     if lengths.any(|other| other != length) {
         return Err("the lists differ in length".into());
     }
-    let texts = (0..length).map(|index| {
+
+    let mut texts = Vec::new();
+    for index in 0..length {
         spend(STEP * arguments.len())?;
-        let row = arguments
+        let row: Vec<_> = arguments
             .iter()
             .zip(&lists)
-            .map(|(it, list)| list.map_or(it, |list| &list[index]));
-        fill(pattern, &Vec::from_iter(row.cloned()))
-    });
-    Ok(Value::list(
-        Type::String,
-        texts.collect::<Result<Vec<_>>>()?,
-    ))
+            .map(|(value, list)| list.map_or(value, |list| &list[index]))
+            .cloned()
+            .collect();
+        texts.push(fill(pattern, &row)?);
+    }
+    Ok(Value::list(Type::String, texts))
 }
 
 fn fill(pattern: &Value, arguments: &[Value]) -> Result<String> {
@@ -43,6 +48,7 @@ fn fill(pattern: &Value, arguments: &[Value]) -> Result<String> {
     let mut text = String::new();
     let mut position = 0;
     let mut used = 0;
+
     while let Some((before, after)) = rest.split_once('%') {
         text.push_str(before);
         rest = after;
@@ -50,6 +56,7 @@ fn fill(pattern: &Value, arguments: &[Value]) -> Result<String> {
             text.push('%');
             continue;
         }
+
         let verb = Verb::parse(&mut rest)?;
         position = verb.position.unwrap_or(position + 1);
         used = used.max(position);
@@ -58,6 +65,7 @@ fn fill(pattern: &Value, arguments: &[Value]) -> Result<String> {
             .ok_or("too few arguments for the format string")?;
         text.push_str(&verb.apply(value)?);
     }
+
     if used < arguments.len() {
         return Err("too many arguments for the format string".into());
     }
@@ -65,17 +73,19 @@ fn fill(pattern: &Value, arguments: &[Value]) -> Result<String> {
 }
 
 fn eat(rest: &mut &str, wanted: char) -> bool {
-    rest.strip_prefix(wanted)
-        .map(|after| *rest = after)
-        .is_some()
+    let Some(after) = rest.strip_prefix(wanted) else {
+        return false;
+    };
+    *rest = after;
+    true
 }
 
 fn take<'a>(rest: &mut &'a str, characters: &str) -> &'a str {
     let length = rest
-        .find(|it| !characters.contains(it))
+        .find(|character| !characters.contains(character))
         .unwrap_or(rest.len());
-    let taken;
-    (taken, *rest) = rest.split_at(length);
+    let (taken, after) = rest.split_at(length);
+    *rest = after;
     taken
 }
 
@@ -85,7 +95,7 @@ fn take_count(rest: &mut &str) -> Result<usize> {
         // Rust pads to no more than this.
         digits => digits
             .parse::<i16>()
-            .map(|it| it.unsigned_abs().into())
+            .map(|count| count.unsigned_abs().into())
             .map_err(|_| unsupported("a width this large")),
     }
 }
@@ -102,14 +112,29 @@ struct Verb<'a> {
 
 impl<'a> Verb<'a> {
     fn parse(rest: &mut &'a str) -> Result<Self> {
+        const NO_VERB: &str = "expected a verb after %";
+
         let flags = take(rest, "0#-+ ");
         let width = take_count(rest)?;
-        let precision = eat(rest, '.').then(|| take_count(rest)).transpose()?;
-        let has_position = !rest.starts_with("[0") && eat(rest, '[');
-        let position = has_position.then(|| take_count(rest)).transpose()?;
-        let is_valid = position.is_none_or(|it| it > 0 && eat(rest, ']'));
-        let letter = rest.chars().next().filter(|it| is_valid && eat(rest, *it));
-        let letter = letter.ok_or("expected a verb after %")?;
+        let precision = if eat(rest, '.') {
+            Some(take_count(rest)?)
+        } else {
+            None
+        };
+
+        let position = if !rest.starts_with("[0") && eat(rest, '[') {
+            let position = take_count(rest)?;
+            if position == 0 || !eat(rest, ']') {
+                return Err(NO_VERB.into());
+            }
+            Some(position)
+        } else {
+            None
+        };
+
+        let letter = rest.chars().next().ok_or(NO_VERB)?;
+        *rest = &rest[letter.len_utf8()..];
+
         Ok(Self {
             flags,
             width,
@@ -125,17 +150,25 @@ impl<'a> Verb<'a> {
 
     fn apply(&self, value: &Value) -> Result<String> {
         spend(self.width + STEP * self.precision.unwrap_or(0))?;
+
         let text = match (self.letter, value) {
             ('v', Value::String(_)) if !self.has('#') => value.text()?.to_string(),
             ('v', Value::Number(_)) if !self.has('#') => value.number()?.general(None),
-            ('v', _) => spend(value.size().bytes).map(|()| json::encode(value))?,
+            ('v', _) => {
+                spend(value.size().bytes)?;
+                json::encode(value)
+            }
             ('s', _) => self.truncate(&value.text()?)?,
             ('q', _) => json::encode(&self.truncate(&value.text()?)?.into()),
             ('t', _) => return Ok(value.flag()?.to_string()),
             ('b' | 'd' | 'f' | 'o' | 'x' | 'X', _) => return self.number(&*value.number()?),
-            ('e' | 'E' | 'g' | 'G', _) => return value.number().and(Err(unsupported("%e or %g"))),
+            ('e' | 'E' | 'g' | 'G', _) => {
+                value.number()?;
+                return Err(unsupported("%e or %g"));
+            }
             _ => return Err("unknown verb".into()),
         };
+
         self.pad(text, if self.has('0') { "0" } else { " " })
     }
 
@@ -150,6 +183,7 @@ impl<'a> Verb<'a> {
         if self.width == 0 {
             return Ok(text);
         }
+
         let padding = filler.repeat(self.width.saturating_sub(graphemes(&text)?.len()));
         Ok(if self.has('-') {
             text + &padding
@@ -159,27 +193,30 @@ impl<'a> Verb<'a> {
     }
 
     fn number(&self, number: &Number) -> Result<String> {
-        let sign = [
-            (number.is_negative(), "-"),
-            (self.has('+'), "+"),
-            (self.has(' '), " "),
-        ];
-        let sign = sign
-            .into_iter()
-            .find_map(|(applies, sign)| applies.then_some(sign));
+        let sign = if number.is_negative() {
+            "-"
+        } else if self.has('+') {
+            "+"
+        } else if self.has(' ') {
+            " "
+        } else {
+            ""
+        };
+
         let (prefix, digits) = match (self.letter, number.magnitude()) {
             ('f', _) => ("", number.fixed(self.precision.unwrap_or(6))),
             _ if !number.is_integer() => {
                 return Err(format!("%{} requires an integer", self.letter).into());
             }
             _ if number.is_zero() && self.precision == Some(0) => return Ok(String::new()),
-            ('b', it) => ("0b", format!("{it:b}")),
-            ('o', it) => ("0", format!("{it:o}")),
-            ('x', it) => ("0x", format!("{it:x}")),
-            ('X', it) => ("0X", format!("{it:X}")),
-            (_, it) => ("", it.to_string()),
+            ('b', magnitude) => ("0b", format!("{magnitude:b}")),
+            ('o', magnitude) => ("0", format!("{magnitude:o}")),
+            ('x', magnitude) => ("0x", format!("{magnitude:x}")),
+            ('X', magnitude) => ("0X", format!("{magnitude:X}")),
+            (_, magnitude) => ("", magnitude.to_string()),
         };
-        let head = [sign.unwrap_or(""), if self.has('#') { prefix } else { "" }].concat();
+
+        let head = [sign, if self.has('#') { prefix } else { "" }].concat();
         let length = match self.precision {
             Some(length) if self.letter != 'f' => length,
             _ if self.has('0') && (self.letter == 'f' || !self.has('-')) => {

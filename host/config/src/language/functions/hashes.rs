@@ -41,12 +41,17 @@ pub(super) fn uuidv5(arguments: &[Value]) -> Result<Value> {
         "x500" => "6ba7b814-9dad-11d1-80b4-00c04fd430c8",
         other => other,
     };
+
     let is_canonical = namespace.split('-').map(str::len).eq([8, 4, 4, 4, 12]);
-    let namespace = hex::decode(namespace.replace('-', ""))
-        .ok()
-        .filter(|_| is_canonical);
-    let namespace = namespace
-        .ok_or_else(|| unsupported("a namespace other than dns, url, oid, x500 or a plain UUID"))?;
+    let namespace = match hex::decode(namespace.replace('-', "")) {
+        Ok(bytes) if is_canonical => bytes,
+        _ => {
+            return Err(unsupported(
+                "a namespace other than dns, url, oid, x500 or a plain UUID",
+            ));
+        }
+    };
+
     let mut digest = SHA1(&[&namespace, name.as_bytes()].concat());
     digest[6] = digest[6] & 0x0f | 0x50;
     digest[8] = digest[8] & 0x3f | 0x80;

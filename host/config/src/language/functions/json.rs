@@ -25,13 +25,15 @@ pub(crate) fn encode(value: &Value) -> String {
         Value::Bool(flag) => flag.to_string(),
         Value::Number(number) => number.text(),
         Value::String(text) => quoted(text),
-        Value::Sequence(_, elements) => format!(
-            "[{}]",
-            Vec::from_iter(elements.iter().map(encode)).join(",")
-        ),
+        Value::Sequence(_, elements) => {
+            let elements: Vec<_> = elements.iter().map(encode).collect();
+            format!("[{}]", elements.join(","))
+        }
         Value::Mapping(_, fields) => {
-            let fields = sorted(fields).map(|(name, it)| quoted(name) + ":" + &encode(it));
-            format!("{{{}}}", Vec::from_iter(fields).join(","))
+            let fields: Vec<_> = sorted(fields)
+                .map(|(name, field)| quoted(name) + ":" + &encode(field))
+                .collect();
+            format!("{{{}}}", fields.join(","))
         }
     }
 }
@@ -41,6 +43,7 @@ fn quoted(text: &str) -> String {
     if spend(6 * text.len()).is_err() {
         return String::new();
     }
+
     let escapes = [
         ('<', r"\u003c"),
         ('>', r"\u003e"),
@@ -57,6 +60,7 @@ fn quoted(text: &str) -> String {
 pub(super) fn jsondecode(arguments: &[Value]) -> Result<Value> {
     let [text] = strings(arguments)?;
     spend(text.len().saturating_mul(STEP / 4))?;
+
     let mut stream = serde_json::Deserializer::from_str(&text).into_iter::<&RawValue>();
     let valid = stream
         .next()
@@ -68,11 +72,13 @@ pub(super) fn jsondecode(arguments: &[Value]) -> Result<Value> {
                 error.column()
             )
         })?;
+
     // OpenTofu ignores everything from a surplus closing bracket on.
     let rest = text[stream.byte_offset()..].trim_start_matches([' ', '\t', '\r', '\n']);
     if !(rest.is_empty() || rest.starts_with([']', '}'])) {
         return Err("invalid JSON: text follows the value".into());
     }
+
     decode(valid.get(), 0)
 }
 
@@ -81,8 +87,10 @@ pub(crate) fn decode(text: &str, depth: usize) -> Result<Value> {
     fn parse<'a, T: Deserialize<'a>>(text: &'a str) -> Result<T> {
         serde_json::from_str(text).map_err(|_| unsupported("half of a surrogate pair"))
     }
+
     spend(STEP + text.len())?;
     Size { bytes: 0, depth }.check()?;
+
     let inner = |raw: &RawValue| decode(raw.get(), depth + 1);
     Ok(match text.bytes().next() {
         Some(b'n') => Value::NULL,
@@ -95,17 +103,17 @@ pub(crate) fn decode(text: &str, depth: usize) -> Result<Value> {
                 .collect::<Result<_>>()?,
         ),
         Some(b'{') => {
+            let Members(members) = parse(text)?;
             let mut fields = Fields::new();
-            for (name, raw) in parse::<Members<'_>>(text)?.0 {
+            for (name, raw) in members {
                 let normal = nfc::shared(&name);
                 let value = inner(raw)?;
                 if *normal != name {
                     return Err(unsupported("a key that is not in Unicode's normal form"));
                 }
-                if fields
-                    .insert(normal, value.clone())
-                    .is_some_and(|it| it.kind() != value.kind())
-                {
+
+                let earlier = fields.insert(normal, value.clone());
+                if earlier.is_some_and(|earlier| earlier.kind() != value.kind()) {
                     return Err("a key is repeated with another type".into());
                 }
             }

@@ -26,7 +26,7 @@ fn members(collection: &Value) -> Result<BTreeSet<String>> {
 /// The elements of a list of booleans. Null counts as false.
 pub(super) fn flags(arguments: &[Value]) -> Result<Vec<bool>> {
     let list = convert(arguments, &List.of(Type::Bool))?;
-    each(list.elements()?, |it| Ok(*it == Value::Bool(true)))
+    each(list.elements()?, |flag| Ok(*flag == Value::Bool(true)))
 }
 
 pub(super) fn chunklist(arguments: &[Value]) -> Result<Value> {
@@ -36,20 +36,25 @@ pub(super) fn chunklist(arguments: &[Value]) -> Result<Value> {
         0 => usize::MAX,
         size => size,
     };
+
     let chunks = list.elements()?.chunks(size);
     Ok(Value::list(
         list.kind(),
-        chunks.map(|it| list.selection(it.to_vec())),
+        chunks.map(|chunk| list.selection(chunk.to_vec())),
     ))
 }
 
 pub(super) fn coalescelist(arguments: &[Value]) -> Result<Value> {
-    if let Some(other) = arguments.iter().find(|it| it.kind().family() != Some(List)) {
+    if let Some(other) = arguments
+        .iter()
+        .find(|list| list.kind().family() != Some(List))
+    {
         return Err(other.mismatch("a list"));
     }
+
     let found = arguments
         .iter()
-        .find(|it| it.elements().is_ok_and(|it| !it.is_empty()));
+        .find(|list| list.elements().is_ok_and(|elements| !elements.is_empty()));
     Ok(found.ok_or("all lists are empty")?.clone())
 }
 
@@ -58,22 +63,23 @@ pub(super) fn compact(arguments: &[Value]) -> Result<Value> {
     let present = list
         .elements()?
         .iter()
-        .filter(|it| !it.is_null() && it.as_str() != Some(""));
+        .filter(|text| !text.is_null() && text.as_str() != Some(""));
     Ok(list.selection(present.cloned().collect()))
 }
 
 /// The result is a list only if the arguments are lists with a common type.
 pub(super) fn concat(arguments: &[Value]) -> Result<Value> {
-    arguments.first().ok_or("expected a list")?;
-    let joined = Value::tuple(each(arguments, Value::ordered)?.concat());
-    match arguments
-        .iter()
-        .all(|it| it.kind().is(List))
-        .then(|| common_type(arguments))
-    {
-        Some(Ok(common)) => joined.convert(&common),
-        _ => Ok(joined),
+    if arguments.is_empty() {
+        return Err("expected a list".into());
     }
+
+    let joined = Value::tuple(each(arguments, Value::ordered)?.concat());
+    if arguments.iter().all(|list| list.kind().is(List))
+        && let Ok(common) = common_type(arguments)
+    {
+        return joined.convert(&common);
+    }
+    Ok(joined)
 }
 
 pub(super) fn contains(arguments: &[Value]) -> Result<Value> {
@@ -87,7 +93,7 @@ pub(super) fn distinct(arguments: &[Value]) -> Result<Value> {
     let first = list
         .elements()?
         .iter()
-        .filter(|it| seen.insert(json::encode(it)));
+        .filter(|element| seen.insert(json::encode(element)));
     Ok(list.selection(first.cloned().collect()))
 }
 
@@ -95,8 +101,11 @@ pub(super) fn distinct(arguments: &[Value]) -> Result<Value> {
 pub(super) fn element(arguments: &[Value]) -> Result<Value> {
     let [list, index] = values(arguments)?;
     let list = list.ordered()?;
-    let position = index.integer()?.checked_rem_euclid(list.len() as i64);
-    Ok(list[position.ok_or("the list is empty")? as usize].clone())
+    let position = index
+        .integer()?
+        .checked_rem_euclid(list.len() as i64)
+        .ok_or("the list is empty")?;
+    Ok(list[position as usize].clone())
 }
 
 pub(super) fn flatten(arguments: &[Value]) -> Result<Value> {
@@ -108,6 +117,7 @@ pub(super) fn flatten(arguments: &[Value]) -> Result<Value> {
             }
         }
     }
+
     let [list] = values(arguments)?;
     let mut flat = Vec::new();
     add(list.elements()?, &mut flat);
@@ -119,24 +129,31 @@ pub(super) fn index(arguments: &[Value]) -> Result<Value> {
     let position = list
         .ordered()?
         .iter()
-        .position(|it| it == value && !it.is_null());
+        .position(|element| element == value && !element.is_null());
     Ok(position
         .ok_or("the list does not contain the value")?
         .into())
 }
 
 pub(super) fn matchkeys(arguments: &[Value]) -> Result<Value> {
-    let lists = each(arguments, |it| it.convert(&List.of(Type::Any)))?;
+    let lists = each(arguments, |list| list.convert(&List.of(Type::Any)))?;
     let [list, keys, wanted] = values(&lists)?;
     if list.elements()?.len() != keys.elements()?.len() {
         return Err("the values and the keys differ in length".into());
     }
+
     let common = common_type([keys, wanted])?;
     let keys = keys.convert(&common)?;
     let wanted = members(&wanted.convert(&common)?)?;
-    let pairs = list.elements()?.iter().zip(keys.elements()?);
-    let found = pairs.filter(|(_, key)| wanted.contains(&json::encode(key)));
-    Ok(list.selection(found.map(|(value, _)| value.clone()).collect()))
+
+    let found = list
+        .elements()?
+        .iter()
+        .zip(keys.elements()?)
+        .filter(|(_, key)| wanted.contains(&json::encode(key)))
+        .map(|(value, _)| value.clone())
+        .collect();
+    Ok(list.selection(found))
 }
 
 /// The only element, or null.
@@ -157,20 +174,21 @@ pub(super) fn reverse(arguments: &[Value]) -> Result<Value> {
 /// Converts the arguments to sets of one type. Returns the first set, and the others.
 fn sets(arguments: &[Value]) -> Result<(Value, Vec<Value>)> {
     let empty = Value::sequence(Set.of(Type::Any), Vec::new());
-    let sets = each(arguments, |it| it.convert(&empty.kind()))?;
-    let typed: Vec<_> = sets.iter().filter(|it| **it != empty).collect();
+    let sets = each(arguments, |value| value.convert(&empty.kind()))?;
+    let typed: Vec<_> = sets.iter().filter(|set| **set != empty).collect();
     let common = if typed.is_empty() {
         empty.kind()
     } else {
         common_type(typed)?
     };
-    let mut sets = each(&sets, |it| it.convert(&common))?.into_iter();
+
+    let mut sets = each(&sets, |set| set.convert(&common))?.into_iter();
     let first = sets.next().ok_or("expected at least one set")?;
-    if sets.as_slice().iter().all(|it| it.kind() == first.kind()) {
-        Ok((first, sets.collect()))
-    } else {
-        Err("the sets have no common type".into())
+    let others: Vec<_> = sets.collect();
+    if others.iter().any(|set| set.kind() != first.kind()) {
+        return Err("the sets have no common type".into());
     }
+    Ok((first, others))
 }
 
 /// The elements of the first set that are in all of the others, or in none.
@@ -178,7 +196,7 @@ pub(super) fn filter_set(arguments: &[Value], is_in_others: bool) -> Result<Valu
     let (first, others) = sets(arguments)?;
     let mut kept = first.elements()?.to_vec();
     for other in each(&others, members)? {
-        kept.retain(|it| other.contains(&json::encode(it)) == is_in_others);
+        kept.retain(|element| other.contains(&json::encode(element)) == is_in_others);
     }
     Ok(Value::sequence(first.kind(), kept))
 }
@@ -194,8 +212,11 @@ pub(super) fn setunion(arguments: &[Value]) -> Result<Value> {
 
 pub(super) fn slice(arguments: &[Value]) -> Result<Value> {
     let [list, start, end] = values(arguments)?;
-    let part = list.ordered()?.get(start.count()?..end.count()?);
-    Ok(list.selection(part.ok_or("the indexes are out of range")?.to_vec()))
+    let part = list
+        .ordered()?
+        .get(start.count()?..end.count()?)
+        .ok_or("the indexes are out of range")?;
+    Ok(list.selection(part.to_vec()))
 }
 
 pub(super) fn sort(arguments: &[Value]) -> Result<Value> {

@@ -41,10 +41,13 @@ impl Prefix {
             .split_once('/')
             .ok_or("expected a prefix in CIDR notation")?;
         let address = Self::of_address(address)?;
+
         let is_decimal = length.bytes().all(|byte| byte.is_ascii_digit());
-        let length = length.parse().ok().filter(|_| is_decimal);
-        let host_bits = length.and_then(|length| address.width.checked_sub(length));
-        let host_bits = host_bits.ok_or("invalid prefix length")?;
+        let host_bits = match length.parse::<u32>() {
+            Ok(length) if is_decimal && length <= address.width => address.width - length,
+            _ => return Err("invalid prefix length".into()),
+        };
+
         Ok(Self {
             first: address.first & !ones(host_bits),
             host_bits,
@@ -86,8 +89,8 @@ impl Prefix {
     fn extend(self, bits: &Value) -> Result<Self> {
         let bits = u32::try_from(bits.integer()?)
             .ok()
-            .filter(|bits| *bits <= 32);
-        let bits = bits.ok_or_else(|| unsupported("new bits outside 0 to 32"))?;
+            .filter(|bits| *bits <= 32)
+            .ok_or_else(|| unsupported("new bits outside 0 to 32"))?;
         let host_bits = self.host_bits.checked_sub(bits).ok_or(NO_ROOM)?;
         Ok(Self { host_bits, ..self })
     }
@@ -106,6 +109,7 @@ pub(super) fn cidrcontains(arguments: &[Value]) -> Result<Value> {
     } else {
         Prefix::of_address(&inner)?
     };
+
     if outer.width != inner.width {
         return Err("the addresses are of different families".into());
     }
@@ -118,15 +122,18 @@ pub(super) fn cidrhost(arguments: &[Value]) -> Result<Value> {
     let [prefix, number] = values(arguments)?;
     let prefix = Prefix::parse(&prefix.text()?)?;
     let number = position(number)?;
+
     let distance = u128::from(number.unsigned_abs());
+    let last = ones(prefix.host_bits);
     let offset = if number < 0 {
-        ones(prefix.host_bits).checked_sub(distance - 1)
+        last.checked_sub(distance - 1).ok_or(NO_ROOM)?
+    } else if distance <= last {
+        distance
     } else {
-        Some(distance).filter(|it| *it <= ones(prefix.host_bits))
+        return Err(NO_ROOM.into());
     };
-    Ok(prefix
-        .address(prefix.first | offset.ok_or(NO_ROOM)?)?
-        .into())
+
+    prefix.address(prefix.first | offset).map(Value::from)
 }
 
 pub(super) fn cidrnetmask(arguments: &[Value]) -> Result<Value> {
@@ -135,20 +142,22 @@ pub(super) fn cidrnetmask(arguments: &[Value]) -> Result<Value> {
     if prefix.width != Ipv4Addr::BITS {
         return Err("only IPv4 prefixes have a netmask".into());
     }
-    Ok(prefix
-        .address(ones(prefix.width) ^ ones(prefix.host_bits))?
-        .into())
+
+    let mask = ones(prefix.width) ^ ones(prefix.host_bits);
+    prefix.address(mask).map(Value::from)
 }
 
 pub(super) fn cidrsubnet(arguments: &[Value]) -> Result<Value> {
     let [prefix, bits, number] = values(arguments)?;
     let prefix = Prefix::parse(&prefix.text()?)?;
     let mut subnet = prefix.extend(bits)?;
-    let number = u128::try_from(position(number)?);
-    let number = number.map_err(|_| unsupported("a negative subnet number"))?;
+
+    let number =
+        u128::try_from(position(number)?).map_err(|_| unsupported("a negative subnet number"))?;
     if number > ones(prefix.host_bits - subnet.host_bits) {
         return Err(NO_ROOM.into());
     }
+
     subnet.first |= number.checked_shl(subnet.host_bits).unwrap_or(0);
     subnet.to_value()
 }
@@ -161,22 +170,22 @@ pub(super) fn cidrsubnets(arguments: &[Value]) -> Result<Value> {
     if prefix.first == 0 {
         return Err(unsupported("a prefix that starts at address zero"));
     }
+
     let mut used = prefix.first - 1;
-    let allocate = |bits| {
+    let mut subnets = Vec::new();
+    for bits in sizes {
         let mut subnet = prefix.extend(bits)?;
         if subnet.host_bits == prefix.host_bits {
             return Err("a subnet must extend the prefix by at least one bit".into());
         }
-        let first = (used | ones(subnet.host_bits)).checked_add(1);
-        subnet.first = first
+
+        subnet.first = (used | ones(subnet.host_bits))
+            .checked_add(1)
             .filter(|first| *first <= prefix.last())
             .ok_or(NO_ROOM)?;
         used = subnet.last();
-        subnet.to_value()
-    };
-    sizes
-        .iter()
-        .map(allocate)
-        .collect::<Result<Vec<_>>>()
-        .map(|it| Value::list(Type::String, it))
+        subnets.push(subnet.to_value()?);
+    }
+
+    Ok(Value::list(Type::String, subnets))
 }

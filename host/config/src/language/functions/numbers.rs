@@ -20,9 +20,17 @@ pub(super) fn map(arguments: &[Value], function: fn(&Number) -> Number) -> Resul
 
 /// The first of the largest or smallest numbers.
 pub(super) fn extreme(arguments: &[Value], wins: Ordering) -> Result<Value> {
-    let numbers = each(arguments, Value::number)?.into_iter();
-    let found = numbers.reduce(|best, it| if it.compare(&best) == wins { it } else { best });
-    Ok(Value::Number(found.ok_or("expected numbers")?))
+    let found = each(arguments, Value::number)?
+        .into_iter()
+        .reduce(|best, number| {
+            if number.compare(&best) == wins {
+                number
+            } else {
+                best
+            }
+        })
+        .ok_or("expected numbers")?;
+    Ok(Value::Number(found))
 }
 
 pub(super) fn parseint(arguments: &[Value]) -> Result<Value> {
@@ -34,33 +42,35 @@ pub(super) fn parseint(arguments: &[Value]) -> Result<Value> {
         37..=62 => return Err(unsupported("a base above 36")),
         _ => return Err("the base must be between 2 and 62".into()),
     };
+
     let digits = text.strip_prefix(['+', '-']).unwrap_or(text);
     if digits.is_empty() || !digits.chars().all(|digit| digit.is_digit(base)) {
         return Err("the string is not an integer in this base".into());
     }
-    let magnitude =
-        (digits.len() <= MAXIMUM_DIGITS).then(|| BigUint::parse_bytes(digits.as_bytes(), base));
-    Ok(Number::integer(
-        text.starts_with('-'),
-        magnitude.flatten().ok_or_else(out_of_range)?,
-    )
-    .into())
+    if digits.len() > MAXIMUM_DIGITS {
+        return Err(out_of_range());
+    }
+
+    let magnitude = BigUint::parse_bytes(digits.as_bytes(), base).ok_or_else(out_of_range)?;
+    Ok(Number::integer(text.starts_with('-'), magnitude).into())
 }
 
 /// OpenTofu computes powers with 64-bit floats, so only small integers are the same everywhere.
 pub(super) fn pow(arguments: &[Value]) -> Result<Value> {
     let [base, exponent] = values(arguments)?;
     let integers = base.number()?.to_i64().zip(exponent.number()?.to_i64());
-    let power = integers.and_then(|(base, exponent)| base.checked_pow(exponent.try_into().ok()?));
-    let power = power.filter(|it| it.unsigned_abs() < 1 << f64::MANTISSA_DIGITS);
-    let power = power.ok_or_else(|| unsupported("a power that is not an integer below 2^53"))?;
+    let power = integers
+        .and_then(|(base, exponent)| base.checked_pow(exponent.try_into().ok()?))
+        .filter(|power| power.unsigned_abs() < 1 << f64::MANTISSA_DIGITS)
+        .ok_or_else(|| unsupported("a power that is not an integer below 2^53"))?;
+
     Ok(Number::from(power)
         .with_precision(f64::MANTISSA_DIGITS as usize)
         .into())
 }
 
 pub(super) fn range(arguments: &[Value]) -> Result<Value> {
-    let numbers = each(arguments, |it| Ok(Number::clone(&*it.number()?)))?;
+    let numbers = each(arguments, |value| Ok(Number::clone(&*value.number()?)))?;
     let (mut next, end) = match &numbers[..] {
         // OpenTofu's constant zero is a 64-bit float.
         [end] => (
@@ -70,6 +80,7 @@ pub(super) fn range(arguments: &[Value]) -> Result<Value> {
         [start, end] | [start, end, _] => (start.clone(), end),
         _ => return Err("expected one to three arguments".into()),
     };
+
     let towards_end = Number::from(if end.compare(&next).is_lt() { -1 } else { 1 });
     let step = numbers.get(2).unwrap_or(&towards_end);
     let ahead = if step.is_negative() {
@@ -80,6 +91,7 @@ pub(super) fn range(arguments: &[Value]) -> Result<Value> {
     if next.compare(end) == ahead {
         return Err("the step leads away from the limit".into());
     }
+
     let mut found = Vec::new();
     while end.compare(&next) == ahead && next != *end {
         if found.len() == MAXIMUM_RANGE {
@@ -89,6 +101,7 @@ pub(super) fn range(arguments: &[Value]) -> Result<Value> {
         next = value.number()?.add(step);
         found.push(value);
     }
+
     Ok(Value::list(Type::Number, found))
 }
 
@@ -99,7 +112,9 @@ pub(super) fn signum(arguments: &[Value]) -> Result<Value> {
 
 pub(super) fn sum(arguments: &[Value]) -> Result<Value> {
     let [list] = values(arguments)?;
-    let numbers = each(list.elements()?, Value::number)?.into_iter();
-    let total = numbers.reduce(|total, it| total.add(&it).into());
-    Ok(Value::Number(total.ok_or("the list is empty")?))
+    let total = each(list.elements()?, Value::number)?
+        .into_iter()
+        .reduce(|total, number| total.add(&number).into())
+        .ok_or("the list is empty")?;
+    Ok(Value::Number(total))
 }

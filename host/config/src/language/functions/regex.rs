@@ -35,41 +35,51 @@ pub(super) fn regexall(arguments: &[Value]) -> Result<Value> {
 pub(super) fn replace(arguments: &[Value]) -> Result<Value> {
     let [text, old, new] = strings(arguments)?;
     let Some(pattern) = old.strip_prefix('/').and_then(|old| old.strip_suffix('/')) else {
-        text.matches(&old)
-            .try_for_each(|_| spend(STEP / 4 + new.len()))?;
+        for _ in text.matches(&old) {
+            spend(STEP / 4 + new.len())?;
+        }
         return Ok(text.replace(&old, &new).into());
     };
+
     let mut replaced = String::new();
     let mut end = 0;
     for found in Search::new(pattern, &text)?.matches() {
         let found = found?;
-        let range = found.get(0).map_or(end..end, |it| it.range());
+        let range = found.get(0).map_or(end..end, |whole| whole.range());
         replaced += &text[end..range.start];
         expand(&new, &found, &mut replaced)?;
         end = range.end;
     }
+
     Ok((replaced + &text[end..]).into())
 }
 
 /// Appends a replacement, with groups in place of `$name` and `${name}`.
 fn expand(mut template: &str, found: &Captures<'_>, output: &mut String) -> Result<()> {
     spend(template.len())?;
+
     while let Some((before, after)) = template.split_once('$') {
-        let (start, close) = after.strip_prefix('{').map_or((after, ""), |it| (it, "}"));
-        let rest = start.trim_start_matches(|it: char| it.is_alphanumeric() || it == '_');
+        let (start, close) = after
+            .strip_prefix('{')
+            .map_or((after, ""), |braced| (braced, "}"));
+        let rest = start
+            .trim_start_matches(|character: char| character.is_alphanumeric() || character == '_');
         let name = &start[..start.len() - rest.len()];
         let group = match name.parse() {
             Ok(index) if name == "0" || !name.starts_with('0') => found.get(index),
             _ => found.name(name),
         };
-        let text;
-        (text, template) = match rest.strip_prefix(close).filter(|_| !name.is_empty()) {
-            Some(rest) => (group.map_or("", |it| it.as_str()), rest),
-            None => ("$", after.strip_prefix('$').unwrap_or(after)),
+
+        let (text, rest) = match rest.strip_prefix(close) {
+            Some(rest) if !name.is_empty() => (group.map_or("", |group| group.as_str()), rest),
+            _ => ("$", after.strip_prefix('$').unwrap_or(after)),
         };
         spend(STEP + text.len())?;
-        output.extend([before, text]);
+        output.push_str(before);
+        output.push_str(text);
+        template = rest;
     }
+
     output.push_str(template);
     Ok(())
 }
@@ -92,10 +102,12 @@ impl<'a> Search<'a> {
         if pattern.ignores_case && (pattern.has_other_letters || text.contains('ſ')) {
             return Err(unsupported("(?i) with letters outside ASCII"));
         }
+
         spend(pattern.states.saturating_mul(STEP))?;
         let regex = Regex::new(&pattern.text).map_err(|_| syntax::unusual())?;
         let rate = pattern.states.saturating_mul(regex.captures_len() + 1);
         spend(rate.saturating_mul(STEP + text.len()))?;
+
         Ok(Self {
             regex,
             drops_group: pattern.drops_group,
@@ -107,11 +119,12 @@ impl<'a> Search<'a> {
 
     fn matches(&self) -> impl Iterator<Item = Result<Captures<'a>>> {
         self.regex.captures_iter(self.text).map(|found| {
-            let left = found
-                .get(0)
-                .filter(|_| self.looks_ahead)
-                .map_or(0, |it| self.text.len() - it.end());
-            spend(self.rate * left + STEP * found.len()).map(|()| found)
+            let left = match found.get(0) {
+                Some(whole) if self.looks_ahead => self.text.len() - whole.end(),
+                _ => 0,
+            };
+            spend(self.rate * left + STEP * found.len())?;
+            Ok(found)
         })
     }
 
@@ -120,10 +133,11 @@ impl<'a> Search<'a> {
         if self.drops_group {
             return Err(syntax::unusual());
         }
+
         let group = |index| {
             found
-                .and_then(|it| it.get(index))
-                .map_or(Value::Null(Type::String), |it| it.as_str().into())
+                .and_then(|captures| captures.get(index))
+                .map_or(Value::Null(Type::String), |group| group.as_str().into())
         };
         let groups = (1..self.regex.captures_len()).map(group);
         let names: Vec<_> = self
@@ -132,6 +146,7 @@ impl<'a> Search<'a> {
             .flatten()
             .map(Into::into)
             .collect();
+
         match (groups.len(), names.len()) {
             (0, _) => Ok(group(0)),
             (_, 0) => Ok(Value::tuple(groups.collect())),

@@ -13,16 +13,18 @@ use crate::language::value::Value;
 pub(super) fn graphemes(text: &str) -> Result<Vec<&str>> {
     spend(STEP / 4 * text.len())?;
     let clusters: Vec<_> = text.graphemes(true).collect();
+
     // Unicode 15.1 joined the consonants of Indic scripts, and OpenTofu's version of it varies.
-    let is_base = |it: &char| it.is_alphabetic() && format!("a{it}").graphemes(true).count() == 2;
+    let is_base = |character: &char| {
+        character.is_alphabetic() && format!("a{character}").graphemes(true).count() == 2
+    };
     if clusters
         .iter()
-        .any(|it| it.chars().skip(2).any(|it| is_base(&it)))
+        .any(|cluster| cluster.chars().skip(2).any(|character| is_base(&character)))
     {
-        Err(unsupported("the length of conjunct consonants"))
-    } else {
-        Ok(clusters)
+        return Err(unsupported("the length of conjunct consonants"));
     }
+    Ok(clusters)
 }
 
 pub(super) fn chomp(arguments: &[Value]) -> Result<Value> {
@@ -36,6 +38,7 @@ pub(super) fn join(arguments: &[Value]) -> Result<Value> {
     };
     let separator = separator.text()?;
     let parts = each(&arguments[1..], texts)?.concat();
+
     spend(separator.len().saturating_mul(parts.len()))?;
     Ok(parts.join(&separator).into())
 }
@@ -51,6 +54,7 @@ pub(super) fn lower(arguments: &[Value]) -> Result<Value> {
 
 pub(super) fn upper(arguments: &[Value]) -> Result<Value> {
     let [text] = strings(arguments)?;
+
     // OpenTofu uses Go's case mapping, in which each character maps to exactly one character. A
     // character such as `ß`, whose upper case is longer, therefore stays unchanged.
     let upper = text.chars().map(|character| {
@@ -61,11 +65,12 @@ pub(super) fn upper(arguments: &[Value]) -> Result<Value> {
             _ => None,
         }
         .unwrap_or(character);
+
         let mut upper = character.to_uppercase();
-        upper
-            .next()
-            .filter(|_| upper.next().is_none())
-            .unwrap_or(character)
+        match (upper.next(), upper.next()) {
+            (Some(only), None) => only,
+            _ => character,
+        }
     });
     Ok(upper.collect::<String>().into())
 }
@@ -74,8 +79,11 @@ pub(super) fn split(arguments: &[Value]) -> Result<Value> {
     let [separator, text] = strings(arguments)?;
     let parts = text
         .split(&separator)
-        .filter(|it| !(it.is_empty() && separator.is_empty()));
-    parts.clone().try_for_each(|_| spend(STEP))?;
+        .filter(|part| !(part.is_empty() && separator.is_empty()));
+
+    for _ in parts.clone() {
+        spend(STEP)?;
+    }
     Ok(Value::list(Type::String, parts))
 }
 
@@ -86,6 +94,7 @@ pub(super) fn substr(arguments: &[Value]) -> Result<Value> {
     let text = text.text()?;
     let offset = offset.integer()?;
     let length = length.integer()?;
+
     let text = graphemes(&text)?;
     let begin = match usize::try_from(offset) {
         Ok(offset) => offset.min(text.len()),
@@ -94,8 +103,9 @@ pub(super) fn substr(arguments: &[Value]) -> Result<Value> {
     // After a negative offset, OpenTofu takes the rest for a length of zero too.
     let length = usize::try_from(length)
         .ok()
-        .filter(|it| *it > 0 || offset >= 0)
+        .filter(|length| *length > 0 || offset >= 0)
         .unwrap_or(usize::MAX);
+
     let part: String = text[begin..].iter().copied().take(length).collect();
     Ok(part.into())
 }
@@ -147,6 +157,7 @@ pub(super) fn indent(arguments: &[Value]) -> Result<Value> {
     let [width, text] = values(arguments)?;
     let width = width.count()?;
     let text = text.text()?;
+
     spend(
         width
             .saturating_mul(text.split('\n').count())
@@ -159,12 +170,14 @@ pub(super) fn indent(arguments: &[Value]) -> Result<Value> {
 
 pub(super) fn strrev(arguments: &[Value]) -> Result<Value> {
     let [text] = strings(arguments)?;
-    Ok(String::from_iter(graphemes(&text)?.into_iter().rev()).into())
+    let reversed: String = graphemes(&text)?.into_iter().rev().collect();
+    Ok(reversed.into())
 }
 
 /// Capitalizes each word. As in Go, digits and `_` are parts of words.
 pub(super) fn title(arguments: &[Value]) -> Result<Value> {
     let [text] = strings(arguments)?;
+
     let mut titled = String::new();
     let mut starts_word = true;
     for character in text.chars() {
@@ -174,11 +187,13 @@ pub(super) fn title(arguments: &[Value]) -> Result<Value> {
             // Rust has no title case, which differs from upper case for some letters.
             _ => return Err(unsupported("a word that starts with this character")),
         }
+
         starts_word = if character.is_ascii() {
             !character.is_ascii_alphanumeric() && character != '_'
         } else {
             character.is_whitespace()
         };
     }
+
     Ok(titled.into())
 }

@@ -2,6 +2,7 @@
 //! rejects or reads differently. <https://pkg.go.dev/regexp/syntax>
 
 use crate::language::failure::{Failure, Result, unsupported};
+use crate::language::limit::spend;
 
 const INVALID: &str = "invalid regular expression";
 
@@ -10,6 +11,12 @@ const MAXIMUM_COUNT: usize = 1000;
 
 /// `regex_lite` accepts no deeper groups.
 const MAXIMUM_DEPTH: usize = 50;
+
+/// The names that Go accepts in `[:name:]`.
+const NAMED_CLASSES: [&str; 14] = [
+    "alnum", "alpha", "ascii", "blank", "cntrl", "digit", "graph", "lower", "print", "punct",
+    "space", "upper", "word", "xdigit",
+];
 
 #[derive(Default)]
 pub(super) struct Pattern<'a> {
@@ -42,12 +49,12 @@ pub(super) fn translate(pattern: &str) -> Result<Pattern<'_>> {
         states: 1,
         ..Pattern::default()
     };
+
     pattern.sequence(0)?;
-    pattern
-        .rest
-        .is_empty()
-        .then_some(pattern)
-        .ok_or_else(|| INVALID.into())
+    if !pattern.rest.is_empty() {
+        return Err(INVALID.into());
+    }
+    Ok(pattern)
 }
 
 impl<'a> Pattern<'a> {
@@ -58,17 +65,21 @@ impl<'a> Pattern<'a> {
             if self.repetition()?.is_some() {
                 return Err(INVALID.into());
             }
+
             let before = self.states;
             self.states += 1;
             if self.copy("|") {
                 continue;
             }
+
             let is_group = self.copy("(");
             let mut product = if is_group {
                 self.group(depth + 1)?
             } else {
-                self.atom().map(|()| 1)?
+                self.atom()?;
+                1
             };
+
             if let Some(count) = self.repetition()? {
                 self.drops_group |=
                     is_group && count == 0 && self.text.trim_end_matches('?').ends_with("0}");
@@ -76,11 +87,13 @@ impl<'a> Pattern<'a> {
                 self.states = before + (self.states - before + 1) * count.max(1);
                 product *= count.max(1);
             }
+
             if product > MAXIMUM_COUNT {
                 return Err(unusual());
             }
             largest = largest.max(product);
         }
+
         Ok(largest)
     }
 
@@ -88,95 +101,127 @@ impl<'a> Pattern<'a> {
         if depth > MAXIMUM_DEPTH {
             return Err(unusual());
         }
+
         if self.copy("?P<") || self.copy("?<") {
-            let name = self.span(|it| it.is_ascii_alphanumeric() || it == '_');
+            let name = self.span(|character| character.is_ascii_alphanumeric() || character == '_');
             if name.is_empty() || !self.copy(&format!("{name}>")) {
                 return Err(INVALID.into());
             }
         } else if self.copy("?") {
-            let flags = self.span(|it| "imsU-".contains(it));
+            let flags = self.span(|character| "imsU-".contains(character));
             self.ignores_case |= flags.contains('i');
             self.copy(flags);
+
             if self.copy(")") {
-                return self.repetition()?.map_or(Ok(1), |_| Err(unusual()));
+                return match self.repetition()? {
+                    Some(_) => Err(unusual()),
+                    None => Ok(1),
+                };
             }
-            self.copy(":").then_some(()).ok_or(INVALID)?;
+            if !self.copy(":") {
+                return Err(INVALID.into());
+            }
         }
+
         let product = self.sequence(depth)?;
-        Ok(self.copy(")").then_some(product).ok_or(INVALID)?)
+        if !self.copy(")") {
+            return Err(INVALID.into());
+        }
+        Ok(product)
     }
 
     /// Reads a repetition, and returns its count. A brace that starts none is a literal.
     fn repetition(&mut self) -> Result<Option<usize>> {
-        let mut count = 1;
-        if !(self.copy("*") || self.copy("+") || self.copy("?")) {
-            let Some(inside) = self.rest.strip_prefix('{') else {
-                return Ok(None);
-            };
-            let inside = inside
-                .split(|it: char| !it.is_ascii_digit() && it != ',')
-                .next()
-                .unwrap_or_default();
-            let (least, most) = inside.split_once(',').unwrap_or((inside, ""));
-            let bounds = [least, if most.is_empty() { least } else { most }];
-            let is_count = |it: &&str| {
-                *it == "0" || !(it.is_empty() || it.starts_with('0') || it.contains(','))
-            };
-            if !(bounds.iter().all(is_count) && self.copy(&format!("{{{inside}}}"))) {
-                return Ok(None);
-            }
-            let [least, most] = bounds.map(|it| it.parse().unwrap_or(usize::MAX));
-            count = (least..=MAXIMUM_COUNT)
-                .contains(&most)
-                .then_some(most)
-                .ok_or(INVALID)?;
+        let count = if self.copy("*") || self.copy("+") || self.copy("?") {
+            Some(1)
+        } else {
+            self.bounds()?
+        };
+
+        if count.is_some() {
+            self.copy("?");
         }
-        self.copy("?");
-        Ok(Some(count))
+        Ok(count)
+    }
+
+    /// Reads `{n}`, `{n,}` or `{n,m}`, and returns the last number.
+    fn bounds(&mut self) -> Result<Option<usize>> {
+        let Some(rest) = self.rest.strip_prefix('{') else {
+            return Ok(None);
+        };
+        let inside = rest
+            .split(|character: char| !character.is_ascii_digit() && character != ',')
+            .next()
+            .unwrap_or_default();
+        let (least, most) = inside.split_once(',').unwrap_or((inside, ""));
+        let most = if most.is_empty() { least } else { most };
+
+        let is_count = |text: &str| {
+            text == "0" || !(text.is_empty() || text.starts_with('0') || text.contains(','))
+        };
+        if !(is_count(least) && is_count(most) && self.copy(&format!("{{{inside}}}"))) {
+            return Ok(None);
+        }
+
+        let least = least.parse().unwrap_or(usize::MAX);
+        let most = most.parse().unwrap_or(usize::MAX);
+        if !(least..=MAXIMUM_COUNT).contains(&most) {
+            return Err(INVALID.into());
+        }
+        Ok(Some(most))
     }
 
     fn atom(&mut self) -> Result<()> {
         if self.copy("[") {
             return self.class();
         }
-        match [".", "^", "$", r"\A", r"\z", r"\b", r"\B"]
-            .into_iter()
-            .find(|it| self.eat(it))
-        {
-            // Without the group, the library would read a count after `\b` as part of it.
-            Some(special) => self.text += &format!("(?:{special})"),
-            None => match self.item()? {
-                Item::Character(character) => self.literal(character),
-                Item::Class(class) => self.text += &format!("[{class}]"),
-            },
+
+        for special in [".", "^", "$", r"\A", r"\z", r"\b", r"\B"] {
+            if self.eat(special) {
+                // Without the group, the library would read a count after `\b` as part of it.
+                self.text += &format!("(?:{special})");
+                return Ok(());
+            }
+        }
+
+        match self.item()? {
+            Item::Character(character) => self.literal(character),
+            Item::Class(class) => self.text += &format!("[{class}]"),
         }
         Ok(())
     }
 
     fn class(&mut self) -> Result<()> {
         self.copy("^");
-        let mut is_first = true;
-        while std::mem::take(&mut is_first) || !self.copy("]") {
-            if let Some(rest) = self.rest.strip_prefix("[:") {
-                crate::language::limit::spend(rest.len())?;
-                if let Some((name, _)) = rest.split_once(":]") {
-                    let mut known = "alnum alpha ascii blank cntrl digit graph lower print punct space upper word xdigit".split(' ');
-                    known
-                        .find(|it| *it == name.strip_prefix('^').unwrap_or(name))
-                        .ok_or(INVALID)?;
-                    self.copy(&format!("[:{name}:]"));
-                    continue;
+
+        // A class is never empty, so a leading `]` is a literal.
+        self.class_member()?;
+        while !self.copy("]") {
+            self.class_member()?;
+        }
+        Ok(())
+    }
+
+    fn class_member(&mut self) -> Result<()> {
+        if let Some(rest) = self.rest.strip_prefix("[:") {
+            spend(rest.len())?;
+            if let Some((name, _)) = rest.split_once(":]") {
+                if !NAMED_CLASSES.contains(&name.strip_prefix('^').unwrap_or(name)) {
+                    return Err(INVALID.into());
                 }
+                self.copy(&format!("[:{name}:]"));
+                return Ok(());
             }
-            match self.item()? {
-                Item::Class(class) => self.text += &class,
-                Item::Character(first) => {
-                    self.literal(first);
-                    if !self.rest.starts_with("-]") && self.copy("-") {
-                        match self.item()? {
-                            Item::Character(last) if last >= first => self.literal(last),
-                            _ => return Err(INVALID.into()),
-                        }
+        }
+
+        match self.item()? {
+            Item::Class(class) => self.text += &class,
+            Item::Character(first) => {
+                self.literal(first);
+                if !self.rest.starts_with("-]") && self.copy("-") {
+                    match self.item()? {
+                        Item::Character(last) if last >= first => self.literal(last),
+                        _ => return Err(INVALID.into()),
                     }
                 }
             }
@@ -188,6 +233,7 @@ impl<'a> Pattern<'a> {
         if !self.eat("\\") {
             return self.next().map(Item::Character);
         }
+
         Ok(Item::Character(match self.next()? {
             letter @ ('d' | 'D' | 'w' | 'W') => return Ok(Item::Class(format!("\\{letter}"))),
             // In Go, a vertical tab is not a space.
@@ -205,12 +251,18 @@ impl<'a> Pattern<'a> {
                 } else {
                     self.rest.split_at_checked(2)
                 };
-                let (digits, rest) = parts.filter(|it| !it.0.starts_with('+')).ok_or(INVALID)?;
+                let (digits, rest) = parts
+                    .filter(|(digits, _)| !digits.starts_with('+'))
+                    .ok_or(INVALID)?;
                 self.rest = rest;
                 char::from_u32(u32::from_str_radix(digits, 16).map_err(|_| INVALID)?)
                     .ok_or_else(unusual)?
             }
-            '1'..='7' if !self.rest.starts_with(|it: char| it.is_digit(8)) => {
+            '1'..='7'
+                if !self
+                    .rest
+                    .starts_with(|character: char| character.is_digit(8)) =>
+            {
                 return Err(INVALID.into());
             }
             '0'..='7' | 'p' | 'P' | 'Q' => return Err(unusual()),
@@ -223,7 +275,7 @@ impl<'a> Pattern<'a> {
         self.has_other_letters |= !character.is_ascii();
         // With `(?i)`, the library rejects an escaped letter in a range.
         if character.is_ascii_alphabetic() {
-            self.text.push(character)
+            self.text.push(character);
         } else {
             self.text += &format!("\\x{{{:x}}}", u32::from(character));
         }
@@ -231,7 +283,7 @@ impl<'a> Pattern<'a> {
 
     fn span(&self, is_part: fn(char) -> bool) -> &'a str {
         self.rest
-            .split(|it| !is_part(it))
+            .split(|character| !is_part(character))
             .next()
             .unwrap_or_default()
     }
@@ -243,14 +295,19 @@ impl<'a> Pattern<'a> {
     }
 
     fn eat(&mut self, expected: &str) -> bool {
-        self.rest
-            .strip_prefix(expected)
-            .map(|rest| self.rest = rest)
-            .is_some()
+        let Some(rest) = self.rest.strip_prefix(expected) else {
+            return false;
+        };
+        self.rest = rest;
+        true
     }
 
     /// Reads syntax that is the same in both dialects.
     fn copy(&mut self, expected: &str) -> bool {
-        self.eat(expected).then(|| self.text += expected).is_some()
+        if !self.eat(expected) {
+            return false;
+        }
+        self.text += expected;
+        true
     }
 }
