@@ -49,6 +49,7 @@ impl Source {
         if text.starts_with(BYTE_ORDER_MARK) {
             text.remove(0);
         }
+
         Self {
             name,
             text: Zeroizing::new(text),
@@ -110,28 +111,29 @@ impl Source {
         message: impl Explain,
     ) -> ConfigError {
         let mut error = self.explain_at(value, message);
-        let (line, _) = self.position(value.start);
         if self.secret {
             return error;
         }
+
         let within = |place: usize| place.saturating_sub(self.start);
-        let text = self
+        let first = self
             .text
-            .get(within(attribute.start)..within(attribute.end));
-        let first = text
+            .get(within(attribute.start)..within(attribute.end))
             .and_then(|text| text.lines().next())
             .unwrap_or_default();
+
         let before = value.start.saturating_sub(attribute.start).min(first.len());
-        let (name, value) = first.split_at_checked(before).unwrap_or(("", first));
-        let hidden = value.find(['"', '<']).filter(|_| mask_strings);
-        let value = match hidden {
-            Some(quote) => format!("{}\"…\"", &value[..quote]),
-            None => value.to_owned(),
+        let (name, written) = first.split_at_checked(before).unwrap_or(("", first));
+        let shown = match written.find(['"', '<']) {
+            Some(quote) if mask_strings => format!("{}\"…\"", &written[..quote]),
+            _ => written.to_owned(),
         };
+
+        let (line, _) = self.position(value.start);
         let margin = " ".repeat(line.to_string().len());
         let indent = " ".repeat(name.chars().count());
         error.shown = vec![
-            format!("{line} | {name}{value}"),
+            format!("{line} | {name}{shown}"),
             format!("{margin} | {indent}^"),
         ];
         error
@@ -216,14 +218,11 @@ impl fmt::Display for ConfigError {
 
 impl Explain for ConfigError {
     fn explain(&self) -> Message {
-        let place = self.place.as_ref();
-        let place = place.map(|(source, line, column)| format!("{source}:{line}:{column}: "));
-        message!(
-            "{}",
-            place.unwrap_or_default(),
-            then = self.message,
-            causes = &self.shown
-        )
+        let place = match &self.place {
+            Some((source, line, column)) => format!("{source}:{line}:{column}: "),
+            None => String::new(),
+        };
+        message!("{place}", then = self.message, causes = &self.shown)
     }
 }
 

@@ -40,9 +40,12 @@ pub fn count_dependencies(path: &Path) -> Option<usize> {
 
 fn count_in(source: &Source) -> Option<usize> {
     let Ok(body) = native::parse(source, Layout::unknown()) else {
-        let words = ["dependency", "dependencies", READ_CONFIG];
-        return (!words.iter().any(|it| source.text().contains(it))).then_some(0);
+        let may_have_any = ["dependency", "dependencies", READ_CONFIG]
+            .iter()
+            .any(|word| source.text().contains(word));
+        return if may_have_any { None } else { Some(0) };
     };
+
     let mut search = Search::default();
     for attribute in &body.attributes {
         search.visit_expr(&attribute.value.expression);
@@ -52,6 +55,7 @@ fn count_in(source: &Source) -> Option<usize> {
         for expression in body.expressions() {
             search.visit_expr(expression);
         }
+
         for attribute in &body.attributes {
             if let ("dependency", "config_path" | "enabled") | ("include", "path") =
                 (name.as_str(), attribute.name.as_str())
@@ -60,12 +64,16 @@ fn count_in(source: &Source) -> Option<usize> {
             }
         }
     }
+    if search.is_hidden {
+        return None;
+    }
+
     let paths = body
         .blocks("dependencies")
-        .filter_map(|it| it.body.attribute("paths"));
-    let paths = paths.map(|it| Some(it.value.expression.as_array()?.len()));
-    let count = paths.sum::<Option<usize>>()? + body.blocks("dependency").count();
-    (!search.is_hidden).then_some(count)
+        .filter_map(|block| block.body.attribute("paths"))
+        .map(|paths| Some(paths.value.expression.as_array()?.len()))
+        .sum::<Option<usize>>()?;
+    Some(paths + body.blocks("dependency").count())
 }
 
 /// Looks for a configuration that is read unnoticed.

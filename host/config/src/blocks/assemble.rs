@@ -45,6 +45,7 @@ pub(crate) fn module(sources: &mut Sources, files: &ModuleFiles) -> Result<Body,
     }
     normalise(&mut base);
     check(sources, &base)?;
+
     for path in &files.overrides {
         let mut over = parse(sources, path, &MODULE_FILE)?;
         normalise(&mut over);
@@ -53,11 +54,13 @@ pub(crate) fn module(sources: &mut Sources, files: &ModuleFiles) -> Result<Body,
         drop_aliases(sources, &base, &mut over);
         override_with(&mut base, over);
     }
+
     if let Some(path) = &files.own {
         let over = file(sources, path)?;
         check(sources, &over)?;
         override_with(&mut base, over);
     }
+
     Ok(base)
 }
 
@@ -75,9 +78,11 @@ pub(crate) fn environment(
     if tf_encryption::delegates_to_keyhost(&over) {
         return Ok(false);
     }
+
     check(sources, base)?;
     check(sources, &over)?;
     drop_aliases(sources, base, &mut over);
+
     let replaced = replaced(sources, base, &over);
     if !replaced.is_empty() {
         let settings = replaced.join(", ");
@@ -88,6 +93,7 @@ pub(crate) fn environment(
         );
         sources.warnings.push(warning.to_string());
     }
+
     override_with(base, over);
     Ok(!replaced.is_empty())
 }
@@ -108,19 +114,28 @@ fn check_override_targets(sources: &Sources, base: &Body, over: &Body) -> Result
         let message = format!("there is no {what} \"{name}\" in another file to override");
         Err(sources.error(span, message))
     };
-    let locals = over.blocks("locals");
-    for local in locals.flat_map(|block| &block.body.attributes) {
-        let mut locals = base.blocks("locals");
-        if !locals.any(|block| block.body.attribute(&local.name).is_some()) {
+
+    for local in over
+        .blocks("locals")
+        .flat_map(|block| &block.body.attributes)
+    {
+        let is_declared = base
+            .blocks("locals")
+            .any(|block| block.body.attribute(&local.name).is_some());
+        if !is_declared {
             return missing(&local.span, "local value", &local.name);
         }
     }
+
     for variable in over.blocks("variable") {
-        let mut variables = base.blocks("variable");
-        if !variables.any(|base| base.labels == variable.labels) {
+        let is_declared = base
+            .blocks("variable")
+            .any(|block| block.labels == variable.labels);
+        if !is_declared {
             return missing(&variable.span, "variable", &variable.labels.concat());
         }
     }
+
     Ok(())
 }
 
@@ -134,12 +149,18 @@ pub fn encryption_blocks(config: &Path, inputs: &Inputs) -> Result<Vec<String>, 
     let mut sources = Sources::new(shown_text::path(config));
     let mut body = file(&mut sources, config)?;
     environment(&mut sources, &mut body, inputs)?;
+
     let address = |block: &Block| {
-        let labels = block.labels.iter();
-        labels.fold(block.name.clone(), |address, label| address + "." + label)
+        block
+            .labels
+            .iter()
+            .fold(block.name.clone(), |address, label| address + "." + label)
     };
-    let blocks = body.blocks("encryption").flat_map(|it| &it.body.blocks);
-    Ok(blocks.map(address).collect())
+    Ok(body
+        .blocks("encryption")
+        .flat_map(|encryption| &encryption.body.blocks)
+        .map(address)
+        .collect())
 }
 
 /// Removes `encrypted_metadata_alias` from overrides of a module's key providers. OpenTofu ignores
@@ -149,10 +170,12 @@ fn drop_aliases(sources: &mut Sources, base: &Body, over: &mut Body) {
         let Some(original) = counterpart(base, block) else {
             continue;
         };
+
         drop_aliases(sources, &original.body, &mut block.body);
         if block.name != "key_provider" || !is_in_module(sources, &original.span) {
             continue;
         }
+
         let is_alias = |attribute: &mut Attribute| attribute.name == METADATA_ALIAS_ATTRIBUTE;
         for alias in block.body.attributes.extract_if(.., is_alias) {
             let message = message!(
@@ -170,29 +193,41 @@ fn drop_aliases(sources: &mut Sources, base: &Body, over: &mut Body) {
 /// `state.method`.
 fn replaced(sources: &Sources, base: &Body, over: &Body) -> Vec<String> {
     let value = |attribute: &Attribute| hcl::Expression::from(attribute.value.expression.clone());
-    let is_replacement = |new: &&Attribute| {
-        let old = base
-            .attribute(&new.name)
-            .filter(|old| old.name != "enforced");
-        old.is_some_and(|old| !is_in_module(sources, &old.span) && value(old) != value(new))
-    };
-    let attributes = over.attributes.iter().filter(is_replacement);
-    let mut names: Vec<_> = attributes.map(|attribute| attribute.name.clone()).collect();
-    for block in &over.blocks {
-        if let Some(original) = counterpart(base, block) {
-            let name = Some(&block.name).filter(|name| *name != "encryption");
-            let parts = name.into_iter().chain(&block.labels);
-            let prefix = parts.fold(String::new(), |prefix, part| prefix + part + ".");
-            let mut inner = replaced(sources, &original.body, &block.body);
-            // A missing `aad` means empty associated data. Adding one therefore counts as a
-            // replacement, because existing data would no longer decrypt.
-            let has_aad = |block: &Block| block.body.attribute("aad").is_some();
-            if has_aad(block) && !has_aad(original) && !is_in_module(sources, &original.span) {
-                inner.push("aad".to_owned());
-            }
-            names.extend(inner.iter().map(|name| format!("{prefix}{name}")));
+
+    let mut names = Vec::new();
+    for new in &over.attributes {
+        if let Some(old) = base.attribute(&new.name)
+            && old.name != "enforced"
+            && !is_in_module(sources, &old.span)
+            && value(old) != value(new)
+        {
+            names.push(new.name.clone());
         }
     }
+
+    for block in &over.blocks {
+        let Some(original) = counterpart(base, block) else {
+            continue;
+        };
+
+        let mut inner = replaced(sources, &original.body, &block.body);
+        // A missing `aad` means empty associated data. Adding one therefore counts as a
+        // replacement, because existing data would no longer decrypt.
+        let has_aad = |block: &Block| block.body.attribute("aad").is_some();
+        if has_aad(block) && !has_aad(original) && !is_in_module(sources, &original.span) {
+            inner.push("aad".to_owned());
+        }
+
+        let mut prefix = String::new();
+        if block.name != "encryption" {
+            prefix += &format!("{}.", block.name);
+        }
+        for label in &block.labels {
+            prefix += &format!("{label}.");
+        }
+        names.extend(inner.iter().map(|name| format!("{prefix}{name}")));
+    }
+
     names
 }
 

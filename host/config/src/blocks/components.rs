@@ -79,8 +79,8 @@ pub(crate) fn components(
     body: &Body,
     directory: &Path,
 ) -> Result<BTreeMap<String, ComponentConfig>, ConfigError> {
-    let official = keyhost_components::BUNDLED.iter();
-    let mut components: BTreeMap<_, _> = official
+    let mut components: BTreeMap<_, _> = keyhost_components::BUNDLED
+        .iter()
         .map(|official| {
             (
                 official.name.to_owned(),
@@ -88,8 +88,9 @@ pub(crate) fn components(
             )
         })
         .collect();
+
     for block in body.blocks("component") {
-        let component = Reader(evaluator).component(block, directory)?;
+        let component = Reader { evaluator }.component(block, directory)?;
         let name = component.name.clone();
         let earlier = components.insert(name.clone(), component);
         if earlier.is_some_and(|earlier| earlier.span.is_some()) {
@@ -97,25 +98,30 @@ pub(crate) fn components(
             return Err(evaluator.error(&block.span, message));
         }
     }
+
     Ok(components)
 }
 
-struct Reader<'a>(Evaluator<'a>);
+/// Decodes a `component` block.
+struct Reader<'a> {
+    evaluator: Evaluator<'a>,
+}
 
 impl Reader<'_> {
     fn component(&self, block: &Block, directory: &Path) -> Result<ComponentConfig, ConfigError> {
         let name = block.labels.concat();
         let official = keyhost_components::named(&name);
-        let source = ComponentSource::read(self.0, block)?;
+        let source = ComponentSource::read(self.evaluator, block)?;
         let mut component = match (block.body.attribute("path"), official) {
             _ if source.is_some() => ComponentConfig::new(name, store_directory()?),
             (Some(path), _) => ComponentConfig::new(name, directory.join(self.string(path)?)),
             (None, Some(official)) => ComponentConfig::official(official),
             (None, None) => {
                 let message = format!("the component \"{name}\" has no path");
-                return Err(self.0.error(&block.span, message));
+                return Err(self.evaluator.error(&block.span, message));
             }
         };
+
         if let Some(attribute) = block.body.attribute("sha256") {
             component.sha256 = self.digest(attribute)?;
         }
@@ -123,6 +129,7 @@ impl Reader<'_> {
             component.path = stored_path(&component.path, digest);
         }
         component.source = source;
+
         for attribute in nested_attributes(block, "grants") {
             self.grant(attribute, &mut component)?;
         }
@@ -132,12 +139,13 @@ impl Reader<'_> {
         for attribute in nested_attributes(block, "limits") {
             self.limit(attribute, &mut component.limits)?;
         }
+
         component.span = Some(block.span.clone());
         Ok(component)
     }
 
     fn string(&self, attribute: &Attribute) -> Result<String, ConfigError> {
-        match self.0.evaluate(&attribute.value)? {
+        match self.evaluator.evaluate(&attribute.value)? {
             Value::String(text) => Ok(text),
             _ => Err(self.error(attribute, format!("{} must be a string", attribute.name))),
         }
@@ -150,6 +158,7 @@ impl Reader<'_> {
         if text.is_empty() {
             return Ok(None);
         }
+
         text.parse().map(Some).map_err(|error| {
             self.error(
                 attribute,
@@ -164,17 +173,20 @@ impl Reader<'_> {
         component: &mut ComponentConfig,
     ) -> Result<(), ConfigError> {
         let name = &attribute.name;
-        let value = self.0.evaluate(&attribute.value)?;
+        let value = self.evaluator.evaluate(&attribute.value)?;
+
         if name == "kms" {
-            let services = kms_grants(&value);
-            component.kms_grants = services.map_err(|cause| self.error(attribute, cause))?;
+            component.kms_grants =
+                kms_grants(&value).map_err(|cause| self.error(attribute, cause))?;
             return Ok(());
         }
+
         let grants = &mut component.grants;
         if name == "network" {
             grants.network = self.hosts(attribute, &value)?;
             return Ok(());
         }
+
         let Some(flag) = grants.by_name(name) else {
             let known = Grants::NAMES.join(", ");
             let message = message!(
@@ -183,8 +195,7 @@ impl Reader<'_> {
             );
             return Err(self.error(attribute, message));
         };
-        let granted = value.as_bool();
-        *flag = granted.ok_or_else(|| {
+        *flag = value.as_bool().ok_or_else(|| {
             self.error(attribute, format!("the grant {name} must be true or false"))
         })?;
         Ok(())
@@ -196,12 +207,17 @@ impl Reader<'_> {
             let message = "the grant network must be a list of hosts, such as [\"example.com\"]";
             self.error(attribute, message.to_owned())
         })?;
-        let host = |host: &Value| {
-            let host = host.as_str().unwrap_or_default().parse::<HostName>();
-            let host = host.map_err(|error| self.error(attribute, error))?;
-            Ok(host.to_string())
-        };
-        hosts.iter().map(host).collect()
+
+        hosts
+            .iter()
+            .map(|host| {
+                host.as_str()
+                    .unwrap_or_default()
+                    .parse::<HostName>()
+                    .map(|host| host.to_string())
+                    .map_err(|error| self.error(attribute, error))
+            })
+            .collect()
     }
 
     fn limit(&self, attribute: &Attribute, limits: &mut Limits) -> Result<(), ConfigError> {
@@ -211,24 +227,28 @@ impl Reader<'_> {
             let message = message!("unknown limit \"{name}\"", help = "the limits are {known}");
             return Err(self.error(attribute, message));
         };
-        let text = match self.0.evaluate(&attribute.value)? {
+
+        let text = match self.evaluator.evaluate(&attribute.value)? {
             Value::Number(number) => number.to_string(),
             Value::String(text) => text,
             _ => String::new(),
         };
-        let amount = limit.unit().parse(&text);
-        let amount = amount.filter(|amount| (1..=limit.highest()).contains(amount));
-        let amount = amount.ok_or_else(|| {
-            let range = match limit.highest() {
-                u64::MAX => "more than 0".to_owned(),
-                highest => format!("from 1 to {highest}"),
-            };
-            let form = limit.unit().form();
-            self.error(
-                attribute,
-                format!("the limit {name} must be {form}, {range}"),
-            )
-        })?;
+        let amount = limit
+            .unit()
+            .parse(&text)
+            .filter(|amount| (1..=limit.highest()).contains(amount))
+            .ok_or_else(|| {
+                let range = match limit.highest() {
+                    u64::MAX => "more than 0".to_owned(),
+                    highest => format!("from 1 to {highest}"),
+                };
+                let form = limit.unit().form();
+                self.error(
+                    attribute,
+                    format!("the limit {name} must be {form}, {range}"),
+                )
+            })?;
+
         limits.set(limit, amount);
         Ok(())
     }
@@ -236,7 +256,7 @@ impl Reader<'_> {
     /// An error that quotes the attribute unmasked, because nothing in a `component` block is
     /// secret.
     fn error(&self, attribute: &Attribute, message: impl Explain) -> ConfigError {
-        self.0.error_showing(attribute, false, message)
+        self.evaluator.error_showing(attribute, false, message)
     }
 }
 
@@ -244,8 +264,10 @@ fn nested_attributes<'a>(
     component: &'a Block,
     name: &'a str,
 ) -> impl Iterator<Item = &'a Attribute> {
-    let blocks = component.body.blocks(name);
-    blocks.flat_map(|block| &block.body.attributes)
+    component
+        .body
+        .blocks(name)
+        .flat_map(|block| &block.body.attributes)
 }
 
 /// Where `keyhost pull` downloads a component from, and whose signature it requires.
@@ -296,6 +318,7 @@ impl ComponentSource {
         if let Some(path) = block.body.attribute("path") {
             return Err(evaluator.error(&path.span, "`path` and `source` cannot both be set"));
         }
+
         let reference = non_empty_string(evaluator, source)?;
         if !reference.starts_with("oci://") {
             let message = message!(
@@ -304,6 +327,7 @@ impl ComponentSource {
             );
             return Err(evaluator.error(&source.span, message));
         }
+
         let signer = signer
             .map(|block| Signer::read(evaluator, block))
             .transpose()?;
@@ -314,11 +338,13 @@ impl ComponentSource {
 impl Signer {
     fn read(evaluator: Evaluator<'_>, block: &Block) -> Result<Self, ConfigError> {
         let get = |name| {
-            let attribute = block.body.attribute(name);
-            attribute
+            block
+                .body
+                .attribute(name)
                 .map(|attribute| non_empty_string(evaluator, attribute))
                 .transpose()
         };
+
         match (
             get("public_key")?,
             get("identity")?,
@@ -393,6 +419,7 @@ pub fn run_token_command(words: &[String], directory: &Path) -> Result<Secret, S
     if words.is_empty() {
         return Err("the command is empty".to_owned());
     }
+
     let source = SecretSource::Command(words.to_vec(), directory.to_owned());
     source
         .read()

@@ -13,6 +13,8 @@ use crate::parse::document::{Attribute as BlockAttribute, Block, Expression};
 use crate::parse::reference::{self, Address};
 use crate::source::ConfigError;
 
+const EXPECTED_REFERENCE: &str = "expected a reference of the form key_provider.TYPE.NAME";
+
 /// The source of the keys for an attribute that takes a key provider, such as a method's `keys`.
 #[derive(Clone, Debug)]
 pub enum KeySource {
@@ -55,12 +57,19 @@ impl Decoder<'_> {
         descriptor: &Descriptor,
         is_selected: fn(AttributeType) -> bool,
     ) -> Result<Decoded, ConfigError> {
-        let known = descriptor.attributes.iter();
-        let known: Vec<_> = known.map(|known| known.name.as_str()).collect();
+        let known: Vec<_> = descriptor
+            .attributes
+            .iter()
+            .map(|attribute| attribute.name.as_str())
+            .collect();
         self.refuse_unknown(&known)?;
+
         let mut decoded = Decoded::default();
-        let attributes = descriptor.attributes.iter();
-        for attribute in attributes.filter(|attribute| is_selected(attribute.kind)) {
+        for attribute in &descriptor.attributes {
+            if !is_selected(attribute.kind) {
+                continue;
+            }
+
             let name = &attribute.name;
             let Some(written) = self.block.body.attribute(name) else {
                 if attribute.required {
@@ -72,10 +81,12 @@ impl Decoder<'_> {
                 }
                 continue;
             };
+
             if attribute.kind == AttributeType::KeyProvider {
                 decoded.keys.push((name.clone(), self.key(&written.value)?));
                 continue;
             }
+
             match self.convert_attribute(descriptor, attribute, written)? {
                 Json::String(text) if attribute.kind.is_hidden() => {
                     let secret = self.evaluator.to_secret(&written.value, text)?;
@@ -86,14 +97,21 @@ impl Decoder<'_> {
                 }
             }
         }
+
         Ok(decoded)
     }
 
     pub(super) fn refuse_unknown(&self, known: &[&str]) -> Result<(), ConfigError> {
-        let mut written = self.block.body.attributes.iter();
-        let Some(unknown) = written.find(|written| !known.contains(&written.name.as_str())) else {
+        let unknown = self
+            .block
+            .body
+            .attributes
+            .iter()
+            .find(|written| !known.contains(&written.name.as_str()));
+        let Some(unknown) = unknown else {
             return Ok(());
         };
+
         let block = &self.name;
         let name = &unknown.name;
         let known = match known {
@@ -105,8 +123,10 @@ impl Decoder<'_> {
     }
 
     pub(crate) fn required(&self, name: &str) -> Result<&BlockAttribute, ConfigError> {
-        let written = self.block.body.attribute(name);
-        written.ok_or_else(|| self.missing(name, ""))
+        self.block
+            .body
+            .attribute(name)
+            .ok_or_else(|| self.missing(name, ""))
     }
 
     fn missing(&self, name: &str, description: &str) -> ConfigError {
@@ -126,6 +146,7 @@ impl Decoder<'_> {
         let block = &self.name;
         let name = &attribute.name;
         let kind = attribute.kind;
+
         if !kind.is_hidden()
             && let Some(secret) = self.evaluator.secret_in(&written.value)
         {
@@ -135,6 +156,7 @@ impl Decoder<'_> {
             );
             return Err(self.evaluator.error(&written.value.span, message));
         }
+
         // Nothing converts the members of an object, so a number in one must stay a number.
         let value = self
             .evaluator
@@ -150,6 +172,7 @@ impl Decoder<'_> {
                 self.evaluator.error_showing(written, true, message)
             });
         }
+
         converted.map_err(|found| {
             let message =
                 format!("the attribute \"{name}\" of {block} must be {kind}, not {found}");
@@ -164,6 +187,7 @@ impl Decoder<'_> {
     /// Decodes a key provider reference or literal keys.
     pub(crate) fn key(&self, value: &Expression) -> Result<KeySource, ConfigError> {
         let error = |message: &str| self.evaluator.error(&value.span, message);
+
         if let Some(address) = reference::address(value) {
             return match self.declared {
                 Some(declared) if !declared.contains_key(&address) => {
@@ -172,6 +196,7 @@ impl Decoder<'_> {
                 _ => Ok(KeySource::Provider(address)),
             };
         }
+
         if let hcl_edit::expr::Expression::Conditional(conditional) = &value.expression {
             let part = |expression: &hcl_edit::expr::Expression| Expression {
                 expression: expression.clone(),
@@ -185,34 +210,43 @@ impl Decoder<'_> {
             };
             return self.key(&part(chosen));
         }
-        let wanted = "expected a reference of the form key_provider.TYPE.NAME";
+
         if reference::path(value).is_some_and(|path| path[0] == "key_provider") {
-            return Err(error(wanted));
+            return Err(error(EXPECTED_REFERENCE));
         }
+        self.literal_keys(value).map(KeySource::Literal)
+    }
+
+    fn literal_keys(&self, value: &Expression) -> Result<KeyPair, ConfigError> {
+        let error = |message: &str| self.evaluator.error(&value.span, message);
+
         let evaluated = self.evaluator.evaluate(value)?;
         let Some(fields) = evaluated.as_object() else {
             let found = type_of(&evaluated);
-            return Err(error(&format!("{wanted}, not {found}")));
+            return Err(error(&format!("{EXPECTED_REFERENCE}, not {found}")));
         };
         let names = ["encryption_key", "decryption_key"];
         if fields.keys().any(|name| !names.contains(&name.as_str())) {
             let message = "literal keys can have only the fields encryption_key and decryption_key";
             return Err(error(message));
         }
+
         let key = |name: &str| {
-            let field = fields.get(name).filter(|field| !field.is_null());
-            let Some(field) = field else {
+            let Some(field) = fields.get(name).filter(|field| !field.is_null()) else {
                 return Ok(None);
             };
-            let message = format!("{name} must be a list of integers from 0 to 255");
-            let key = bytes(field).map(Secret::new);
-            key.map(Some).ok_or_else(|| error(&message))
+            match bytes(field) {
+                Some(key) => Ok(Some(Secret::new(key))),
+                None => Err(error(&format!(
+                    "{name} must be a list of integers from 0 to 255"
+                ))),
+            }
         };
-        Ok(KeySource::Literal(KeyPair {
-            encryption_key: key(names[0])?
+        Ok(KeyPair {
+            encryption_key: key("encryption_key")?
                 .ok_or_else(|| error("literal keys require an encryption_key"))?,
-            decryption_key: key(names[1])?,
-        }))
+            decryption_key: key("decryption_key")?,
+        })
     }
 }
 

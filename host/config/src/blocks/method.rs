@@ -59,22 +59,30 @@ impl Method {
 
     pub(crate) fn decode(decoder: &Decoder<'_>) -> Result<Self, ConfigError> {
         let attribute = |name| decoder.block.body.attribute(name);
+
         match decoder.block.labels[0].as_str() {
             "aes_gcm" => {
                 decoder.refuse_unknown(&["keys", "aad"])?;
+
                 let keys = decoder.required("keys")?;
-                let aad = attribute("aad").map(|aad| associated_data(decoder, &aad.value));
+                let aad = match attribute("aad") {
+                    Some(aad) => associated_data(decoder, &aad.value)?,
+                    None => Vec::new(),
+                };
                 Ok(Self::AesGcm {
-                    aad: aad.transpose()?.unwrap_or_default(),
+                    aad,
                     keys: decoder.key(&keys.value)?,
                 })
             }
             "external" => {
                 decoder.refuse_unknown(&["keys", "encrypt_command", "decrypt_command"])?;
-                let keys = attribute("keys").map(|keys| decoder.key(&keys.value));
+
+                let keys = attribute("keys")
+                    .map(|keys| decoder.key(&keys.value))
+                    .transpose()?;
                 let command = |name| decoder.evaluator.command(decoder.required(name)?);
                 Ok(Self::External(ExternalMethod {
-                    keys: keys.transpose()?,
+                    keys,
                     encrypt_command: command("encrypt_command")?,
                     decrypt_command: command("decrypt_command")?,
                 }))
@@ -91,6 +99,7 @@ fn associated_data(decoder: &Decoder<'_>, value: &Expression) -> Result<Vec<u8>,
     if evaluated.is_null() {
         return Ok(Vec::new());
     }
+
     bytes(&evaluated).ok_or_else(|| {
         let message = "expected a list of integers from 0 to 255";
         decoder.evaluator.error(&value.span, message)

@@ -23,48 +23,64 @@ pub(crate) struct ComponentBlock {
     pub(crate) tokens: Option<Attribute>,
 }
 
-/// Collects the blocks, and rejects duplicate addresses.
-pub(crate) fn component_blocks(
-    sources: &Sources,
-    body: &Body,
-) -> Result<ComponentBlocks, ConfigError> {
-    let mut found = ComponentBlocks::new();
-    let encryption = body.blocks("encryption");
-    let inside = encryption.flat_map(|block| &block.body.blocks);
-    for block in inside.chain(&body.blocks) {
-        let mut plugins = PluginKind::ALL.into_iter();
-        let Some(plugin) = plugins.find(|plugin| plugin.block() == block.name) else {
-            continue;
-        };
-        let label = |position| block.labels.get(position).map_or("", String::as_str);
-        let address = Address::new(plugin, label(0), label(1));
-        let duplicate_message = format!("{address} is configured twice");
-        let mut block = block.clone();
+impl ComponentBlock {
+    fn new(
+        sources: &Sources,
+        plugin: PluginKind,
+        address: &Address,
+        mut block: Block,
+    ) -> Result<Self, ConfigError> {
         // The host handles these attributes, so the component does not receive them.
         let mut take = |name| {
-            let mut attributes = block.body.attributes.iter();
-            let position = attributes.position(|attribute| attribute.name == name)?;
-            Some(block.body.attributes.remove(position))
+            let attributes = &mut block.body.attributes;
+            let position = attributes
+                .iter()
+                .position(|attribute| attribute.name == name)?;
+            Some(attributes.remove(position))
         };
         let (alias, tokens) = match plugin {
             PluginKind::KeyProvider => (take(METADATA_ALIAS_ATTRIBUTE), None),
             PluginKind::CredentialsHelper => (None, take(TOKENS_ATTRIBUTE)),
             PluginKind::EphemeralResource => (None, None),
         };
-        let alias = alias
+
+        let metadata_key = alias
             .map(|alias| alias_string(sources, &alias))
-            .transpose()?;
-        let alias = alias.filter(|alias| !alias.is_empty());
-        let span = block.span.clone();
-        let block = ComponentBlock {
+            .transpose()?
+            .filter(|alias| !alias.is_empty())
+            .unwrap_or_else(|| address.to_string());
+        Ok(Self {
             block,
-            metadata_key: alias.unwrap_or_else(|| address.to_string()),
+            metadata_key,
             tokens,
-        };
-        if found.insert(address, block).is_some() {
-            return Err(sources.error(&span, duplicate_message));
-        }
+        })
     }
+}
+
+/// Collects the blocks, and rejects duplicate addresses.
+pub(crate) fn component_blocks(
+    sources: &Sources,
+    body: &Body,
+) -> Result<ComponentBlocks, ConfigError> {
+    let inside = body
+        .blocks("encryption")
+        .flat_map(|block| &block.body.blocks);
+
+    let mut found = ComponentBlocks::new();
+    for block in inside.chain(&body.blocks) {
+        let Some(plugin) = plugin_kind(block) else {
+            continue;
+        };
+        let label = |position| block.labels.get(position).map_or("", String::as_str);
+        let address = Address::new(plugin, label(0), label(1));
+
+        let component = ComponentBlock::new(sources, plugin, &address, block.clone())?;
+        if found.contains_key(&address) {
+            return Err(sources.error(&block.span, format!("{address} is configured twice")));
+        }
+        found.insert(address, component);
+    }
+
     Ok(found)
 }
 
@@ -72,8 +88,9 @@ pub(crate) fn component_blocks(
 /// that cannot change between runs.
 fn alias_string(sources: &Sources, alias: &Attribute) -> Result<String, ConfigError> {
     let expression = &alias.value.expression;
-    let string = expression.as_str().map(str::to_owned);
-    string
+    expression
+        .as_str()
+        .map(str::to_owned)
         .or_else(|| expression.as_number().map(ToString::to_string))
         .ok_or_else(|| {
             let message = format!("{METADATA_ALIAS_ATTRIBUTE} must be a string without variables");
@@ -84,14 +101,24 @@ fn alias_string(sources: &Sources, alias: &Attribute) -> Result<String, ConfigEr
 /// Rejects all blocks except those that configure a plugin, such as `key_provider`, and the
 /// `encryption` block around them.
 pub(crate) fn only_plugins(sources: &Sources, body: &Body) -> Result<(), ConfigError> {
-    let is_encryption = |block: &&Block| block.name == "encryption";
-    let inside = body.blocks.iter().filter(is_encryption);
-    let inside = inside.flat_map(|block| &block.body.blocks);
-    let outside = body.blocks.iter().filter(|block| !is_encryption(block));
-    let mut others = outside.chain(inside).filter(|block| {
-        let mut kinds = PluginKind::ALL.iter();
-        kinds.all(|kind| kind.block() != block.name)
-    });
-    let error = |block: &Block| sources.error(&block.span, "only plugin blocks are allowed here");
-    others.next().map_or(Ok(()), |block| Err(error(block)))
+    let outside = body
+        .blocks
+        .iter()
+        .filter(|block| block.name != "encryption");
+    let inside = body
+        .blocks("encryption")
+        .flat_map(|block| &block.body.blocks);
+
+    for block in outside.chain(inside) {
+        if plugin_kind(block).is_none() {
+            return Err(sources.error(&block.span, "only plugin blocks are allowed here"));
+        }
+    }
+    Ok(())
+}
+
+fn plugin_kind(block: &Block) -> Option<PluginKind> {
+    PluginKind::ALL
+        .into_iter()
+        .find(|kind| kind.block() == block.name)
 }

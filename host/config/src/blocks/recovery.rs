@@ -36,10 +36,11 @@ impl RecoveryConfig {
                 "recipients" => AttributeType::ListOfString,
                 _ => AttributeType::String,
             };
-            let value = convert(&evaluator.evaluate(&attribute.value)?, kind);
-            match value.map_err(|found| {
+            let value = convert(&evaluator.evaluate(&attribute.value)?, kind).map_err(|found| {
                 invalid(format!("{} must be {kind}, not {found}", attribute.name))
-            })? {
+            })?;
+
+            match value {
                 Value::Array(keys) => {
                     recovery
                         .recipients
@@ -53,6 +54,7 @@ impl RecoveryConfig {
                 _ => {}
             }
         }
+
         Ok(recovery)
     }
 }

@@ -76,6 +76,7 @@ impl States {
         if !source.text().contains("states") {
             return Ok(Self::default());
         }
+
         let mut sources = Sources::new(source.name().to_owned());
         let body = assemble::text(&mut sources, source, syntax)?;
         Self::decode(&sources, &body, directory)
@@ -107,13 +108,14 @@ impl States {
             };
             for text in strings(evaluator, attribute)? {
                 // A pattern also excludes a directory's contents, so `a/**` equals `a`.
-                let path = normalize_relative(text.strip_suffix("/**").unwrap_or(&text));
-                let path = path.ok_or_else(|| invalid("it must be relative, and without `..`"))?;
-                let pattern = Pattern::new(&path.to_string_lossy());
-                self.exclude
-                    .push(pattern.map_err(|error| invalid(error.msg))?);
+                let path = normalize_relative(text.strip_suffix("/**").unwrap_or(&text))
+                    .ok_or_else(|| invalid("it must be relative, and without `..`"))?;
+                let pattern =
+                    Pattern::new(&path.to_string_lossy()).map_err(|error| invalid(error.msg))?;
+                self.exclude.push(pattern);
             }
         }
+
         for module in block.body.blocks("module") {
             let place = sources.of(&module.span).place(&module.span);
             self.modules.push(declaration(evaluator, module, place)?);
@@ -132,23 +134,25 @@ impl States {
         directory: &Path,
         path: &Path,
     ) -> Result<Vec<Declaration>, ConfigError> {
-        let mut locations = Vec::new();
         // The locations of an excluded module still choose its keys.
         let is_excluded =
             |file: &str| !self.excludes(directory) && self.excludes(&joined(directory, file));
-        for module in self.modules.iter().filter(|it| it.applies_to(directory)) {
-            locations.extend(module.expand(path, is_excluded)?);
+
+        let mut locations = Vec::new();
+        for module in &self.modules {
+            if module.applies_to(directory) {
+                locations.extend(module.expand(path, is_excluded)?);
+            }
         }
         Ok(locations)
     }
 
     /// Whether a directory or file, given relative to the configuration, is excluded.
     pub fn excludes(&self, directory: &Path) -> bool {
-        let mut paths = directory.ancestors();
-        paths.any(|path| {
-            let mut patterns = self.exclude.iter();
-            !path.as_os_str().is_empty() && patterns.any(|pattern| matches(pattern, path))
-        })
+        directory
+            .ancestors()
+            .filter(|path| !path.as_os_str().is_empty())
+            .any(|path| self.exclude.iter().any(|pattern| matches(pattern, path)))
     }
 }
 
@@ -157,10 +161,6 @@ fn declaration(
     block: &Block,
     place: String,
 ) -> Result<Declaration, ConfigError> {
-    let list = |name: &str| match block.body.attribute(name) {
-        Some(attribute) => strings(evaluator, attribute),
-        None => Ok(Vec::new()),
-    };
     let label = block.labels.concat();
     let directory = normalize_relative(&label).ok_or_else(|| {
         let message = message!(
@@ -170,14 +170,16 @@ fn declaration(
         );
         evaluator.error(&block.span, message)
     })?;
+
     let invalid = |cause: &str| evaluator.error(&block.span, format!("invalid pattern: {cause}"));
-    let backend = block.body.attribute("backend").map(|attribute| {
-        let value = evaluator.evaluate(&attribute.value)?;
-        let kind = value.as_str().filter(|kind| is_name(kind));
-        let message = "backend must be the type of a backend, such as \"s3\"".to_owned();
-        kind.map(str::to_owned)
-            .ok_or_else(|| evaluator.error(&attribute.value.span, message))
-    });
+    let list = |name: &str| match block.body.attribute(name) {
+        Some(attribute) => strings(evaluator, attribute),
+        None => Ok(Vec::new()),
+    };
+    let backend = block
+        .body
+        .attribute("backend")
+        .map(|attribute| backend_type(evaluator, attribute));
     let declaration = Declaration {
         pattern: of_label(&directory).transpose().map_err(invalid)?,
         directory,
@@ -187,6 +189,7 @@ fn declaration(
         workspaces: list("workspaces")?,
         place,
     };
+
     if declaration
         .file_patterns()
         .any(|file| file.matches('*').count() > 1)
@@ -196,14 +199,27 @@ fn declaration(
     Ok(declaration)
 }
 
+fn backend_type(evaluator: Evaluator<'_>, attribute: &Attribute) -> Result<String, ConfigError> {
+    match evaluator.evaluate(&attribute.value)? {
+        Value::String(kind) if is_name(&kind) => Ok(kind),
+        _ => {
+            let message = "backend must be the type of a backend, such as \"s3\"";
+            Err(evaluator.error(&attribute.value.span, message))
+        }
+    }
+}
+
 fn strings(evaluator: Evaluator<'_>, attribute: &Attribute) -> Result<Vec<String>, ConfigError> {
     let value = evaluator.evaluate(&attribute.value)?;
     let string = |element: &Value| Some(element.as_str().filter(|text| !text.is_empty())?.into());
-    let strings = value.as_array().map(|list| list.iter().map(string));
-    strings.and_then(Iterator::collect).ok_or_else(|| {
-        let message = format!("{} must be a list of non-empty strings", attribute.name);
-        evaluator.error(&attribute.value.span, message)
-    })
+
+    value
+        .as_array()
+        .and_then(|list| list.iter().map(string).collect())
+        .ok_or_else(|| {
+            let message = format!("{} must be a list of non-empty strings", attribute.name);
+            evaluator.error(&attribute.value.span, message)
+        })
 }
 
 /// Joins two relative paths, and removes their `.` and `..` components.
@@ -222,8 +238,8 @@ fn joined(directory: &Path, file: &str) -> PathBuf {
 /// Removes `.` components from a path. Returns `None` if the path is absolute or contains `..`,
 /// because it could then leave the configuration's directory.
 fn normalize_relative(path: &str) -> Option<PathBuf> {
-    let parts = Path::new(path).components();
-    parts
+    Path::new(path)
+        .components()
         .filter(|part| *part != Component::CurDir)
         .map(|part| matches!(part, Component::Normal(_)).then_some(part))
         .collect()
@@ -248,7 +264,11 @@ impl Declaration {
     /// Whether the label names or matches `directory`, which is relative to the configuration.
     #[doc(hidden)]
     pub fn applies_to(&self, directory: &Path) -> bool {
-        self.directory == directory || self.pattern.iter().any(|it| matches(it, directory))
+        self.directory == directory
+            || self
+                .pattern
+                .iter()
+                .any(|pattern| matches(pattern, directory))
     }
 
     /// Whether the label is a pattern.
@@ -260,12 +280,13 @@ impl Declaration {
     /// The files of `backend_config`, without its `NAME=VALUE` entries.
     #[doc(hidden)]
     pub fn backend_files(&self) -> impl Iterator<Item = &String> {
-        self.backend_config.iter().filter(|it| is_file(it))
+        self.backend_config.iter().filter(|entry| is_file(entry))
     }
 
     fn file_patterns(&self) -> impl Iterator<Item = &String> {
-        let files = self.backend_files().chain(&self.var_files);
-        files.filter(|file| file.contains(WILDCARD))
+        self.backend_files()
+            .chain(&self.var_files)
+            .filter(|file| file.contains(WILDCARD))
     }
 
     /// One declaration for each file in `module` that matches the first file pattern. The `*` of
@@ -278,12 +299,14 @@ impl Declaration {
         let Some(first) = self.file_patterns().next() else {
             return Ok(vec![self.clone()]);
         };
+
         let mut stems = stems(module, first);
         stems.retain(|stem| !is_excluded(&first.replace(WILDCARD, stem)));
         // A label that is a pattern also matches child modules, which have no such files.
         if stems.is_empty() && !self.is_pattern() {
             return Err(self.unmatched());
         }
+
         Ok(stems.iter().map(|stem| self.with_stem(stem)).collect())
     }
 
@@ -299,7 +322,10 @@ impl Declaration {
 
     fn with_stem(&self, stem: &str) -> Self {
         let mut expanded = self.clone();
-        let files = expanded.backend_config.iter_mut().filter(|it| is_file(it));
+        let files = expanded
+            .backend_config
+            .iter_mut()
+            .filter(|entry| is_file(entry));
         for file in files.chain(&mut expanded.var_files) {
             *file = file.replace(WILDCARD, stem);
         }
@@ -318,15 +344,19 @@ fn stems(module: &Path, pattern: &str) -> Vec<String> {
     let (before, after) = pattern.split_once(WILDCARD).unwrap_or((pattern, ""));
     let (directory, prefix) = before.split_at(before.rfind('/').map_or(0, |slash| slash + 1));
     let suffix = after.split('/').next().unwrap_or_default();
-    let entries = fs::read_dir(module.join(directory)).into_iter().flatten();
-    let names = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
     let stem = |name: String| {
         let stem = name.strip_prefix(prefix)?.strip_suffix(suffix)?;
         let is_hidden = prefix.is_empty() && name.starts_with('.');
         let is_match = !is_hidden && module.join(format!("{before}{stem}{after}")).is_file();
         (is_match && is_file(stem)).then(|| stem.to_owned())
     };
-    let mut stems = Vec::from_iter(names.filter_map(stem));
+
+    let mut stems: Vec<_> = fs::read_dir(module.join(directory))
+        .into_iter()
+        .flatten()
+        .filter_map(|entry| entry.ok()?.file_name().into_string().ok())
+        .filter_map(stem)
+        .collect();
     stems.sort();
     stems
 }

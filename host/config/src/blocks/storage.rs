@@ -71,6 +71,7 @@ pub(crate) fn storage(
         );
         return Err(evaluator.error(&block.span, message));
     };
+
     let decoder = Decoder {
         evaluator,
         block,
@@ -78,6 +79,7 @@ pub(crate) fn storage(
         declared: None,
     };
     decoder.refuse_unknown(known)?;
+
     let text = |attribute: &Attribute| match evaluator.evaluate(&attribute.value)? {
         Value::String(text) if !text.is_empty() => Ok(text),
         _ => {
@@ -89,6 +91,7 @@ pub(crate) fn storage(
         let path = block.body.attribute(name).map(text).transpose()?;
         Ok::<_, ConfigError>(path.map(|path| directory.join(path)))
     };
+
     if kind == "redis" {
         let redis = StorageConfig::Redis {
             url: Secret::from(text(decoder.required("url")?)?),
@@ -105,6 +108,7 @@ pub(crate) fn storage(
             }
         };
     }
+
     let file = path("path")?.map(|path| StorageConfig::File { path });
     Ok((file.unwrap_or_default(), None))
 }

@@ -70,10 +70,13 @@ pub(crate) fn encryption(sources: &Sources, body: &Body) -> Result<Encryption, C
     if let Some(second) = found.next() {
         return Err(sources.error(&second.span, "only one encryption block is allowed"));
     }
+
     let inside = first.map_or(&[][..], |first| &first.body.blocks);
     let remote = inside.iter().flat_map(|block| &block.body.blocks);
-    let storage = body.blocks("storage");
-    let storage = storage.filter(|storage| storage.body.attribute("method").is_some());
+    let storage = body
+        .blocks("storage")
+        .filter(|storage| storage.body.attribute("method").is_some());
+
     let mut encryption = Encryption::new();
     for block in inside.iter().chain(remote).chain(storage) {
         let (name, is_enforced) = match block.name.as_str() {
@@ -81,19 +84,23 @@ pub(crate) fn encryption(sources: &Sources, body: &Body) -> Result<Encryption, C
             // The store is always encrypted, so its target counts as enforced.
             "storage" => (block.name.clone(), true),
             "state" | "plan" | "default" | "remote_state_data_source" => {
-                let label = block.labels.iter().map(|label| format!(" \"{label}\""));
-                let name = block.name.clone() + &label.collect::<String>();
-                (name, is_enforced(sources, block)?)
+                let labels: String = block
+                    .labels
+                    .iter()
+                    .map(|label| format!(" \"{label}\""))
+                    .collect();
+                (block.name.clone() + &labels, is_enforced(sources, block)?)
             }
             // Other blocks, such as key providers and fallbacks, are neither methods nor targets.
             _ => continue,
         };
-        let duplicate_message = format!("{name} is configured twice");
-        let earlier = encryption.insert(name, (block.clone(), is_enforced));
-        if earlier.is_some() {
-            return Err(sources.error(&block.span, duplicate_message));
+
+        if encryption.contains_key(&name) {
+            return Err(sources.error(&block.span, format!("{name} is configured twice")));
         }
+        encryption.insert(name, (block.clone(), is_enforced));
     }
+
     Ok(encryption)
 }
 
@@ -101,6 +108,7 @@ fn is_enforced(sources: &Sources, target: &Block) -> Result<bool, ConfigError> {
     let Some(attribute) = target.body.attribute("enforced") else {
         return Ok(false);
     };
+
     // As in OpenTofu, `enforced` cannot use variables.
     let scope = Scope::early(Path::new(""));
     let value = Evaluator::new(sources, &scope).evaluate(&attribute.value)?;

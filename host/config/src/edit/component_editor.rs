@@ -48,13 +48,10 @@ impl ComponentEditor {
         attribute: &str,
         value: &Value,
     ) -> Result<(), ConfigError> {
-        if !block
-            .into_iter()
-            .chain([attribute, &self.name])
-            .all(is_name)
-        {
+        if !(block.is_none_or(is_name) && is_name(attribute) && is_name(&self.name)) {
             return Err(self.error("names may contain only letters, digits, `_` and `-`"));
         }
+
         let set = match self.syntax {
             Syntax::Hcl => hcl::set,
             Syntax::Json => json::set,
@@ -68,6 +65,7 @@ impl ComponentEditor {
             Syntax::Hcl => hcl::pin,
             Syntax::Json => json::pin,
         };
+
         self.text = pin(&self.text, &self.name, &digest.to_string().into()).ok_or_else(|| {
             let name = &self.name;
             ConfigError::new(format!(
@@ -128,6 +126,7 @@ impl ComponentSource {
         if previous.is_some_and(|previous| previous.signer == self.signer) {
             return Ok(());
         }
+
         editor.remove("signer")?;
         let mut set = |name, value: &str| editor.set(Some("signer"), name, &value.into());
         match &self.signer {
@@ -140,9 +139,10 @@ impl ComponentSource {
             }) => {
                 set("identity", identity)?;
                 set("issuer", issuer)?;
-                trusted_root
-                    .iter()
-                    .try_for_each(|path| set("trusted_root", path))
+                if let Some(path) = trusted_root {
+                    set("trusted_root", path)?;
+                }
+                Ok(())
             }
         }
     }

@@ -39,13 +39,14 @@ impl EncryptionEditor {
     /// [`ConfigError`] if the file's syntax is invalid.
     pub fn add_block(&mut self, block: &str) -> Result<(), ConfigError> {
         self.edit(|text, body| {
+            if encryption(body).is_some() {
+                return Some(text.to_owned());
+            }
             let separator = if text.is_empty() { "" } else { "\n" };
             let new = format!("{separator}encryption {{}}\n");
-            Some(match encryption(body) {
-                Some(_) => text.to_owned(),
-                None => replace(text, text.len()..text.len(), &new),
-            })
+            Some(replace(text, text.len()..text.len(), &new))
         })?;
+
         self.edit(|text, body| append(text, encryption(body)?, block))
     }
 
@@ -66,6 +67,7 @@ impl EncryptionEditor {
             }
             Some(replace(text, old, method))
         })?;
+
         self.replace_fallback(name, Some(fallback_block(&fallback)))
     }
 
@@ -96,9 +98,11 @@ impl EncryptionEditor {
                 None => Some(text.to_owned()),
             },
         )?;
-        block.map_or(Ok(()), |block| {
-            self.edit(|text, body| append(text, target(body, name)?, &block))
-        })
+
+        if let Some(block) = block {
+            self.edit(|text, body| append(text, target(body, name)?, &block))?;
+        }
+        Ok(())
     }
 
     /// Deletes the key provider or method at `address`.
@@ -120,9 +124,9 @@ impl EncryptionEditor {
         &mut self,
         edit: impl FnOnce(&str, &Body) -> Option<String>,
     ) -> Result<(), ConfigError> {
-        let body = native::structure(&self.text);
-        let edited = body.and_then(|body| edit(&self.text, &body));
-        self.text = edited.ok_or_else(|| ConfigError::new("cannot edit the `encryption` block"))?;
+        self.text = native::structure(&self.text)
+            .and_then(|body| edit(&self.text, &body))
+            .ok_or_else(|| ConfigError::new("cannot edit the `encryption` block"))?;
         Ok(())
     }
 }
@@ -133,22 +137,29 @@ fn fallback_block(contents: &str) -> String {
 
 fn encryption(body: &Body) -> Option<&Block> {
     let nested = body.get_blocks("terraform").map(|block| &block.body);
-    let mut bodies = [body].into_iter().chain(nested);
-    bodies.find_map(|body| body.get_blocks("encryption").next())
+    [body]
+        .into_iter()
+        .chain(nested)
+        .find_map(|body| body.get_blocks("encryption").next())
 }
 
 fn declaration<'a>(body: &'a Body, address: &str) -> Option<&'a Block> {
-    let parts = Vec::from_iter(address.split('.'));
+    let parts: Vec<_> = address.split('.').collect();
     let (kind, labels) = parts.split_first()?;
-    let mut blocks = encryption(body)?.body.blocks();
-    blocks.find(|block| block.has_ident(kind) && block.has_exact_labels(labels))
+    encryption(body)?
+        .body
+        .blocks()
+        .find(|block| block.has_ident(kind) && block.has_exact_labels(labels))
 }
 
 fn target<'a>(body: &'a Body, name: &TargetName) -> Option<&'a Block> {
     let blocks = &encryption(body)?.body;
     let TargetName::Remote(label) = name else {
-        return blocks.blocks().find(|it| it.has_ident(&name.to_string()));
+        return blocks
+            .blocks()
+            .find(|block| block.has_ident(&name.to_string()));
     };
+
     let sources = blocks.get_blocks("remote_state_data_sources").next()?;
     sources.body.blocks().find(|block| match label.as_str() {
         "" => block.has_ident("default"),

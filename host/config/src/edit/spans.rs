@@ -22,8 +22,10 @@ pub(super) fn append(text: &str, block: &Block, lines: &str) -> Option<String> {
     let indent = indentation(text, span.start);
     let brace = text[..span.end].rfind('}')?;
     let end = text[..brace].trim_end().len();
+
     let lines = lines.replace('\n', &format!("\n{indent}  "));
     let edited = replace(text, end..brace, &format!("\n{indent}  {lines}\n{indent}"));
+
     match block.body.attributes().next() {
         Some(attribute) if block.body.prefer_oneline() => {
             let start = attribute.span()?.start;

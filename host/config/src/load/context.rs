@@ -58,8 +58,10 @@ impl Context {
     /// so that the keys do not depend on the directory in which keyhost was started.
     #[must_use]
     pub fn beside(mut self, config: &Path) -> Self {
-        let parent = config.parent().filter(|_| !config.is_dir());
-        self.working_directory = parent.and_then(|parent| fs::canonicalize(parent).ok());
+        self.working_directory = match config.parent() {
+            Some(parent) if !config.is_dir() => fs::canonicalize(parent).ok(),
+            _ => None,
+        };
         self
     }
 
@@ -123,7 +125,11 @@ impl Context {
     #[doc(hidden)]
     pub fn variables_in(&self, path: &Path) -> Result<Vec<String>, ConfigError> {
         let body = Syntax::of(path).parse(&self.read(path)?, &VARIABLES_FILE)?;
-        Ok(body.attributes.into_iter().map(|it| it.name).collect())
+        Ok(body
+            .attributes
+            .into_iter()
+            .map(|attribute| attribute.name)
+            .collect())
     }
 
     /// Whether the contents of a configuration file or variables file have changed since it was
@@ -137,8 +143,13 @@ impl Context {
     pub fn changed_file(&self) -> Option<PathBuf> {
         let watched = lock(&self.watched).clone();
         let texts = lock(&self.shared.texts);
+
         watched.into_iter().find(|path| {
-            let current = path.is_file().then(|| read(path).ok()).flatten();
+            let current = if path.is_file() {
+                read(path).ok()
+            } else {
+                None
+            };
             current.as_ref().map(Source::text) != texts.get(path).map(|text| text.as_str())
         })
     }
@@ -146,6 +157,7 @@ impl Context {
     pub(crate) fn read(&self, path: &Path) -> Result<Source, ConfigError> {
         let name = shown_text::path(path);
         let mut texts = lock(&self.shared.texts);
+
         let source = match texts.get(path) {
             Some(text) => Source::new(name, text.as_str().to_owned()),
             None => {
@@ -158,10 +170,12 @@ impl Context {
                         "{name} was modified after keyhost started"
                     )));
                 }
+
                 texts.insert(path.to_owned(), source.text().to_owned().into());
                 source
             }
         };
+
         if path.is_file() {
             lock(&self.watched).insert(path.to_owned());
         }
@@ -174,6 +188,7 @@ impl Context {
         if let Some(output) = outputs.get(command) {
             return Ok(output.as_str().to_owned());
         }
+
         let output = command.read()?;
         outputs.insert(command.clone(), output.clone().into());
         Ok(output)

@@ -80,6 +80,7 @@ impl Inputs {
             let Ok(name) = name.into_string() else {
                 continue;
             };
+
             let is_value = PREFIXES.iter().any(|prefix| name.starts_with(prefix));
             if is_value || name == TF_ENCRYPTION {
                 let value = value.into_string().map_err(|_| {
@@ -92,6 +93,7 @@ impl Inputs {
                 pairs.push((name, value));
             }
         }
+
         let with_prefix = |prefix: &'static str| {
             pairs.iter().filter_map(move |(name, value)| {
                 Some((name.strip_prefix(prefix)?.to_owned(), value.clone()))
@@ -101,6 +103,7 @@ impl Inputs {
             .iter()
             .find(|(name, _)| name == TF_ENCRYPTION)
             .map(|(_, text)| Secret::from(text.clone()));
+
         Ok(Self {
             encryption,
             module_environment: with_prefix(PREFIXES[0]).collect(),

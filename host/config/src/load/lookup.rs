@@ -29,11 +29,13 @@ pub fn find(directory: &Path) -> Result<Option<PathBuf>, ConfigError> {
     if own.symlink_metadata().is_ok() {
         return Ok(Some(own));
     }
+
     // `keyhost.json` is not found automatically, and has to be named with `--config`. Stop the
     // search here, because a parent's configuration would select the wrong key.
     if own.with_extension("json").exists() {
         return Ok(None);
     }
+
     candidates(directory, None).into_iter().next().transpose()
 }
 
@@ -48,6 +50,7 @@ pub fn candidates(directory: &Path, boundary: Option<&Path>) -> Vec<Result<PathB
     let Some(directory) = resolve(directory) else {
         return Vec::new();
     };
+
     let start = outside_caches(&directory);
     let boundary = boundary
         .and_then(resolve)
@@ -56,10 +59,12 @@ pub fn candidates(directory: &Path, boundary: Option<&Path>) -> Vec<Result<PathB
         .ancestors()
         .find(|parent| parent.join(".git").exists());
     let top = repository.or(boundary.as_deref()).unwrap_or(&start);
+
     // The trusted owners are root, the current user and the owner of the module's directory. The
     // last can already run programs through the module, and containers often mount a checkout under
     // another user ID.
     let trusted = [Some(0), Some(geteuid().as_raw()), owner(start.metadata())];
+
     start
         .ancestors()
         .take_while(|parent| parent.starts_with(top))
@@ -78,8 +83,7 @@ pub fn candidates(directory: &Path, boundary: Option<&Path>) -> Vec<Result<PathB
 /// The part of a path before the first `.terragrunt-cache` or `.terraform` directory.
 #[doc(hidden)]
 pub fn outside_caches(path: &Path) -> PathBuf {
-    let parts = path.iter();
-    parts
+    path.iter()
         .take_while(|part| CACHES.iter().all(|cache| part != cache))
         .collect()
 }
@@ -99,6 +103,7 @@ fn check_owner(path: PathBuf, trusted: &[Option<u32>]) -> Result<PathBuf, Config
     {
         return Ok(path);
     }
+
     Err(ConfigError::from(message!(
         "{} belongs to another user",
         shown_text::path(&path),
@@ -110,21 +115,26 @@ fn check_owner(path: PathBuf, trusted: &[Option<u32>]) -> Result<PathBuf, Config
 /// common ancestor is `/`.
 pub fn relative(path: &Path) -> PathBuf {
     let here = env::current_dir().unwrap_or_default();
-    match here
+    let shares_top = here
         .iter()
         .nth(1)
-        .is_some_and(|top| Some(top) == path.iter().nth(1))
-    {
-        true if path.is_absolute() => relative_to(&here, path),
-        _ => path.to_owned(),
+        .is_some_and(|top| Some(top) == path.iter().nth(1));
+
+    if shares_top && path.is_absolute() {
+        relative_to(&here, path)
+    } else {
+        path.to_owned()
     }
 }
 
 /// Makes `path` relative to `directory`. Both must be absolute.
 #[doc(hidden)]
 pub fn relative_to(directory: &Path, path: &Path) -> PathBuf {
-    let pairs = directory.iter().zip(path);
-    let common = pairs.take_while(|(a, b)| a == b).count();
+    let common = directory
+        .iter()
+        .zip(path)
+        .take_while(|(a, b)| a == b)
+        .count();
     let up = directory.iter().skip(common).map(|_| "..".as_ref());
     up.chain(path.iter().skip(common)).collect()
 }

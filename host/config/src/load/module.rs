@@ -41,6 +41,7 @@ impl ModuleFiles {
         let names = names(directory)?;
         let files = Self::classify(&names, directory);
         files.refuse_pipes()?;
+
         let own: Vec<_> = OWN_FILES
             .iter()
             .filter(|own| names.iter().any(|name| name == *own))
@@ -53,6 +54,7 @@ impl ModuleFiles {
                 help = "remove one of them"
             )));
         }
+
         if files == Self::default() {
             return Err(ConfigError::new(format!(
                 "{} contains neither {} nor an OpenTofu module",
@@ -72,20 +74,24 @@ impl ModuleFiles {
     }
 
     fn refuse_pipes(&self) -> Result<(), ConfigError> {
-        let paths = [&self.primary, &self.overrides, &self.variables];
-        let mut paths = paths.into_iter().flatten().chain(&self.own);
-        paths.try_for_each(|path| refuse_pipe(path))
+        let lists = [&self.primary, &self.overrides, &self.variables];
+        for path in lists.into_iter().flatten().chain(&self.own) {
+            refuse_pipe(path)?;
+        }
+        Ok(())
     }
 
     /// Classifies a sorted list of file names.
     fn classify(names: &[String], directory: &Path) -> Self {
         let mut files = Self::default();
         let has = |file: &str| names.iter().any(|name| name == file);
+
         for name in FIRST_VARIABLES_FILES {
             if has(name) {
                 files.variables.push(directory.join(name));
             }
         }
+
         for name in names {
             let path = directory.join(name);
             if VARIABLES_SUFFIXES
@@ -108,6 +114,7 @@ impl ModuleFiles {
                 }
             }
         }
+
         files
     }
 }
@@ -129,10 +136,9 @@ fn refuse_pipe(path: &Path) -> Result<(), ConfigError> {
 /// make keyhost hang. A pipe with any other name comes from the operator, as in `--config <(…)`.
 pub(crate) fn refuse_own_pipe(path: &Path) -> Result<(), ConfigError> {
     if OWN_FILES.iter().any(|own| path.ends_with(own)) {
-        refuse_pipe(path)
-    } else {
-        Ok(())
+        refuse_pipe(path)?;
     }
+    Ok(())
 }
 
 /// The path of `keyhost.hcl` or `keyhost.json` in the directory `path`, or `path` itself if it is
@@ -144,6 +150,7 @@ pub fn own_file(path: &Path) -> Result<PathBuf, ConfigError> {
     if !path.is_dir() {
         return Ok(path.to_owned());
     }
+
     ModuleFiles::find(path)?.own.ok_or_else(|| {
         ConfigError::new(format!(
             "{} has no {}, which holds the component blocks",
@@ -162,6 +169,7 @@ fn is_hidden_or_backup(name: &str) -> bool {
 /// The sorted names of a directory's files.
 fn names(directory: &Path) -> Result<Vec<String>, ConfigError> {
     let failed = |error| ConfigError::unreadable(shown_text::path(directory), &error);
+
     let mut names = Vec::new();
     for entry in directory.read_dir().map_err(failed)? {
         let entry = entry.map_err(failed)?;
@@ -172,6 +180,7 @@ fn names(directory: &Path) -> Result<Vec<String>, ConfigError> {
             names.push(name);
         }
     }
+
     names.sort();
     Ok(names)
 }

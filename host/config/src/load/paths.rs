@@ -4,8 +4,10 @@ use std::path::{Path, PathBuf};
 
 /// The absolute path, without links. An empty path is the working directory.
 pub fn canonical(path: &Path) -> PathBuf {
-    let resolved = Path::new(".").join(path).canonicalize();
-    resolved.unwrap_or_else(|_| path.to_owned())
+    Path::new(".")
+        .join(path)
+        .canonicalize()
+        .unwrap_or_else(|_| path.to_owned())
 }
 
 /// Like [`canonical`], but keeps a final link to a file. Such a link is a configuration of its own,
@@ -20,11 +22,13 @@ pub fn identity(path: &Path) -> PathBuf {
 /// Resolves `path` so that two spellings of one file compare equal, even before the file exists.
 pub fn absolute(module: &Path, path: impl AsRef<Path>) -> PathBuf {
     let path = module.join(path);
-    let resolved = path.ancestors().skip(1).find_map(|parent| {
-        let rest = path.strip_prefix(parent).ok()?;
-        Some(parent.canonicalize().ok()?.join(rest))
-    });
-    resolved.unwrap_or(path)
+    path.ancestors()
+        .skip(1)
+        .find_map(|parent| {
+            let rest = path.strip_prefix(parent).ok()?;
+            Some(parent.canonicalize().ok()?.join(rest))
+        })
+        .unwrap_or(path)
 }
 
 /// Like [`canonical`], for a file that may not exist yet.

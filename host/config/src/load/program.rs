@@ -58,10 +58,13 @@ impl<E> From<Errno> for Failure<E> {
 pub fn is_installed(program: impl AsRef<OsStr>) -> bool {
     let program = program.as_ref();
     let path = Path::new(program);
-    path.components().count() > 1 && path.is_file()
-        || env::var_os("PATH").is_some_and(|path| {
-            env::split_paths(&path).any(|directory| directory.join(program).is_file())
-        })
+    if path.components().count() > 1 && path.is_file() {
+        return true;
+    }
+
+    env::var_os("PATH").is_some_and(|path| {
+        env::split_paths(&path).any(|directory| directory.join(program).is_file())
+    })
 }
 
 /// Corrects a spawn error. If a directory in `PATH` is inaccessible, the system reports "permission
@@ -100,6 +103,7 @@ impl Drop for KillOnDrop {
         if process_group::of(process) == Some(process) {
             let _ = kill_process_group(process, Signal::KILL);
         }
+
         // Ignore errors, because the child may have exited already.
         let _ = self.0.kill();
         let _ = self.0.wait();
@@ -118,23 +122,27 @@ pub fn run<E>(
 ) -> Result<ExitStatus, Failure<E>> {
     let deadline = Instant::now() + limit;
     let mut filter = Filter::new(command);
-    let child = command.stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut running = KillOnDrop(
-        child
-            .spawn()
-            .map_err(|error| Failure::Start(not_started(command.get_program(), error)))?,
-    );
-    let child = &mut running.0;
+
+    let mut running = command
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .map(KillOnDrop)
+        .map_err(|error| Failure::Start(not_started(command.get_program(), error)))?;
+    let KillOnDrop(child) = &mut running;
+
     let mut stdin = child.stdin.take();
     let mut stdout = child.stdout.take();
     let mut stderr = child.stderr.take();
     for (pipe, _) in open_pipes(&stdin, &stdout, &stderr) {
         fcntl_setfl(pipe, fcntl_getfl(pipe)? | OFlags::NONBLOCK)?;
     }
+
     let mut buffer = Zeroizing::new(vec![0; BUFFER_SIZE]);
     let mut has_exited = false;
     while stdout.is_some() || stderr.is_some() {
         wait(&open_pipes(&stdin, &stdout, &stderr), deadline)?;
+
         if let Some(pipe) = &mut stdin
             && !send(pipe, &mut input).map_err(Failure::Pipe)?
         {
@@ -147,6 +155,7 @@ pub fn run<E>(
         if let Some(length) = output_length {
             output(&buffer[..length]).map_err(Failure::Refused)?;
         }
+
         // The program has exited and its output is drained. Stop, even if a leftover child keeps
         // writing to standard error.
         if has_exited && output_length.is_none() {
@@ -154,6 +163,11 @@ pub fn run<E>(
         }
         has_exited = child.try_wait().map_err(Failure::Pipe)?.is_some();
     }
+
+    wait_for_exit(child, deadline)
+}
+
+fn wait_for_exit<E>(child: &mut Child, deadline: Instant) -> Result<ExitStatus, Failure<E>> {
     loop {
         if let Some(status) = child.try_wait().map_err(Failure::Pipe)? {
             return Ok(status);
@@ -176,8 +190,9 @@ fn open_pipes<'a>(
         (stdout.as_ref().map(AsFd::as_fd), PollFlags::IN),
         (stderr.as_ref().map(AsFd::as_fd), PollFlags::IN),
     ];
-    let open = pipes.into_iter();
-    open.filter_map(|(pipe, flags)| Some((pipe?, flags)))
+    pipes
+        .into_iter()
+        .filter_map(|(pipe, flags)| Some((pipe?, flags)))
         .collect()
 }
 
@@ -187,8 +202,9 @@ fn wait<E>(pipes: &[(BorrowedFd<'_>, PollFlags)], deadline: Instant) -> Result<(
     if remaining == Duration::ZERO {
         return Err(Failure::TimeLimit);
     }
-    let pipes = pipes.iter();
+
     let mut pipes: Vec<_> = pipes
+        .iter()
         .map(|(pipe, flags)| PollFd::new(pipe, *flags))
         .collect();
     let remaining = Timespec::try_from(remaining.min(POLL_INTERVAL)).ok();
@@ -207,6 +223,7 @@ fn send(pipe: &mut impl Write, input: &mut impl BufRead) -> io::Result<bool> {
         if next.is_empty() {
             return Ok(false);
         }
+
         match pipe.write(next) {
             Ok(length) => input.consume(length),
             Err(error) => match error.kind() {
@@ -224,6 +241,7 @@ fn read(pipe: &mut Option<impl Read>, buffer: &mut [u8]) -> io::Result<Option<us
     let Some(open) = pipe else {
         return Ok(None);
     };
+
     match open.read(buffer) {
         Ok(0) => *pipe = None,
         Ok(length) => return Ok(Some(length)),
@@ -249,13 +267,16 @@ struct Filter {
 impl Filter {
     fn new(command: &Command) -> Self {
         let mut secrets = Redactions::default();
-        for argument in command.get_args().map(|it| it.to_string_lossy()) {
+        for argument in command.get_args().map(OsStr::to_string_lossy) {
             let is_pem = argument.contains("-----BEGIN");
-            let words = argument.split(|it: char| !it.is_alphanumeric() && !"+/-_.".contains(it));
+            let words = argument.split(|character: char| {
+                !character.is_alphanumeric() && !"+/-_.".contains(character)
+            });
             for word in words.filter(|word| !word.is_empty() && (is_pem || is_key_material(word))) {
                 secrets.remember(&Secret::from(word.as_bytes()));
             }
         }
+
         let program = Path::new(command.get_program());
         let is_shell = SHELLS.iter().any(|shell| program.ends_with(shell));
         Self {
@@ -269,9 +290,12 @@ impl Filter {
     /// Passes on what may be shown of `chunk`. A word is recognized only if it was written at once.
     fn forward(&mut self, chunk: &[u8], mut show: impl FnMut(&[u8])) {
         for line in chunk.split_inclusive(|byte| *byte == b'\n') {
-            let prefix = self.shell_prefix.as_ref();
-            if self.is_in_shell_message || prefix.is_some_and(|it| line.starts_with(it.as_bytes()))
-            {
+            let starts_shell_message = self
+                .shell_prefix
+                .as_ref()
+                .is_some_and(|prefix| line.starts_with(prefix.as_bytes()));
+
+            if self.is_in_shell_message || starts_shell_message {
                 if !self.has_shell_message {
                     show(SHELL_MESSAGE);
                 }
@@ -298,7 +322,7 @@ mod tests {
         let mut filter = Filter::new(Command::new("sh").args(["-c", script]));
         let mut shown = Vec::new();
         for chunk in chunks {
-            filter.forward(chunk.as_bytes(), |it| shown.extend_from_slice(it));
+            filter.forward(chunk.as_bytes(), |part| shown.extend_from_slice(part));
         }
         String::from_utf8(shown).expect("UTF-8")
     }

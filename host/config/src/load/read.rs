@@ -30,13 +30,15 @@ fn open(path: &Path) -> io::Result<File> {
 /// Reads a UTF-8 file of limited size.
 pub(crate) fn read(path: &Path) -> Result<Source, ConfigError> {
     let name = shown_text::path(path);
-    let bytes = open(path).and_then(|opened| file::read_open(&opened, MAXIMUM_FILE_SIZE));
-    let mut bytes = bytes.map_err(|error| match error.kind() {
-        io::ErrorKind::FileTooLarge => {
-            ConfigError::new(format!("{name} is larger than {MAXIMUM_FILE_SIZE} bytes"))
-        }
-        _ => ConfigError::unreadable(&name, &error),
-    })?;
+    let mut bytes = open(path)
+        .and_then(|opened| file::read_open(&opened, MAXIMUM_FILE_SIZE))
+        .map_err(|error| match error.kind() {
+            io::ErrorKind::FileTooLarge => {
+                ConfigError::new(format!("{name} is larger than {MAXIMUM_FILE_SIZE} bytes"))
+            }
+            _ => ConfigError::unreadable(&name, &error),
+        })?;
+
     match String::from_utf8(std::mem::take(&mut *bytes)) {
         Ok(text) => Ok(Source::new(name, text)),
         Err(error) => match repaired(path, &Zeroizing::new(error.into_bytes())) {
@@ -53,10 +55,14 @@ fn repaired(path: &Path, bytes: &[u8]) -> Option<String> {
         Syntax::Hcl => str::from_utf8(&scanner::scan(bytes)?.plain).is_ok(),
         Syntax::Json => is_module_file(&path.to_string_lossy()),
     };
+    if !is_accepted {
+        return None;
+    }
+
     // Go replaces each byte, whereas `String::from_utf8_lossy` replaces each sequence.
     let characters = bytes.utf8_chunks().flat_map(|chunk| {
         let replacements = chunk.invalid().iter().map(|_| char::REPLACEMENT_CHARACTER);
         chunk.valid().chars().chain(replacements)
     });
-    is_accepted.then(|| characters.collect())
+    Some(characters.collect())
 }

@@ -68,8 +68,9 @@ impl SecretSource {
                 (program_name(&words[0], directory), run(words, directory))
             }
         };
-        let text = read.and_then(|bytes| self.decode(&bytes));
-        text.map_err(|problem| message!("{name} ", then = problem))
+
+        read.and_then(|bytes| self.decode(&bytes))
+            .map_err(|problem| message!("{name} ", then = problem))
     }
 
     /// Identifies the source by the file's resolved path, or by the command and the resolved paths
@@ -77,13 +78,16 @@ impl SecretSource {
     /// it only through those files.
     pub(crate) fn identity(&self) -> Vec<OsString> {
         let resolved = |path: &Path| fs::canonicalize(path).or_else(|_| path::absolute(path));
+
         match self {
             Self::File(path, _) => Vec::from_iter(resolved(path).map(Into::into)),
             Self::Command(words, directory) => {
-                let parts = words.iter().flat_map(|word| word.split([' ', '=']));
-                let paths = parts.map(|part| directory.join(part));
-                let files = paths.filter(|path| path.is_file());
-                let files = files.filter_map(|path| Some(resolved(&path).ok()?.into()));
+                let files = words
+                    .iter()
+                    .flat_map(|word| word.split([' ', '=']))
+                    .map(|part| directory.join(part))
+                    .filter(|path| path.is_file())
+                    .filter_map(|path| Some(resolved(&path).ok()?.into()));
                 words.iter().map(Into::into).chain(files).collect()
             }
         }
@@ -94,11 +98,13 @@ impl SecretSource {
             Self::File(..) => Message::new(for_file),
             Self::Command(..) => Message::new(for_command),
         };
+
         if bytes.len() > MAXIMUM_SIZE {
             return Err(message!("printed more than {} KiB", MAXIMUM_SIZE >> 10));
         }
-        let text = std::str::from_utf8(bytes);
-        let text = text.map_err(|_| problem("is not UTF-8", "did not print UTF-8"))?;
+        let text = std::str::from_utf8(bytes)
+            .map_err(|_| problem("is not UTF-8", "did not print UTF-8"))?;
+
         let text = text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(text);
         let text = text.strip_suffix('\n').unwrap_or(text);
         match text.strip_suffix('\r').unwrap_or(text) {
@@ -132,6 +138,7 @@ fn program_name(word: &str, directory: &Path) -> String {
 fn read_file(path: &Path, is_relative: bool) -> Result<Zeroizing<Vec<u8>>, Message> {
     let failed = |error: io::Error| message!("cannot be read: {error}");
     let secret = file::read(path, MAXIMUM_SIZE).map_err(failed)?;
+
     // A relative path may point into a repository. Git checks out files as readable by others, so
     // rejecting such files keeps anyone who can commit from choosing the secret.
     if is_relative && fs::metadata(path).map_err(failed)?.mode() & READABLE_BY_OTHERS != 0 {
@@ -149,14 +156,17 @@ fn run(words: &[String], directory: &Path) -> Result<Zeroizing<Vec<u8>>, Message
     if terminal::is_interrupted() {
         return Err(message!("was not run after the interrupt"));
     }
+
     // Allocate the maximum size now, because a growing buffer would leave unwiped copies of the
     // secret behind.
     let mut bytes = Zeroizing::new(Vec::with_capacity(MAXIMUM_SIZE + 1));
+
     let mut command = Command::new(&words[0]);
     command.args(&words[1..]).stdin(Stdio::null());
     if !directory.as_os_str().is_empty() {
         command.current_dir(directory);
     }
+
     let mut stderr = Vec::new();
     let on_stderr = |chunk: &[u8]| {
         program::show_on_terminal(chunk);
@@ -167,12 +177,17 @@ fn run(words: &[String], directory: &Path) -> Result<Zeroizing<Vec<u8>>, Message
     let on_stdout = |chunk: &[u8]| {
         let room = MAXIMUM_SIZE + 1 - bytes.len();
         bytes.extend_from_slice(&chunk[..chunk.len().min(room)]);
-        (bytes.len() <= MAXIMUM_SIZE).then_some(()).ok_or(())
+        if bytes.len() > MAXIMUM_SIZE {
+            return Err(());
+        }
+        Ok(())
     };
+
     let outcome = terminal::interact(|| {
         program::run(&mut command, TIMEOUT, io::empty(), on_stdout, on_stderr)
             .inspect(await_interrupt)
     });
+
     let problem = match outcome {
         Ok(status) if status.success() => return Ok(bytes),
         // The output is too long, which the caller detects from its length.
@@ -187,6 +202,7 @@ fn run(words: &[String], directory: &Path) -> Result<Zeroizing<Vec<u8>>, Message
         }
         Err(Failure::Pipe(error)) => format!("failed: {error}"),
     };
+
     let problem = Message::new(problem + &stderr_summary(&stderr, &bytes));
     if terminal::is_released() {
         Err(problem.cause(&terminal::unavailable()))
@@ -213,9 +229,15 @@ fn stderr_summary(stderr: &[u8], secret: &[u8]) -> String {
     for line in secret.split(|byte| *byte == b'\n') {
         redactions.remember(&Secret::from(line.trim_ascii()));
     }
+
     let text = String::from_utf8_lossy(stderr);
-    let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
-    let lines: Vec<_> = lines.map(|line| redactions.sanitize(line)).collect();
+    let lines: Vec<_> = text
+        .lines()
+        .map(str::trim)
+        .filter(|line| !line.is_empty())
+        .map(|line| redactions.sanitize(line))
+        .collect();
+
     match lines[lines.len().saturating_sub(3)..].join("; ") {
         text if text.is_empty() => text,
         text => format!("\n  stderr: {text}"),

@@ -75,6 +75,7 @@ mod tests {
             let name = format!("{}.tf", text.len());
             sources.add(Source::new(name, text.to_owned())).start
         });
+
         for (start, offset, place) in [
             (starts[0], 6, "11.tf:2:1"),
             (starts[0], 11, "11.tf:2:6"),
@@ -85,6 +86,7 @@ mod tests {
             let span = start + offset..start + offset;
             assert_eq!(sources.of(&span).place(&span), place);
         }
+
         let attribute = starts[2] + 8..starts[2] + 13;
         let value = starts[2] + 12..starts[2] + 13;
         let source = sources.of(&value);

@@ -36,6 +36,7 @@ pub(crate) fn parse(source: &Source) -> Result<Body, ConfigError> {
     };
     let mut body = syntax.parse(source, &ENVIRONMENT)?;
     normalise(&mut body);
+
     let is_encryption = |block: &Block| block.name == "encryption";
     let has_encryption_block = body.blocks.iter().any(is_encryption);
     if !has_encryption_block {
@@ -49,6 +50,7 @@ pub(crate) fn parse(source: &Source) -> Result<Body, ConfigError> {
             }],
         });
     }
+
     match body.blocks.iter().find(|block| !is_encryption(block)) {
         None => Ok(body),
         Some(stray) => {
@@ -68,12 +70,16 @@ pub(super) fn merge(inherited: &Source, over: &str) -> Result<String, ConfigErro
     if delegates_to_keyhost(&body) {
         return Ok(over.to_owned());
     }
-    override_with(
-        &mut body,
-        parse(&Source::secret(TF_ENCRYPTION.to_owned(), over.to_owned()))?,
-    );
-    let inside = body.blocks.iter().flat_map(|block| &block.body.blocks);
-    let inside: hcl::Body = inside.map(to_hcl_block).collect();
+
+    let over = parse(&Source::secret(TF_ENCRYPTION.to_owned(), over.to_owned()))?;
+    override_with(&mut body, over);
+
+    let inside: hcl::Body = body
+        .blocks
+        .iter()
+        .flat_map(|block| &block.body.blocks)
+        .map(to_hcl_block)
+        .collect();
     crate::parse::template::format(inside)
         .map_err(|error| ConfigError::new(format!("failed to generate {TF_ENCRYPTION}: {error}")))
 }
@@ -82,11 +88,15 @@ fn to_hcl_block(block: &Block) -> hcl::Block {
     let attributes = block.body.attributes.iter().map(|attribute| {
         let value = &attribute.value;
         // JSON writes a reference as a string, which must become a bare reference in HCL.
-        let reference = reference::path(value).filter(|_| value.from_json);
-        let reference = reference.and_then(|path| path.join(".").parse().ok());
+        let reference = if value.from_json {
+            reference::path(value).and_then(|path| path.join(".").parse().ok())
+        } else {
+            None
+        };
         let value = reference.unwrap_or_else(|| value.expression.clone());
         (attribute.name.clone(), hcl::Expression::from(value))
     });
+
     hcl::Block::builder(block.name.as_str())
         .add_labels(block.labels.iter().map(String::as_str))
         .add_attributes(attributes)
@@ -97,31 +107,47 @@ fn to_hcl_block(block: &Block) -> hcl::Block {
 /// Whether a parsed `TF_ENCRYPTION` makes `tofu` request its keys from keyhost. Such a value is
 /// meant only for `tofu`. keyhost inherits it from `tofu`, but uses its own configuration.
 pub(crate) fn delegates_to_keyhost(body: &Body) -> bool {
-    let encryption = body.blocks("encryption");
-    let mut providers = encryption.flat_map(|block| block.body.blocks("key_provider"));
-    providers.any(calls_keyhost)
+    body.blocks("encryption")
+        .flat_map(|block| block.body.blocks("key_provider"))
+        .any(calls_keyhost)
 }
 
 /// Whether a `key_provider` block runs keyhost.
 pub(crate) fn calls_keyhost(provider: &Block) -> bool {
-    let is_callback = command_words(provider).any(|word| word == "--keyhost-call");
-    let mut words = command_words(provider);
+    if provider
+        .labels
+        .first()
+        .is_none_or(|kind| kind != "external")
+    {
+        return false;
+    }
+    if command_words(provider).any(|word| word == "--keyhost-call") {
+        return true;
+    }
+
     // keyhost may be run through a wrapper, or have a version in its file name, so any word whose
     // file name starts with `keyhost` counts.
     let is_keyhost = |word: &str| {
-        let name = Path::new(word).file_name().and_then(|name| name.to_str());
-        name.is_some_and(|name| name.starts_with("keyhost"))
+        Path::new(word)
+            .file_name()
+            .and_then(|name| name.to_str())
+            .is_some_and(|name| name.starts_with("keyhost"))
     };
-    let kind = provider.labels.first();
-    kind.is_some_and(|kind| kind == "external")
-        && (is_callback || words.any(is_keyhost) && words.any(|word| word == "external"))
+    command_words(provider)
+        .skip_while(|word| !is_keyhost(word))
+        .skip(1)
+        .any(|word| word == "external")
 }
 
 /// The literal words of a block's `command`.
 pub(crate) fn command_words(provider: &Block) -> impl Iterator<Item = &str> {
-    let command = provider.body.attribute("command");
-    let words = command.and_then(|command| command.value.expression.as_array());
-    words.into_iter().flatten().filter_map(|word| word.as_str())
+    provider
+        .body
+        .attribute("command")
+        .and_then(|command| command.value.expression.as_array())
+        .into_iter()
+        .flatten()
+        .filter_map(|word| word.as_str())
 }
 
 #[cfg(test)]

@@ -35,6 +35,10 @@ impl WatchList {
 
 fn version(path: &Path) -> Version {
     // Hash only regular files, because reading a pipe would consume its contents.
-    let contents = path.is_file().then(|| file::read(path, MAXIMUM_SIZE));
-    Some(Digest::of(&contents?.ok()?))
+    if !path.is_file() {
+        return None;
+    }
+
+    let contents = file::read(path, MAXIMUM_SIZE).ok()?;
+    Some(Digest::of(&contents))
 }

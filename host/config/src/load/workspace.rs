@@ -28,9 +28,10 @@ pub fn selected(variable: Option<&OsStr>, data_directory: &Path) -> String {
     if let Some(name) = variable {
         return name.to_string_lossy().into_owned();
     }
-    let file = data_directory.join("environment");
-    let chosen = file::read(&file, MAXIMUM_NAME_SIZE);
-    let chosen = chosen.map(|name| String::from_utf8_lossy(name.trim_ascii()).into_owned());
-    let chosen = chosen.ok().filter(|name| !name.is_empty());
-    chosen.unwrap_or_else(|| DEFAULT.to_owned())
+
+    file::read(&data_directory.join("environment"), MAXIMUM_NAME_SIZE)
+        .ok()
+        .map(|name| String::from_utf8_lossy(name.trim_ascii()).into_owned())
+        .filter(|name| !name.is_empty())
+        .unwrap_or_else(|| DEFAULT.to_owned())
 }

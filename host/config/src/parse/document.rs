@@ -49,11 +49,15 @@ impl Body {
 
     /// The values of all attributes, including those of nested blocks.
     pub(crate) fn expressions(&self) -> Vec<&expr::Expression> {
-        let attributes = self.attributes.iter();
-        let own = attributes.map(|attribute| &attribute.value.expression);
-        let nested = self.blocks.iter();
-        own.chain(nested.flat_map(|block| block.body.expressions()))
-            .collect()
+        let own = self
+            .attributes
+            .iter()
+            .map(|attribute| &attribute.value.expression);
+        let nested = self
+            .blocks
+            .iter()
+            .flat_map(|block| block.body.expressions());
+        own.chain(nested).collect()
     }
 
     pub(crate) fn blocks<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a Block> {

@@ -28,6 +28,7 @@ pub(super) fn mask_false_terminators(text: &str) -> String {
         }
         masked += line;
     }
+
     match marker {
         None => masked,
         Some(_) => text.to_owned(),
@@ -60,14 +61,20 @@ enum Token {
 impl VisitMut for Heredocs<'_> {
     fn visit_heredoc_template_mut(&mut self, node: &mut HeredocTemplate) {
         visit_heredoc_template_mut(self, node);
+        let source = self.0;
+
         let mut tokens = Vec::new();
         let mut counts = Vec::new();
         walk(&mut node.template, &mut |part| match part {
             Part::Literal(text) => {
                 // The parser has already stripped whitespace from its copy, so use the source.
-                let written = text.span().and_then(|span| self.0.get(span));
-                let written = written.unwrap_or(text);
-                let written = written.replace("$${", "${").replace("%%{", "%{");
+                let written = text
+                    .span()
+                    .and_then(|span| source.get(span))
+                    .unwrap_or(text)
+                    .replace("$${", "${")
+                    .replace("%%{", "%{");
+
                 let lines = written.split_inclusive('\n').map(str::to_owned);
                 let before = tokens.len();
                 tokens.extend(lines.map(Token::Line));
@@ -75,15 +82,17 @@ impl VisitMut for Heredocs<'_> {
             }
             Part::Sequence(strip) => tokens.push(Token::Sequence(mem::take(strip))),
         });
+
         strip(&mut tokens);
         // The parser records `<<-` only if it found an indentation by its own rules.
         let opening = node
             .template
             .span()
-            .and_then(|span| self.0.get(..span.start)?.rsplit_once("<<"));
+            .and_then(|span| source.get(..span.start)?.rsplit_once("<<"));
         if opening.is_some_and(|(_, marker)| marker.starts_with('-')) {
             dedent(&mut tokens);
         }
+
         let mut lines = tokens.into_iter().filter_map(|token| match token {
             Token::Line(line) => Some(line),
             Token::Sequence(_) => None,
@@ -102,21 +111,23 @@ fn walk(template: &mut Template, visit: &mut dyn FnMut(Part<'_>)) {
     for element in template.iter_mut() {
         match element {
             Element::Literal(text) => visit(Part::Literal(text)),
-            Element::Interpolation(it) => visit(Part::Sequence(&mut it.strip)),
+            Element::Interpolation(interpolation) => {
+                visit(Part::Sequence(&mut interpolation.strip));
+            }
             Element::Directive(directive) => match &mut **directive {
-                Directive::If(it) => {
-                    visit(Part::Sequence(&mut it.if_expr.strip));
-                    walk(&mut it.if_expr.template, visit);
-                    if let Some(other) = &mut it.else_expr {
+                Directive::If(directive) => {
+                    visit(Part::Sequence(&mut directive.if_expr.strip));
+                    walk(&mut directive.if_expr.template, visit);
+                    if let Some(other) = &mut directive.else_expr {
                         visit(Part::Sequence(&mut other.strip));
                         walk(&mut other.template, visit);
                     }
-                    visit(Part::Sequence(&mut it.endif_expr.strip));
+                    visit(Part::Sequence(&mut directive.endif_expr.strip));
                 }
-                Directive::For(it) => {
-                    visit(Part::Sequence(&mut it.for_expr.strip));
-                    walk(&mut it.for_expr.template, visit);
-                    visit(Part::Sequence(&mut it.endfor_expr.strip));
+                Directive::For(directive) => {
+                    visit(Part::Sequence(&mut directive.for_expr.strip));
+                    walk(&mut directive.for_expr.template, visit);
+                    visit(Part::Sequence(&mut directive.endfor_expr.strip));
                 }
             },
         }
@@ -129,13 +140,15 @@ fn strip(tokens: &mut [Token]) {
         let Token::Sequence(strip) = tokens[at] else {
             continue;
         };
-        if let (true, Some(Token::Line(line))) = (
-            strip.strip_start(),
-            at.checked_sub(1).map(|before| &mut tokens[before]),
-        ) {
+
+        if strip.strip_start()
+            && let Some(Token::Line(line)) = tokens[..at].last_mut()
+        {
             line.truncate(line.trim_end().len());
         }
-        if let (true, Some(Token::Line(line))) = (strip.strip_end(), tokens.get_mut(at + 1)) {
+        if strip.strip_end()
+            && let Some(Token::Line(line)) = tokens.get_mut(at + 1)
+        {
             *line = line.trim_start().to_owned();
         }
     }
@@ -146,24 +159,30 @@ fn dedent(tokens: &mut [Token]) {
     let mut minimum = usize::MAX;
     let mut indented = Vec::new();
     let mut begins_line = true;
+
     for token in tokens {
-        let is_first = mem::replace(&mut begins_line, false);
         match token {
-            Token::Sequence(_) if is_first => minimum = 0,
-            Token::Sequence(_) => {}
+            Token::Sequence(_) => {
+                if begins_line {
+                    minimum = 0;
+                }
+                begins_line = false;
+            }
             Token::Line(line) => {
-                begins_line = line.ends_with('\n');
-                let is_blank = begins_line && line.trim_start().is_empty();
-                if is_first && !is_blank {
+                let ends_line = line.ends_with('\n');
+                let is_blank = ends_line && line.trim_start().is_empty();
+                if begins_line && !is_blank {
                     let spaces = line
                         .chars()
                         .take_while(|character| character.is_whitespace());
                     minimum = minimum.min(spaces.count());
                     indented.push(line);
                 }
+                begins_line = ends_line;
             }
         }
     }
+
     for line in indented {
         *line = line.chars().skip(minimum).collect();
     }

@@ -39,6 +39,7 @@ pub(super) fn parse(source: &Source, layout: &Layout) -> Result<Body, ConfigErro
             let message = format!("invalid JSON: {}", error.kind());
             source.error_at(error.line_display(), error.column_display(), message)
         })?;
+
     match &parsed.value {
         Some(Value::Object(object)) => body(source, object, layout),
         Some(Value::Array(array)) if is_module_file(source.name()) => {
@@ -62,16 +63,19 @@ pub(super) fn parse(source: &Source, layout: &Layout) -> Result<Body, ConfigErro
 /// Replaces each escape of half a surrogate pair with that of U+FFFD, as OpenTofu reads it.
 fn without_lone_surrogates(text: &str) -> Zeroizing<String> {
     const LENGTH: usize = r"\ufffd".len();
+
     let unit = |at: usize| {
         let digits = text.get(at..at + LENGTH)?.strip_prefix(r"\u")?;
         u16::from_str_radix(digits, 16).ok()
     };
+
     let mut repaired = Zeroizing::new(text.to_owned());
     let mut next = 0;
     for (at, _) in text.match_indices('\\') {
         if at < next {
             continue;
         }
+
         next = at + r"\\".len();
         match (unit(at), unit(at + LENGTH)) {
             (Some(0xd800..=0xdbff), Some(0xdc00..=0xdfff)) => next = at + 2 * LENGTH,
@@ -79,6 +83,7 @@ fn without_lone_surrogates(text: &str) -> Zeroizing<String> {
             _ => {}
         }
     }
+
     repaired
 }
 
@@ -103,6 +108,7 @@ fn body(source: &Source, object: &ast::Object<'_>, layout: &Layout) -> Result<Bo
         if layout.skips(name) {
             continue;
         }
+
         let value_span = span(source, &property.value);
         let value = match expression(source, &property.value, layout.is_literal(name)) {
             Ok(expression) => Expression {
@@ -121,6 +127,7 @@ fn body(source: &Source, object: &ast::Object<'_>, layout: &Layout) -> Result<Bo
             value,
         });
     }
+
     Ok(lowered)
 }
 
@@ -144,6 +151,7 @@ fn blocks(
                 if label == COMMENT {
                     continue;
                 }
+
                 labels.push(label.to_owned());
                 blocks(source, &property.value, layout, labels, found)?;
                 labels.pop();
@@ -162,6 +170,7 @@ fn blocks(
             return Err(source.error(&span(source, other), message));
         }
     }
+
     Ok(())
 }
 
@@ -178,9 +187,12 @@ fn expression(
         Value::StringLit(literal) if is_literal => literal.value.as_ref().into(),
         Value::StringLit(literal) => template(source, literal)?,
         Value::Array(array) => {
-            let elements = array.elements.iter();
-            let elements = elements.map(|element| expression(source, element, is_literal));
-            expr::Expression::Array(elements.collect::<Result<expr::Array, _>>()?)
+            let elements = array
+                .elements
+                .iter()
+                .map(|element| expression(source, element, is_literal))
+                .collect::<Result<expr::Array, _>>()?;
+            expr::Expression::Array(elements)
         }
         Value::Object(object) => {
             let mut fields = Object::new();
@@ -194,6 +206,7 @@ fn expression(
                     }
                     name => name.as_str().into(),
                 };
+
                 let value = ObjectValue::new(expression(source, &property.value, is_literal)?);
                 if fields.insert(ObjectKey::Expression(key), value).is_some() {
                     let message = format!("\"{}\" is set twice", property.name.as_str());
@@ -220,6 +233,7 @@ fn template(
         let message = message!("invalid template: ", then = error.message);
         source.explain_at(&span(source, literal), message)
     })?;
+
     let elements: Vec<Element> = template.into_iter().collect();
     Ok(match elements.as_slice() {
         [] => String::new().into(),

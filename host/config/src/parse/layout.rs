@@ -294,8 +294,8 @@ impl Layout {
         matches!(self.attributes, Attributes::Only(_)) || is(&VARIABLES_FILE) || is(&BACKEND)
     }
 
-    /// Whether an attribute of a module may never be needed, so that a syntax error in it can wait until it is
-    /// evaluated.
+    /// Whether an attribute of a module may never be needed, so that a syntax error in it can wait
+    /// until it is evaluated.
     pub(super) fn is_lazy(&self, name: &str) -> bool {
         let is = |layout| std::ptr::eq(self, layout);
         is(&MODULE_LOCALS)
@@ -319,6 +319,7 @@ impl Layout {
                 let message = format!("the argument \"{name}\" is set twice");
                 return Err(source.error(&attribute.span, message));
             }
+
             if let Attributes::Known(names) = self.attributes
                 && !names.contains(&name.as_str())
             {
@@ -332,16 +333,20 @@ impl Layout {
                 return Err(source.explain_at(&attribute.span, message));
             }
         }
+
         for (position, block) in body.blocks.iter().enumerate() {
-            let layout = self.check_block(block);
-            let layout = layout.map_err(|message| source.explain_at(&block.span, message))?;
+            let layout = self
+                .check_block(block)
+                .map_err(|message| source.explain_at(&block.span, message))?;
             layout.body.check(source, &block.body)?;
-            let mut earlier = body.blocks[..position].iter();
-            if layout.once && earlier.any(|other| other.name == block.name) {
+
+            let earlier = &body.blocks[..position];
+            if layout.once && earlier.iter().any(|other| other.name == block.name) {
                 let message = format!("only one {} block is allowed here", block.name);
                 return Err(source.error(&block.span, message));
             }
         }
+
         Ok(())
     }
 
@@ -358,6 +363,7 @@ impl Layout {
                 help = "the block types here are {known}"
             ));
         };
+
         if labels.len() != layout.labels.len() {
             return Err(message!(
                 "a {name} block must have {} labels ({}), not {}",
@@ -366,8 +372,13 @@ impl Layout {
                 labels.len()
             ));
         }
-        let mut parts = layout.labels.iter().zip(labels);
-        match parts.find(|(_, label)| !is_name(label)) {
+
+        let invalid = layout
+            .labels
+            .iter()
+            .zip(labels)
+            .find(|(_, label)| !is_name(label));
+        match invalid {
             // The labels of a block with a type become part of its address, so they must be valid
             // names.
             Some((part, label)) if layout.labels[0] == "type" => Err(message!(

@@ -26,6 +26,7 @@ pub(crate) fn normalise(body: &mut Body) {
             _ => normal.push(block),
         }
     }
+
     normal.extend(locals);
     body.blocks = normal;
 }

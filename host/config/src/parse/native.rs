@@ -20,17 +20,19 @@ const REPEATED_KEY: &str = "redefined object key";
 const MAXIMUM_REPEATS: usize = 64;
 
 pub(crate) fn parse(source: &Source, layout: &Layout) -> Result<Body, ConfigError> {
-    let scanned = scanner::scan(source.text().as_bytes());
-    match scanned.as_ref().map(|it| (str::from_utf8(&it.plain), it)) {
-        Some((Ok(plain), scanned)) => File {
+    if let Some(scanned) = scanner::scan(source.text().as_bytes())
+        && let Ok(plain) = str::from_utf8(&scanned.plain)
+    {
+        let file = File {
             source,
             plain,
             is_lazy: layout.is_opentofus(),
-        }
-        .body(&scanned.items, layout),
-        // The full parser says what is wrong.
-        _ => parse_whole(source, layout),
+        };
+        return file.body(&scanned.items, layout);
     }
+
+    // The full parser says what is wrong.
+    parse_whole(source, layout)
 }
 
 /// Parses an expression that is not in a file, such as the value of a variable.
@@ -38,11 +40,11 @@ pub(crate) fn expression(text: &str) -> Result<hcl_edit::expr::Expression, timeo
     let source = Source::secret(String::new(), format!("a = ({text}\n)"));
     let parsed = parse(&source, Layout::unknown())
         .ok()
-        .filter(|it| it.attributes.len() == 1);
-    match parsed
-        .and_then(|mut it| it.attributes.pop())
-        .map(|it| it.value.expression)
-    {
+        .filter(|body| body.attributes.len() == 1)
+        .and_then(|mut body| body.attributes.pop())
+        .map(|attribute| attribute.value.expression);
+
+    match parsed {
         Some(parsed @ hcl_edit::expr::Expression::Parenthesis(_)) => Ok(parsed),
         _ => timeout::parse(text),
     }
@@ -53,7 +55,7 @@ pub(crate) fn structure(text: &str) -> Option<structure::Body> {
     let scanned = scanner::scan(text.as_bytes());
     let plain = scanned
         .as_ref()
-        .and_then(|it| str::from_utf8(&it.plain).ok());
+        .and_then(|scanned| str::from_utf8(&scanned.plain).ok());
     timeout::parse(&mask_false_terminators(plain.unwrap_or(text))).ok()
 }
 
@@ -66,22 +68,29 @@ struct File<'a> {
 }
 
 /// A syntax error, with its offset in the file.
-struct Problem(usize, Message);
+struct Problem {
+    at: usize,
+    message: Message,
+}
 
 impl File<'_> {
     fn body(&self, items: &[Item], layout: &Layout) -> Result<Body, ConfigError> {
         let mut body = Body::default();
         for item in items {
             let name = self.plain.get(item.name.clone()).unwrap_or_default();
-            let inner = item.body.as_ref().and_then(|_| layout.block(name));
+            let inner = match item.body {
+                Some(_) => layout.block(name),
+                None => None,
+            };
             if inner.is_none() && layout.skips(name) {
                 continue;
             }
+
             let span = self.span(item.name.start, item.end);
             let Some(items) = &item.body else {
                 let value = match self.value(item) {
                     Ok(value) => value,
-                    Err(Problem(at, message)) if self.is_lazy && layout.is_lazy(name) => {
+                    Err(Problem { at, message }) if self.is_lazy && layout.is_lazy(name) => {
                         unreadable::placeholder(self.span(at, item.end), &message)
                     }
                     Err(problem) => return Err(self.error(problem)),
@@ -90,6 +99,7 @@ impl File<'_> {
                 body.attributes.push(Attribute { name, span, value });
                 continue;
             };
+
             body.blocks.push(Block {
                 name: name.to_owned(),
                 labels: self.labels(item).map_err(|problem| self.error(problem))?,
@@ -97,41 +107,30 @@ impl File<'_> {
                 body: self.body(items, inner.map_or(Layout::unknown(), |block| block.body))?,
             });
         }
+
         Ok(body)
     }
 
     fn labels(&self, block: &Item) -> Result<Vec<String>, Problem> {
-        let parsed = timeout::parse::<structure::Body>(&self.text(block, "}"));
-        let parsed = parsed.map_err(|error| problem(block, error.offset, &error.message))?;
-        let labels = parsed.blocks().flat_map(|block| &block.labels);
-        Ok(labels.map(|label| label.as_str().to_owned()).collect())
+        let parsed = timeout::parse::<structure::Body>(&self.text(block, "}"))
+            .map_err(|error| problem(block, error.offset, &error.message))?;
+        Ok(parsed
+            .blocks()
+            .flat_map(|block| &block.labels)
+            .map(|label| label.as_str().to_owned())
+            .collect())
     }
 
     fn value(&self, attribute: &Item) -> Result<Expression, Problem> {
         let mut text = self.text(attribute, "\n");
-        let mut repeats = 0;
-        let parsed = loop {
-            let error = match timeout::parse::<structure::Body>(&mask_false_terminators(&text)) {
-                Ok(parsed) => break parsed,
-                Err(error) => error,
-            };
-            // In OpenTofu the last value of a key wins. Parentheses hide the repetition from the
-            // parser, and evaluation then gives the same result.
-            let is_repeated =
-                error.message.summary().contains(REPEATED_KEY) && repeats < MAXIMUM_REPEATS;
-            let key = text.get(error.offset..).filter(|_| is_repeated);
-            let Some((length, key)) = key.and_then(parenthesized_key) else {
-                // After a replacement, offsets no longer match the file.
-                let offset = if repeats == 0 { error.offset } else { 0 };
-                return Err(problem(attribute, offset, &error.message));
-            };
-            text.replace_range(error.offset..error.offset + length, &key);
-            repeats += 1;
-        };
+        let parsed = parse_with_repeated_keys(attribute, &mut text)?;
+
         let is_single = parsed.len() == 1;
-        let parsed = parsed.into_attributes().next().filter(|_| is_single);
-        let parsed = parsed.ok_or_else(|| problem(attribute, 0, "expected one argument"))?;
-        let mut expression = parsed.value;
+        let mut expression = match parsed.into_attributes().next() {
+            Some(only) if is_single => only.value,
+            _ => return Err(problem(attribute, 0, "expected one argument")),
+        };
+
         let start = attribute.name.start + expression.span().unwrap_or_default().start;
         Heredocs(&text).visit_expr_mut(&mut expression);
         Ok(Expression {
@@ -150,14 +149,46 @@ impl File<'_> {
         self.source.start + start..self.source.start + end
     }
 
-    fn error(&self, Problem(at, message): Problem) -> ConfigError {
+    fn error(&self, Problem { at, message }: Problem) -> ConfigError {
         self.source.explain_at(&self.span(at, at), message)
     }
 }
 
 fn problem(item: &Item, offset: usize, message: impl Explain) -> Problem {
     let at = item.end.min(item.name.start + offset);
-    Problem(at, message!("invalid HCL: ", then = message))
+    Problem {
+        at,
+        message: message!("invalid HCL: ", then = message),
+    }
+}
+
+/// Parses an attribute, and rewrites each repeated object key in `text`. In OpenTofu the last value
+/// of a key wins. Parentheses hide the repetition from the parser, and evaluation then gives the
+/// same result.
+fn parse_with_repeated_keys(
+    attribute: &Item,
+    text: &mut String,
+) -> Result<structure::Body, Problem> {
+    let mut repeats = 0;
+    loop {
+        let error = match timeout::parse(&mask_false_terminators(text)) {
+            Ok(parsed) => return Ok(parsed),
+            Err(error) => error,
+        };
+
+        if error.message.summary().contains(REPEATED_KEY)
+            && repeats < MAXIMUM_REPEATS
+            && let Some((length, key)) = text.get(error.offset..).and_then(parenthesized_key)
+        {
+            text.replace_range(error.offset..error.offset + length, &key);
+            repeats += 1;
+            continue;
+        }
+
+        // After a replacement, offsets no longer match the file.
+        let offset = if repeats == 0 { error.offset } else { 0 };
+        return Err(problem(attribute, offset, &error.message));
+    }
 }
 
 /// The length of the object key that `text` starts with, and the same key in more parentheses.
@@ -165,6 +196,7 @@ fn problem(item: &Item, offset: usize, message: impl Explain) -> Problem {
 fn parenthesized_key(text: &str) -> Option<(usize, String)> {
     let inner = text.trim_start_matches('(');
     let depth = text.len() - inner.len();
+
     let (length, key) = match inner.strip_prefix('"') {
         Some(quoted) => {
             let (content, _) = quoted.split_once('"')?;
@@ -177,11 +209,14 @@ fn parenthesized_key(text: &str) -> Option<(usize, String)> {
         None if depth == 0 => {
             let is_part = |character: char| character.is_alphanumeric() || "_-".contains(character);
             let name = text.split(|character| !is_part(character)).next()?;
-            let is_name = name.starts_with(|first: char| first.is_alphabetic() || first == '_');
-            is_name.then(|| (name.len(), format!("(\"{name}\")")))?
+            if !name.starts_with(|first: char| first.is_alphabetic() || first == '_') {
+                return None;
+            }
+            (name.len(), format!("(\"{name}\")"))
         }
         None => return None,
     };
+
     let is_whole = text[length..].trim_start().starts_with(['=', ':']);
     is_whole.then_some((length, key))
 }
@@ -213,16 +248,21 @@ fn lower(source: &Source, body: &structure::Body, layout: &Layout) -> Result<Bod
                     None if layout.skips(name) => continue,
                     None => Layout::unknown(),
                 };
-                let labels = block.labels.iter();
+
                 lowered.blocks.push(Block {
                     name: name.to_owned(),
-                    labels: labels.map(|label| label.as_str().to_owned()).collect(),
+                    labels: block
+                        .labels
+                        .iter()
+                        .map(|label| label.as_str().to_owned())
+                        .collect(),
                     span: span(source, &block.ident),
                     body: lower(source, &block.body, inner)?,
                 });
             }
         }
     }
+
     Ok(lowered)
 }
 
@@ -231,6 +271,7 @@ fn lower_attribute(source: &Source, attribute: &structure::Attribute) -> Attribu
     let name = span(source, &attribute.key);
     let mut expression = attribute.value.clone();
     Heredocs(source.text()).visit_expr_mut(&mut expression);
+
     Attribute {
         name: attribute.key.as_str().to_owned(),
         span: name.start..value.end,

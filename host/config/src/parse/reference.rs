@@ -136,7 +136,7 @@ pub(crate) fn address(value: &document::Expression) -> Option<Address> {
 /// Like [`address`], for every result of a conditional.
 pub(crate) fn possible_addresses(expression: &Expression) -> Vec<Address> {
     match expression.as_conditional() {
-        Some(it) => [&it.true_expr, &it.false_expr]
+        Some(conditional) => [&conditional.true_expr, &conditional.false_expr]
             .map(possible_addresses)
             .concat(),
         None => Vec::from_iter(address_of(expression)),
@@ -154,8 +154,9 @@ fn address_of(mut expression: &Expression) -> Option<Address> {
 /// Whether a string has the form `var.NAME` or `local.NAME`, like a reference that was put in
 /// quotes by mistake.
 pub(crate) fn is_quoted_reference(text: &str) -> bool {
-    let name = text.strip_prefix("var.").or(text.strip_prefix("local."));
-    name.is_some_and(is_name)
+    text.strip_prefix("var.")
+        .or(text.strip_prefix("local."))
+        .is_some_and(is_name)
 }
 
 #[cfg(test)]

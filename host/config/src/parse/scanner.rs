@@ -37,6 +37,7 @@ pub(crate) fn scan(text: &[u8]) -> Option<Scanned> {
         depth: 0,
         heredoc_end: 0,
     };
+
     scanner.eat("\u{feff}".as_bytes());
     let items = scanner.body()?;
     scanner.peek().is_none().then_some(Scanned {
@@ -63,6 +64,7 @@ impl<'a> Scanner<'a> {
             if matches!(self.peek(), None | Some(b'}')) {
                 return Some(items);
             }
+
             items.push(self.item()?);
             self.skip_spaces()?;
             if !matches!(self.peek(), None | Some(b'\n')) {
@@ -75,19 +77,25 @@ impl<'a> Scanner<'a> {
         let start = self.at;
         let name = start..start + self.word()?.len();
         self.skip_spaces()?;
+
         if self.eat(b"=") {
             let end = self.value()?;
-            let body = None;
-            return Some(Item { name, end, body });
+            return Some(Item {
+                name,
+                end,
+                body: None,
+            });
         }
+
         while !self.eat(b"{") {
             if self.eat(b"\"") {
-                self.string()?
+                self.string()?;
             } else {
-                _ = self.word()?;
+                self.word()?;
             }
             self.skip_spaces()?;
         }
+
         let end = self.at;
         let body = Some(self.nested(Self::block_body)?);
         Some(Item { name, end, body })
@@ -110,7 +118,9 @@ impl<'a> Scanner<'a> {
             self.skip_spaces()?;
             match self.peek() {
                 None | Some(b'\n' | b'}') => return end,
-                _ if [b"==", b"!=", b"<=", b">="].iter().any(|it| self.eat(*it)) => {}
+                Some(b'=' | b'!' | b'<' | b'>') if self.rest().get(1) == Some(&b'=') => {
+                    self.at += 2;
+                }
                 // A second attribute on this line must not pass for a part of the first.
                 Some(b'=' | b',') => return None,
                 _ => self.token()?,
@@ -142,7 +152,10 @@ impl<'a> Scanner<'a> {
             loop {
                 scanner.skip_spaces()?;
                 match scanner.peek()? {
-                    byte if byte == close => return scanner.next().map(drop),
+                    byte if byte == close => {
+                        scanner.at += 1;
+                        return Some(());
+                    }
                     b'\n' if !has_lines && scanner.at != scanner.heredoc_end => scanner.blank(1),
                     _ => scanner.token()?,
                 }
@@ -165,6 +178,7 @@ impl<'a> Scanner<'a> {
         self.eat(b"-");
         let marker = self.word()?;
         self.eat(b"\r");
+
         while self.eat(b"\n") {
             let line = self.line();
             if str::from_utf8(line).is_ok_and(|line| line.trim().as_bytes() == marker) {
@@ -172,6 +186,7 @@ impl<'a> Scanner<'a> {
                 self.heredoc_end = self.at;
                 return Some(());
             }
+
             while self.peek()? != b'\n' {
                 self.template_part()?;
             }
@@ -191,10 +206,14 @@ impl<'a> Scanner<'a> {
     }
 
     fn nested<T>(&mut self, scan: impl FnOnce(&mut Self) -> Option<T>) -> Option<T> {
+        if self.depth >= MAXIMUM_DEPTH {
+            return None;
+        }
+
         self.depth += 1;
-        let result = (self.depth <= MAXIMUM_DEPTH).then(|| scan(self));
+        let result = scan(self);
         self.depth -= 1;
-        result.flatten()
+        result
     }
 
     fn skip_lines(&mut self) -> Option<()> {
@@ -235,18 +254,24 @@ impl<'a> Scanner<'a> {
     }
 
     fn line(&self) -> &'a [u8] {
-        let mut lines = self.rest().split(|byte| *byte == b'\n');
-        lines.next().unwrap_or_default()
+        self.rest()
+            .split(|byte| *byte == b'\n')
+            .next()
+            .unwrap_or_default()
     }
 
     fn eat(&mut self, expected: &[u8]) -> bool {
         let is_next = self.rest().starts_with(expected);
-        self.at += if is_next { expected.len() } else { 0 };
+        if is_next {
+            self.at += expected.len();
+        }
         is_next
     }
 
     fn next(&mut self) -> Option<u8> {
-        self.peek().inspect(|_| self.at += 1)
+        let byte = self.peek()?;
+        self.at += 1;
+        Some(byte)
     }
 
     fn peek(&self) -> Option<u8> {

@@ -61,7 +61,11 @@ fn quote_in_expression(expression: &mut Expression) {
         Expression::String(text) => {
             *expression = TemplateExpr::QuotedString(escape_characters(&escape(text))).into();
         }
-        Expression::Array(items) => items.iter_mut().for_each(quote_in_expression),
+        Expression::Array(items) => {
+            for item in items {
+                quote_in_expression(item);
+            }
+        }
         Expression::Object(object) => {
             for (mut key, mut item) in take(object) {
                 // The `hcl` crate writes a key without quotes if it is an identifier.

@@ -32,39 +32,41 @@ where
     if depth(text) < TIMEOUT_DEPTH {
         return text.parse().map_err(ParseError::new);
     }
-    let (sender, parsed) = mpsc::channel();
+
+    let (sender, receiver) = mpsc::channel();
     let owned = text.to_owned();
     // The parser cannot be cancelled, so the thread may outlive this call.
     let started = thread::Builder::new().spawn(move || sender.send(owned.parse::<T>()));
-    let parsed = started.ok().and_then(|_| parsed.recv_timeout(TIMEOUT).ok());
-    parsed.map_or_else(
-        || {
-            Err(ParseError {
-                message: message!(
-                    "parsing timed out",
-                    help = "look for an unclosed bracket, or reduce the nesting"
-                ),
-                line: 1,
-                column: 1,
-                offset: 0,
-            })
-        },
-        |parsed| parsed.map_err(ParseError::new),
-    )
+    if started.is_ok()
+        && let Ok(parsed) = receiver.recv_timeout(TIMEOUT)
+    {
+        return parsed.map_err(ParseError::new);
+    }
+
+    Err(ParseError {
+        message: message!(
+            "parsing timed out",
+            help = "look for an unclosed bracket, or reduce the nesting"
+        ),
+        line: 1,
+        column: 1,
+        offset: 0,
+    })
 }
 
 /// The maximum nesting depth of brackets, counting those in strings and comments.
 fn depth(text: &str) -> usize {
     let mut depth = 0_usize;
-    let depths = text.bytes().map(|byte| {
+    let mut deepest = 0;
+    for byte in text.bytes() {
         match byte {
             b'(' | b'[' | b'{' => depth += 1,
             b')' | b']' | b'}' => depth = depth.saturating_sub(1),
             _ => {}
         }
-        depth
-    });
-    depths.max().unwrap_or_default()
+        deepest = deepest.max(depth);
+    }
+    deepest
 }
 
 impl ParseError {
@@ -73,6 +75,7 @@ impl ParseError {
             UNEXPECTED => "incomplete or unexpected syntax",
             message => message,
         };
+
         Self {
             message: Message::new(message),
             line: error.location().line(),

@@ -25,9 +25,11 @@ pub(super) fn placeholder(span: Span, message: &Message) -> document::Expression
 
 /// The message, if the call is a placeholder.
 pub(crate) fn message(call: &FuncCall) -> Option<Message> {
+    if call.name.name.as_str() != NAME {
+        return None;
+    }
+
     let mut arguments = call.args.iter().filter_map(Expression::as_str);
-    let text = arguments
-        .next()
-        .filter(|_| call.name.name.as_str() == NAME)?;
+    let text = arguments.next()?;
     Some(arguments.fold(Message::new(text), Message::help))
 }

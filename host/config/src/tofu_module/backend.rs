@@ -66,16 +66,23 @@ impl BackendBlock {
         // for `tofu` to report.
         let mentions = |word: &str| {
             let is_name = |character: char| character.is_alphanumeric() || character == '_';
-            let mut words = source.text().split(|character| !is_name(character));
-            words.any(|other| other == word)
+            source
+                .text()
+                .split(|character| !is_name(character))
+                .any(|other| other == word)
         };
         if !(mentions("terraform") && (mentions("backend") || mentions("cloud"))) {
             return Ok(None);
         }
+
         let mut sources = Sources::new(source.name().to_owned());
         let body = syntax.parse(sources.add(source), &BACKEND_FILE)?;
-        let mut blocks = body.blocks.into_iter().flat_map(|block| block.body.blocks);
-        Ok(blocks.next().map(|block| Self { sources, block }))
+        let first = body
+            .blocks
+            .into_iter()
+            .flat_map(|block| block.body.blocks)
+            .next();
+        Ok(first.map(|block| Self { sources, block }))
     }
 
     /// The backend's type, or `cloud`.
@@ -97,15 +104,18 @@ impl BackendBlock {
     ) -> Result<Evaluated, ConfigError> {
         self.sources.context = context.fork();
         self.sources.context.working_directory = Some(directory.to_owned());
+
         let given = self.overrides(directory, overrides)?;
         // A replaced attribute is not evaluated, so it may use what keyhost does not support.
         self.block
             .body
             .attributes
             .retain(|attribute| !given.contains_key(&attribute.name));
+
         let symbols = self.referenced_symbols(directory, inputs)?;
         symbols.check_variables(&self.block.body)?;
         let variables = symbols.variables.keys().cloned().collect();
+
         let scope = Scope::new(directory, symbols);
         let mut settings = evaluate_body(Evaluator::new(&self.sources, &scope), &self.block.body)?;
         settings.extend(given);
@@ -124,7 +134,7 @@ impl BackendBlock {
         for argument in overrides {
             match argument.split_once('=') {
                 Some((name, text)) => {
-                    _ = settings.insert(name.to_owned(), override_value(name, text))
+                    settings.insert(name.to_owned(), override_value(name, text));
                 }
                 None => {
                     let path = directory.join(argument);
@@ -135,13 +145,17 @@ impl BackendBlock {
                 }
             }
         }
+
         Ok(settings)
     }
 
     /// The module's variables that the block depends on. Empty if the module's files are invalid.
     pub fn variables(mut self, directory: &Path) -> BTreeSet<String> {
-        let symbols = self.referenced_symbols(directory, &Inputs::default());
-        symbols.unwrap_or_default().variables.into_keys().collect()
+        self.referenced_symbols(directory, &Inputs::default())
+            .unwrap_or_default()
+            .variables
+            .into_keys()
+            .collect()
     }
 
     /// Loads the local values, and only those variables that the block uses, so that an unrelated
@@ -160,18 +174,22 @@ impl BackendBlock {
         if !expressions.iter().any(has_reference) {
             return Ok(symbols);
         }
+
         let files = ModuleFiles {
             own: None,
             ..ModuleFiles::list(directory)?
         };
         let mut body = assemble::module(&mut self.sources, &files)?;
         symbols.locals = locals(&self.sources, &body)?;
+
         let is_used = |name: &str| {
-            let mut expressions = expressions.iter();
-            expressions.any(|expression| symbols.has_variable(expression, name))
+            expressions
+                .iter()
+                .any(|expression| symbols.has_variable(expression, name))
         };
         body.blocks
             .retain(|block| block.name == "variable" && is_used(&block.labels.concat()));
+
         let values = inputs.values.iter().filter(|(name, _)| is_used(name));
         let inputs = Inputs {
             module_environment: inputs.module_environment.clone(),
@@ -179,6 +197,7 @@ impl BackendBlock {
             values: values.cloned().collect(),
             ..Inputs::default()
         };
+
         symbols.variables = variables(&self.sources, &body, directory, &files.variables, &inputs)?;
         Ok(symbols)
     }
@@ -194,22 +213,25 @@ pub fn remote_states(
     inputs: &Inputs,
 ) -> BTreeMap<String, Evaluated> {
     const TYPE: &str = "terraform_remote_state";
+
     let nth = |path: &Path, position: usize| {
         let source = Context::default()
             .read(path)
             .ok()
-            .filter(|it| it.text().contains(TYPE))?;
+            .filter(|source| source.text().contains(TYPE))?;
         let mut sources = Sources::new(source.name().to_owned());
         let body = Syntax::of(path)
             .parse(sources.add(source), &DATA_FILE)
             .ok()?;
-        let is_remote = |block: &Block| block.labels.first().is_some_and(|it| it == TYPE);
+
+        let is_remote = |block: &Block| block.labels.first().is_some_and(|kind| kind == TYPE);
         let block = body.blocks.into_iter().filter(is_remote).nth(position)?;
         Some((
             block.labels.last()?.clone(),
             BackendBlock { sources, block },
         ))
     };
+
     let files = ModuleFiles::list(directory).unwrap_or_default();
     let mut found = BTreeMap::new();
     for path in files.primary.iter().chain(&files.overrides) {
@@ -220,6 +242,7 @@ pub fn remote_states(
             };
         }
     }
+
     found
 }
 
@@ -232,6 +255,7 @@ fn evaluate_body(evaluator: Evaluator<'_>, body: &Body) -> Result<Settings, Conf
         })?;
         settings.insert(attribute.name.clone(), value);
     }
+
     for block in &body.blocks {
         settings.insert(
             block.name.clone(),
@@ -247,20 +271,23 @@ fn evaluate_body(evaluator: Evaluator<'_>, body: &Body) -> Result<Settings, Conf
 fn override_value(name: &str, text: &str) -> Value {
     // The `credentials` of the `gcs` backend look like an object, but are a string of JSON.
     let is_collection = text.starts_with(['[', '{']) && name != "credentials";
-    let parsed = is_collection.then(|| {
-        let expression = document::Expression {
-            expression: native::expression(text).ok()?,
-            span: 0..0,
-            from_json: false,
-        };
-        let sources = Sources::new(String::new());
-        let scope = Scope::of_values();
-        serde_json::to_value(
-            Evaluator::new(&sources, &scope)
-                .evaluate(&expression)
-                .ok()?,
-        )
-        .ok()
-    });
-    parsed.flatten().unwrap_or_else(|| text.into())
+    if is_collection && let Some(value) = evaluate_text(text) {
+        return value;
+    }
+    text.into()
+}
+
+fn evaluate_text(text: &str) -> Option<Value> {
+    let expression = document::Expression {
+        expression: native::expression(text).ok()?,
+        span: 0..0,
+        from_json: false,
+    };
+
+    let sources = Sources::new(String::new());
+    let scope = Scope::of_values();
+    let value = Evaluator::new(&sources, &scope)
+        .evaluate(&expression)
+        .ok()?;
+    serde_json::to_value(value).ok()
 }

@@ -75,68 +75,102 @@ impl Outline {
     /// `tofu` reports them.
     pub fn read(directory: &Path, inputs: &Inputs) -> Self {
         let files = ModuleFiles::find(&directory.join(".")).unwrap_or_default();
-        let bodies = bodies_that_mention(&files, "encryption");
-        let inherited = tf_encryption::source(inputs.encryption.as_ref());
-        let inherited = inherited.and_then(|source| tf_encryption::parse(&source).ok());
-        let mut merged = Body::default();
-        for mut body in bodies.chain(inherited) {
-            normalise(&mut body);
-            override_with(&mut merged, body);
-        }
+        let merged = merged_body(&files, inputs);
+
         let mut outline = Self {
             is_module: !files.primary.is_empty(),
             ..Self::default()
         };
-        let Some(encryption) = merged.blocks("encryption").next().map(|it| &it.body) else {
+        let Some(block) = merged.blocks("encryption").next() else {
             return outline;
         };
-        let declared = encryption.blocks("method");
-        outline.methods = declared
-            .map(|it| format!("method.{}", it.labels.join(".")))
+        let encryption = &block.body;
+
+        outline.methods = encryption
+            .blocks("method")
+            .map(|method| format!("method.{}", method.labels.join(".")))
             .collect();
-        let remote = encryption.blocks("remote_state_data_sources");
-        for block in encryption
-            .blocks
-            .iter()
-            .chain(remote.flat_map(|it| &it.body.blocks))
-        {
-            let (name, methods) = match (block.name.as_str(), methods(block)) {
-                ("state", methods) => {
-                    outline.state.clone_from(&methods);
-                    (TargetName::State, methods)
-                }
-                ("plan", methods) => {
-                    outline.plan.clone_from(&methods);
-                    (TargetName::Plan, methods)
-                }
-                ("default" | "remote_state_data_source", methods) => {
-                    (TargetName::Remote(block.labels.concat()), methods)
-                }
-                _ => continue,
-            };
-            let classify = |method: &String| match provider(encryption, method) {
-                _ if !outline.methods.contains(method) => OwnMethod::Undeclared,
-                _ if method.starts_with("method.unencrypted.") => OwnMethod::Unencrypted,
-                found => found
-                    .and_then(|it| it.keyhost_address)
-                    .map_or(OwnMethod::Other, OwnMethod::Keyhost),
-            };
-            let methods = methods.iter().map(classify).collect();
-            outline.targets.push((name, methods));
-        }
+        outline.add_targets(encryption);
         outline.state_provider = outline
             .state
             .first()
-            .and_then(|it| provider(encryption, it));
-        let find = |name: TargetName| outline.targets.iter().find(|(other, _)| *other == name);
-        let default = find(TargetName::Remote(String::new())).map(|(_, methods)| methods);
-        let state = find(TargetName::State).map(|(_, methods)| methods);
-        outline.has_remote_default = default.is_some();
-        outline.has_other_remote_default = default.is_some_and(|methods| {
-            Some(methods) != state || !methods.iter().all(|it| matches!(it, OwnMethod::Keyhost(_)))
-        });
+            .and_then(|method| provider(encryption, method));
+        outline.compare_remote_default();
         outline
     }
+
+    fn add_targets(&mut self, encryption: &Body) {
+        let remote = encryption
+            .blocks("remote_state_data_sources")
+            .flat_map(|block| &block.body.blocks);
+
+        for block in encryption.blocks.iter().chain(remote) {
+            let methods = methods(block);
+            let name = match block.name.as_str() {
+                "state" => {
+                    self.state.clone_from(&methods);
+                    TargetName::State
+                }
+                "plan" => {
+                    self.plan.clone_from(&methods);
+                    TargetName::Plan
+                }
+                "default" | "remote_state_data_source" => TargetName::Remote(block.labels.concat()),
+                _ => continue,
+            };
+
+            let methods = methods
+                .iter()
+                .map(|method| self.classify(encryption, method))
+                .collect();
+            self.targets.push((name, methods));
+        }
+    }
+
+    fn classify(&self, encryption: &Body, method: &str) -> OwnMethod {
+        if !self.methods.contains(method) {
+            return OwnMethod::Undeclared;
+        }
+        if method.starts_with("method.unencrypted.") {
+            return OwnMethod::Unencrypted;
+        }
+
+        provider(encryption, method)
+            .and_then(|provider| provider.keyhost_address)
+            .map_or(OwnMethod::Other, OwnMethod::Keyhost)
+    }
+
+    fn compare_remote_default(&mut self) {
+        let methods_of = |name: TargetName| {
+            self.targets
+                .iter()
+                .find(|(other, _)| *other == name)
+                .map(|(_, methods)| methods)
+        };
+        let Some(default) = methods_of(TargetName::Remote(String::new())) else {
+            return;
+        };
+
+        let is_like_state = Some(default) == methods_of(TargetName::State);
+        let uses_keyhost = default
+            .iter()
+            .all(|method| matches!(method, OwnMethod::Keyhost(_)));
+        self.has_remote_default = true;
+        self.has_other_remote_default = !(is_like_state && uses_keyhost);
+    }
+}
+
+/// Merges the module's encryption settings, and `TF_ENCRYPTION` over them.
+fn merged_body(files: &ModuleFiles, inputs: &Inputs) -> Body {
+    let inherited = tf_encryption::source(inputs.encryption.as_ref())
+        .and_then(|source| tf_encryption::parse(&source).ok());
+
+    let mut merged = Body::default();
+    for mut body in bodies_that_mention(files, "encryption").chain(inherited) {
+        normalise(&mut body);
+        override_with(&mut merged, body);
+    }
+    merged
 }
 
 /// Whether the module declares this variable, and has neither a default for it nor an automatically
@@ -148,40 +182,62 @@ pub fn lacks_value(directory: &Path, name: &str) -> bool {
         .flat_map(|body| body.blocks)
         .filter(|block| block.name == "variable" && block.labels == [name])
         .collect();
+
     let has_default = blocks
         .iter()
         .any(|block| block.body.attribute("default").is_some());
-    let mut values = files.variables.iter().filter_map(|path| read(path).ok());
-    !blocks.is_empty() && !has_default && !values.any(|file| file.text().contains(name))
+    if blocks.is_empty() || has_default {
+        return false;
+    }
+
+    !files
+        .variables
+        .iter()
+        .filter_map(|path| read(path).ok())
+        .any(|file| file.text().contains(name))
 }
 
 /// Parses only the files that contain `word`, because a module can be large.
 fn bodies_that_mention(files: &ModuleFiles, word: &str) -> impl Iterator<Item = Body> {
-    let paths = files.primary.iter().chain(&files.overrides);
-    paths.filter_map(move |path| {
-        let source = read(path).ok().filter(|it| it.text().contains(word))?;
-        Syntax::of(path).parse(&source, &MODULE_FILE).ok()
-    })
+    files
+        .primary
+        .iter()
+        .chain(&files.overrides)
+        .filter_map(move |path| {
+            let source = read(path)
+                .ok()
+                .filter(|source| source.text().contains(word))?;
+            Syntax::of(path).parse(&source, &MODULE_FILE).ok()
+        })
 }
 
 fn provider(encryption: &Body, method: &str) -> Option<OwnProvider> {
     let find = |address: &str| {
-        let mut blocks = encryption.blocks.iter();
-        blocks.find(|block| format!("{}.{}", block.name, block.labels.join(".")) == address)
+        encryption
+            .blocks
+            .iter()
+            .find(|block| format!("{}.{}", block.name, block.labels.join(".")) == address)
     };
     let address = reference::path(&find(method)?.body.attribute("keys")?.value)?.join(".");
     let block = find(&address)?;
-    let alias = block.body.attribute(METADATA_ALIAS_ATTRIBUTE);
-    let alias = alias.and_then(|alias| alias.value.expression.as_str());
-    let argument =
-        tf_encryption::command_words(block).find(|word| word.starts_with("key_provider."));
+
+    let metadata_key = block
+        .body
+        .attribute(METADATA_ALIAS_ATTRIBUTE)
+        .and_then(|alias| alias.value.expression.as_str())
+        .filter(|alias| !alias.is_empty())
+        .map_or(address, str::to_owned);
+    let keyhost_address = if tf_encryption::calls_keyhost(block) {
+        tf_encryption::command_words(block)
+            .find(|word| word.starts_with("key_provider."))
+            .map(str::to_owned)
+    } else {
+        None
+    };
+
     Some(OwnProvider {
-        metadata_key: alias
-            .filter(|alias| !alias.is_empty())
-            .map_or(address, str::to_owned),
-        keyhost_address: argument
-            .filter(|_| tf_encryption::calls_keyhost(block))
-            .map(str::to_owned),
+        metadata_key,
+        keyhost_address,
     })
 }
 

@@ -19,6 +19,7 @@ pub(super) fn set(
     value: &Value,
 ) -> Option<String> {
     let retry = |text: String| set(&text, name, nested, attribute, value);
+
     let body = native::structure(text)?;
     let Some(mut block) = component(&body, name) else {
         return retry(append_component(text, name));
@@ -29,6 +30,7 @@ pub(super) fn set(
             None => return retry(append(text, block, &format!("{nested} {{}}"))?),
         }
     }
+
     let indent = format!("{}  ", indentation(text, block.span()?.start));
     match block.body.get_attribute(attribute) {
         Some(existing) => Some(replace(
@@ -49,6 +51,7 @@ pub(super) fn set(
 pub(super) fn pin(text: &str, name: &str, digest: &Value) -> Option<String> {
     let body = native::structure(text)?;
     let block = &component(&body, name)?.body;
+
     if !block.has_attribute("sha256") {
         let path = block.get_attribute("path")?.span()?;
         if !block.prefer_oneline() {
@@ -57,6 +60,7 @@ pub(super) fn pin(text: &str, name: &str, digest: &Value) -> Option<String> {
             return Some(replace(text, start..start, &line));
         }
     }
+
     set(text, name, None, "sha256", digest)
 }
 
@@ -67,6 +71,7 @@ fn next_line(text: &str, end: usize) -> Option<usize> {
     while let Some(comment) = rest.trim_start_matches([' ', '\t']).strip_prefix("/*") {
         (_, rest) = comment.split_once("*/")?;
     }
+
     let (_, rest) = rest.split_once('\n')?;
     Some(text.len() - rest.len())
 }
@@ -77,7 +82,11 @@ pub(super) fn remove(text: &str, name: &str, item: &str) -> Option<String> {
         Some(attribute) => attribute.span(),
         None => block.body.get_blocks(item).next()?.span(),
     });
-    span.map_or_else(|| Some(text.to_owned()), |span| delete(text, span))
+
+    match span {
+        Some(span) => delete(text, span),
+        None => Some(text.to_owned()),
+    }
 }
 
 fn component<'a>(body: &'a Body, name: &str) -> Option<&'a Block> {

@@ -19,6 +19,7 @@ pub(super) fn set(
     if level.is_empty() {
         level.push(root.object_value_or_set());
     }
+
     for key in ["component", name].into_iter().chain(nested) {
         let found = children(&level, key);
         level = if found.is_empty() {
@@ -27,6 +28,7 @@ pub(super) fn set(
             found
         };
     }
+
     let block = level.first()?;
     match block.get(attribute) {
         Some(property) => property.set_value(input(value)),
@@ -42,6 +44,7 @@ pub(super) fn pin(text: &str, name: &str, digest: &Value) -> Option<String> {
     let root = CstRootNode::parse(text, &STRICT).ok()?;
     let components = children(&objects(root.value()), "component");
     let block = children(&components, name).into_iter().next()?;
+
     match block.get("sha256") {
         Some(property) => property.set_value(input(digest)),
         None => {
@@ -51,19 +54,25 @@ pub(super) fn pin(text: &str, name: &str, digest: &Value) -> Option<String> {
             let trivia = property.previous_siblings().take_while(CstNode::is_trivia);
             let space = trivia.fold(String::new(), |after, node| format!("{node}{after}"));
             let space = if space.is_empty() { " " } else { &space };
+
             let path = property.value()?.as_string_lit()?;
             path.set_raw_value(format!("{path},{space}\"sha256\": {digest}"));
         }
     }
+
     Some(root.to_string())
 }
 
 /// Escapes the invisible characters in every string, so that a reviewer sees them. The syntax tree
 /// escapes only what JSON requires.
 fn escape_strings(node: &CstNode) {
-    match node.as_string_lit() {
-        Some(string) => string.set_raw_value(escape_invisible(&string.raw_value())),
-        None => node.children().iter().for_each(escape_strings),
+    if let Some(string) = node.as_string_lit() {
+        string.set_raw_value(escape_invisible(&string.raw_value()));
+        return;
+    }
+
+    for child in node.children() {
+        escape_strings(&child);
     }
 }
 
@@ -125,9 +134,10 @@ fn input(value: &Value) -> CstInputValue {
         Value::Number(number) => CstInputValue::Number(number.to_string()),
         Value::String(text) => CstInputValue::String(template::escape(text)),
         Value::Array(items) => CstInputValue::Array(items.iter().map(input).collect()),
-        Value::Object(map) => {
-            let entries = map.iter().map(|(key, item)| (key.clone(), input(item)));
-            CstInputValue::Object(entries.collect())
-        }
+        Value::Object(map) => CstInputValue::Object(
+            map.iter()
+                .map(|(key, item)| (key.clone(), input(item)))
+                .collect(),
+        ),
     }
 }
