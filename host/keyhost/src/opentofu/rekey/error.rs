@@ -63,7 +63,7 @@ impl Explain for RekeyError {
                 fields,
                 is_encrypted,
             } => message!("this tofu would drop fields of the state: {fields}").help(
-                if is_encrypted {
+                if *is_encrypted {
                     "use a later tofu"
                 } else {
                     "use a later tofu; to move a state from Terraform without those fields, run `keyhost exec --migrate-from unencrypted -- tofu apply`"
