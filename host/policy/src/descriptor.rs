@@ -178,10 +178,12 @@ impl Attribute {
         {
             return false;
         }
+
         let name = self
             .name
             .trim_end_matches(|end: char| end.is_ascii_digit() || end == '_');
         let word = name.rsplit(['_', '-']).next().unwrap_or(name);
+
         let is_secret =
             SECRET_WORDS.contains(&word) || SECRET_SUFFIXES.iter().any(|end| name.ends_with(end));
         is_secret && !PUBLIC_SUFFIXES.iter().any(|end| name.ends_with(end))
@@ -206,6 +208,7 @@ impl Attribute {
                 InvalidDescriptor(format!("the default for {name} is not valid JSON"))
             })?),
         };
+
         Ok(Self {
             name,
             kind,
@@ -213,6 +216,21 @@ impl Attribute {
             default,
             description,
         })
+    }
+
+    fn check_default(&self) -> Result<(), InvalidDescriptor> {
+        let Some(default) = &self.default else {
+            return Ok(());
+        };
+
+        let name = &self.name;
+        if self.required || self.kind.is_hidden() {
+            return violation(format!("{name} cannot have a default"));
+        }
+        if !self.kind.accepts(default) {
+            return violation(format!("the default for {name} is not {}", self.kind));
+        }
+        Ok(())
     }
 }
 
@@ -227,6 +245,7 @@ impl Descriptor {
             let violation = format!("more than {MAXIMUM_ATTRIBUTES} attributes");
             return Err(InvalidDescriptor(violation));
         }
+
         Ok(Self {
             id,
             version,
@@ -247,11 +266,20 @@ impl Descriptor {
     /// # Errors
     /// [`InvalidDescriptor`] with the first violation.
     pub fn check(&self) -> Result<(), InvalidDescriptor> {
-        let violation = |text: String| Err(InvalidDescriptor(text));
         if !is_name(&self.id) {
             return violation("the id must contain only letters, digits, _ and -".to_owned());
         }
+
+        // Attributes and outputs share one namespace.
         let mut names = BTreeSet::new();
+        self.check_attributes(&mut names)?;
+        self.check_outputs(&mut names)
+    }
+
+    fn check_attributes<'a>(
+        &'a self,
+        names: &mut BTreeSet<&'a str>,
+    ) -> Result<(), InvalidDescriptor> {
         for attribute in &self.attributes {
             let name = &attribute.name;
             if !is_attribute_name(name) {
@@ -268,19 +296,18 @@ impl Descriptor {
                     "{name} is named like a secret, but does not have a secret type; if it is public, give its name an ending such as _name, _id or _path"
                 ));
             }
-            let Some(default) = &attribute.default else {
-                continue;
-            };
-            if attribute.required || attribute.kind.is_hidden() {
-                return violation(format!("{name} cannot have a default"));
-            }
-            if !attribute.kind.accepts(default) {
-                return violation(format!("the default for {name} is not {}", attribute.kind));
-            }
+
+            attribute.check_default()?;
         }
+
+        Ok(())
+    }
+
+    fn check_outputs<'a>(&'a self, names: &mut BTreeSet<&'a str>) -> Result<(), InvalidDescriptor> {
         if self.outputs.len() > MAXIMUM_ATTRIBUTES {
             return violation(format!("more than {MAXIMUM_ATTRIBUTES} outputs"));
         }
+
         for Output { name, .. } in &self.outputs {
             if !is_attribute_name(name) {
                 return violation("output names must match [a-z][a-z0-9_]*".to_owned());
@@ -289,8 +316,13 @@ impl Descriptor {
                 return violation(format!("{name} is declared twice"));
             }
         }
+
         Ok(())
     }
+}
+
+fn violation(text: String) -> Result<(), InvalidDescriptor> {
+    Err(InvalidDescriptor(text))
 }
 
 /// Whether `text` is a valid provider type or name: `[a-zA-Z_0-9-]+`.

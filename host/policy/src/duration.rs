@@ -20,11 +20,13 @@ pub fn parse(text: &str) -> Option<Duration> {
     let is_numeric = |character: char| character.is_ascii_digit() || character == '.';
     let text = text.trim_start();
     let mut rest = text.strip_prefix('+').unwrap_or(text);
+
     let mut total = Duration::ZERO;
     loop {
         let (number, tail) = rest.split_at(rest.find(|character| !is_numeric(character))?);
         let (unit, tail) = tail.split_at(tail.find(is_numeric).unwrap_or(tail.len()));
         total = total.checked_add(term(number, unit.trim())?)?;
+
         if tail.is_empty() {
             return (total <= LONGEST).then_some(total);
         }
@@ -57,13 +59,16 @@ fn term(number: &str, unit: &str) -> Option<Duration> {
         "ns" => 1,
         _ => return None,
     };
+
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
     if fraction.contains('.') {
         return None;
     }
+
     let fraction = fraction.get(..MAXIMUM_PLACES).unwrap_or(fraction);
     let digits: u128 = [whole, fraction].concat().parse().ok()?;
     let nanoseconds = digits.checked_mul(unit)? / 10_u128.pow(fraction.len().try_into().ok()?);
+
     Some(Duration::new(
         (nanoseconds / NANOSECONDS_PER_SECOND).try_into().ok()?,
         (nanoseconds % NANOSECONDS_PER_SECOND).try_into().ok()?,

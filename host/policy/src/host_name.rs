@@ -53,6 +53,7 @@ impl std::str::FromStr for HostName {
             text: text.to_owned(),
             reason,
         };
+
         if text.contains("://") {
             return Err(invalid("expected a host name, found a URL"));
         }
@@ -63,6 +64,7 @@ impl std::str::FromStr for HostName {
         if name.is_empty() {
             return Err(invalid("the name is empty"));
         }
+
         let ascii = Uts46::new()
             .to_ascii(
                 name.as_bytes(),
@@ -71,23 +73,25 @@ impl std::str::FromStr for HostName {
                 DnsLength::VerifyAllowRootDot,
             )
             .map_err(|_| invalid("not a DNS name"))?;
+
         let port = match port {
-            None => None,
-            Some(digits) => Some(
-                port_number(digits).ok_or_else(|| invalid("the port must be from 1 to 65535"))?,
-            ),
+            None => DEFAULT_PORT,
+            Some(digits) => {
+                port_number(digits).ok_or_else(|| invalid("the port must be from 1 to 65535"))?
+            }
         };
         Ok(Self(match port {
-            None | Some(DEFAULT_PORT) => ascii.into_owned(),
-            Some(port) => format!("{ascii}:{port}"),
+            DEFAULT_PORT => ascii.into_owned(),
+            port => format!("{ascii}:{port}"),
         }))
     }
 }
 
 fn port_number(digits: &str) -> Option<u16> {
-    let all_digits = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());
-    let number = digits.parse().ok().filter(|port| *port > 0);
-    number.filter(|_| all_digits)
+    if !digits.bytes().all(|byte| byte.is_ascii_digit()) {
+        return None;
+    }
+    digits.parse().ok().filter(|port| *port > 0)
 }
 
 #[cfg(test)]

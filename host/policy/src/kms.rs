@@ -110,23 +110,29 @@ impl Service {
             ("attributes", self.block_attributes.clone().into()),
             ("unwrap_only", self.unwrap_only.then_some(true).into()),
         ];
-        let all = owner.into_iter().chain(self.request_attributes());
-        all.filter(|(_, value)| !value.is_null()).collect()
+
+        owner
+            .into_iter()
+            .chain(self.request_attributes())
+            .filter(|(_, value)| !value.is_null())
+            .collect()
     }
 
     /// The names of the grant attributes in which the requests of two services differ.
     pub fn differences(&self, other: &Self) -> Vec<&'static str> {
-        let pairs = self
-            .request_attributes()
+        self.request_attributes()
             .into_iter()
-            .zip(other.request_attributes());
-        pairs.filter(|(a, b)| a != b).map(|(a, _)| a.0).collect()
+            .zip(other.request_attributes())
+            .filter(|(ours, theirs)| ours != theirs)
+            .map(|((name, _), _)| name)
+            .collect()
     }
 
     fn request_attributes(&self) -> Vec<(&'static str, Value)> {
         let mut names = self.unwrap_field_names.clone();
         names.sort();
         let (key_id_field, key_id) = self.key_id.clone().unzip();
+
         vec![
             ("wrap_url", self.wrap_url.as_str().into()),
             ("unwrap_url", self.unwrap_url.as_str().into()),
@@ -164,6 +170,7 @@ impl Service {
         if !json.trim_start().starts_with('{') {
             return Err("expected a JSON object".to_owned());
         }
+
         let document: Document = serde_json::from_str(json).map_err(|error| error.to_string())?;
         document.into_service()
     }
@@ -175,11 +182,13 @@ impl Service {
         if let Some(name) = REQUIRED_IN_GRANTS.into_iter().find(is_missing) {
             return Err(format!("missing field `{name}`"));
         }
+
         let mut take = |name| grant.shift_remove(name).unwrap_or_default();
         let block = read(take("block"))?;
         let block_attributes = read(take("attributes"))?;
         let unwrap_only: Option<bool> = read(take("unwrap_only"))?;
         let nested: bool = read(take("nested"))?;
+
         let service = read::<Document>(grant.into())?.into_service()?;
         Ok(Self {
             block,
@@ -193,12 +202,16 @@ impl Service {
 
 fn sorted<T: Clone + Into<Value>>(fields: &[(String, T)]) -> Value {
     let mut fields = fields.to_vec();
-    fields.sort_by(|a, b| a.0.cmp(&b.0));
+    fields.sort_by(|(one, _), (other, _)| one.cmp(other));
     fields.into_iter().collect()
 }
 
 fn sorted_or_null<T: Clone + Into<Value>>(fields: &[(String, T)]) -> Value {
-    (!fields.is_empty()).then(|| sorted(fields)).into()
+    if fields.is_empty() {
+        Value::Null
+    } else {
+        sorted(fields)
+    }
 }
 
 /// The JSON form of a [`Service`]. `null` counts as absent, because that is how many languages
@@ -247,6 +260,7 @@ impl Document {
         if self.key_id_field.is_some() != self.key_id.is_some() {
             return Err("`key_id_field` and `key_id` must be set together".to_owned());
         }
+
         let key_field = self.key_field.unwrap_or_else(|| "plaintext".to_owned());
         let mut service = Service {
             wrap_url: self.wrap_url,
@@ -269,6 +283,7 @@ impl Document {
             symmetric: self.symmetric.unwrap_or_default(),
             ..Service::default()
         };
+
         for (name, value) in self.wrap_fields.into_iter().flatten() {
             match value {
                 Scalar::String(text) => service.wrap_fields.push((name, text)),
@@ -281,6 +296,7 @@ impl Document {
                 Scalar::Integer(number) => (name, number.into()),
             });
         }
+
         Ok(service)
     }
 }

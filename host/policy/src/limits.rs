@@ -73,6 +73,7 @@ impl Unit {
             Self::Milliseconds => return duration::parse(text)?.as_millis().try_into().ok(),
             Self::Count(_) => &[("", 1)],
         };
+
         suffixes.iter().find_map(|(suffix, factor)| {
             let number: u64 = text.trim().strip_suffix(suffix)?.trim().parse().ok()?;
             number.checked_mul(*factor)
@@ -117,12 +118,19 @@ impl Limit {
 
     /// The name in a `limits` block.
     pub const fn name(self) -> &'static str {
-        self.definition().0
+        let (name, _, _) = self.definition();
+        name
     }
 
     /// The unit of the limit's values.
     pub const fn unit(self) -> Unit {
-        self.definition().1
+        let (_, unit, _) = self.definition();
+        unit
+    }
+
+    const fn default_value(self) -> u64 {
+        let (_, _, default) = self.definition();
+        default
     }
 
     /// The highest value that can be configured. The JSON parser's recursion limit bounds the
@@ -150,7 +158,7 @@ pub struct Limits([u64; Limit::ALL.len()]);
 
 impl Default for Limits {
     fn default() -> Self {
-        Self(Limit::ALL.map(|limit| limit.definition().2))
+        Self(Limit::ALL.map(Limit::default_value))
     }
 }
 
@@ -215,6 +223,7 @@ impl Explain for LimitExceeded {
             }
             None => message!("exceeded the limit of {}", limit.describe(self.maximum)),
         };
+
         message.help(format!(
             "if this is expected, raise `limits {{ {name} = … }}` in the component block"
         ))
@@ -224,8 +233,12 @@ impl Explain for LimitExceeded {
 /// Formats a number with thousands separators, as in 4,000,000,000.
 pub fn with_commas(value: u64) -> String {
     let digits = value.to_string();
-    let groups = digits.as_bytes().rchunks(3).rev();
-    let groups: Vec<_> = groups.map(String::from_utf8_lossy).collect();
+    let groups: Vec<_> = digits
+        .as_bytes()
+        .rchunks(3)
+        .rev()
+        .map(String::from_utf8_lossy)
+        .collect();
     groups.join(",")
 }
 
