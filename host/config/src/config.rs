@@ -1,4 +1,7 @@
 //! Loads and queries a configuration.
+//!
+//! Loading merges the files with `TF_ENCRYPTION`, and decodes the `component` and `storage` blocks.
+//! Key providers and methods are evaluated only when they are used.
 
 mod attributes;
 mod dependencies;
@@ -25,7 +28,7 @@ use crate::load::context::Context;
 use crate::load::inputs::Inputs;
 use crate::load::module::ModuleFiles;
 use crate::load::source_map::Sources;
-use crate::parse::document::{Block, Body};
+use crate::parse::document::{Block, Body, Expression};
 use crate::parse::reference;
 use crate::parse::syntax::Syntax;
 use crate::source::{ConfigError, Source};
@@ -38,7 +41,8 @@ pub struct Config {
     blocks: ComponentBlocks,
     encryption: Encryption,
     recovery: Option<Block>,
-    storage: (StorageConfig, Option<ClientCertificate>),
+    storage: StorageConfig,
+    storage_client_certificate: Option<ClientCertificate>,
     directory: PathBuf,
     is_overridden: bool,
     depends_on_workspace: bool,
@@ -62,6 +66,7 @@ impl Config {
     /// [`ConfigError`] with the location of the problem.
     pub fn load_in(context: &Context, path: &Path, inputs: &Inputs) -> Result<Self, ConfigError> {
         let mut config = Self::read(context, path, inputs)?;
+
         if config.is_overridden && config.has_target(&TargetName::Storage) {
             let inputs = Inputs {
                 encryption: None,
@@ -69,20 +74,8 @@ impl Config {
             };
             config.without_override = Self::read(context, path, &inputs).ok().map(Box::new);
         }
-        Ok(config)
-    }
 
-    fn read(context: &Context, path: &Path, inputs: &Inputs) -> Result<Self, ConfigError> {
-        let mut sources = Sources::new(shown_text::path(path));
-        sources.context = context.clone();
-        if path.is_dir() {
-            let files = ModuleFiles::find(path)?;
-            let body = assemble::module(&mut sources, &files)?;
-            return Self::assemble(sources, body, path, &files.variables, inputs);
-        }
-        let directory = path.parent().unwrap_or(Path::new(""));
-        let body = assemble::file(&mut sources, path)?;
-        Self::assemble(sources, body, directory, &[], inputs)
+        Ok(config)
     }
 
     /// Parses a configuration. Paths in it are relative to `directory`.
@@ -100,6 +93,22 @@ impl Config {
         Self::assemble(sources, body, directory, &[], inputs)
     }
 
+    fn read(context: &Context, path: &Path, inputs: &Inputs) -> Result<Self, ConfigError> {
+        let mut sources = Sources::new(shown_text::path(path));
+        sources.context = context.clone();
+
+        if path.is_dir() {
+            let files = ModuleFiles::find(path)?;
+            let body = assemble::module(&mut sources, &files)?;
+            return Self::assemble(sources, body, path, &files.variables, inputs);
+        }
+
+        let directory = path.parent().unwrap_or(Path::new(""));
+        let body = assemble::file(&mut sources, path)?;
+        Self::assemble(sources, body, directory, &[], inputs)
+    }
+
+    /// Merges `TF_ENCRYPTION` into the files' `body`, declares its variables, and decodes its blocks.
     fn assemble(
         mut sources: Sources,
         mut body: Body,
@@ -111,6 +120,7 @@ impl Config {
         if inputs.is_foreign {
             only_plugins(&sources, &body)?;
         }
+
         let symbols = Symbols {
             variables: variables(&sources, &body, directory, variables_files, inputs)?,
             locals: locals(&sources, &body)?,
@@ -119,6 +129,7 @@ impl Config {
         };
         symbols.check_variables(&body)?;
         let scope = Scope::new(directory, symbols);
+
         let evaluator = Evaluator::new(&sources, &scope);
         States::decode(&sources, &body, directory)?;
         let components = components(evaluator, &body, directory)?;
@@ -126,13 +137,18 @@ impl Config {
             .blocks("storage")
             .next()
             .map(|block| storage(evaluator, block, directory));
-        let uses = Vec::from_iter(body.expressions().into_iter().map(Uses::of));
+        let blocks = component_blocks(&sources, &body)?;
+        let encryption = encryption(&sources, &body)?;
+        let (storage, storage_client_certificate) = storage.transpose()?.unwrap_or_default();
+
+        let uses: Vec<_> = body.expressions().into_iter().map(Uses::of).collect();
         Ok(Self {
             components,
-            blocks: component_blocks(&sources, &body)?,
+            blocks,
             recovery: body.blocks("recovery").next().cloned(),
-            encryption: encryption(&sources, &body)?,
-            storage: storage.transpose()?.unwrap_or_default(),
+            encryption,
+            storage,
+            storage_client_certificate,
             scope,
             sources,
             directory: directory.to_owned(),
@@ -207,6 +223,7 @@ impl Config {
         if names.is_empty() {
             return Ok(self.components().collect());
         }
+
         names
             .iter()
             .map(|name| self.named_component(name))
@@ -238,20 +255,17 @@ impl Config {
         if component.sha256.is_some() || component.official.is_some() {
             return Ok(());
         }
+
         let name = &component.name;
-        let path = shown_text::path(&component.path);
-        let message = match &component.source {
-            Some(_) => message!(
-                "the component \"{name}\" has no sha256",
-                help = "run `keyhost add` with its source"
-            ),
+        let help = match &component.source {
+            Some(_) => "run `keyhost add` with its source".to_owned(),
             None => {
-                message!(
-                    "the component \"{name}\" has no sha256",
-                    help = "review {path}, then run `keyhost pin`"
-                )
+                let path = shown_text::path(&component.path);
+                format!("review {path}, then run `keyhost pin`")
             }
         };
+        let message = message!("the component \"{name}\" has no sha256", help = "{help}");
+
         Err(match &component.span {
             Some(span) => self.sources.error(span, message),
             None => message.into(),
@@ -268,27 +282,30 @@ impl Config {
 
     /// The store for tokens and components' values.
     pub fn storage(&self) -> &StorageConfig {
-        &self.storage.0
+        &self.storage
     }
 
     /// The TLS client certificate for a Redis store.
     pub fn storage_client_certificate(&self) -> Option<&ClientCertificate> {
-        self.storage.1.as_ref()
+        self.storage_client_certificate.as_ref()
     }
 
     /// Every configured target. The remote `default` block has an empty name.
     pub fn targets(&self) -> impl Iterator<Item = TargetName> {
-        self.encryption.keys().filter_map(|name| {
-            let remote = name.strip_prefix("remote_state_data_source \"");
-            let remote = remote.and_then(|name| name.strip_suffix('"'));
-            match name.as_str() {
+        self.encryption
+            .keys()
+            .filter_map(|name| match name.as_str() {
                 "state" => Some(TargetName::State),
                 "plan" => Some(TargetName::Plan),
                 "storage" => Some(TargetName::Storage),
                 "default" => Some(TargetName::Remote(String::new())),
-                _ => remote.map(|name| TargetName::Remote(name.to_owned())),
-            }
-        })
+                other => {
+                    let remote = other
+                        .strip_prefix("remote_state_data_source \"")?
+                        .strip_suffix('"')?;
+                    Some(TargetName::Remote(remote.to_owned()))
+                }
+            })
     }
 
     /// Whether a target is configured.
@@ -301,57 +318,32 @@ impl Config {
     /// # Errors
     /// [`ConfigError`] if the target is not configured, or a method is missing or invalid.
     pub fn target(&self, name: &TargetName) -> Result<Target, ConfigError> {
-        let Some((first, enforced)) = self.target_block(name) else {
-            let file = self.sources.name();
-            return Err(ConfigError::from(match name {
-                TargetName::Storage => message!(
-                    "{file} has no storage block with an encryption method",
-                    help = "add `storage \"file\" {{ method = method.TYPE.NAME }}`"
-                ),
-                _ => message!("{file} has no {name} block in an encryption block"),
-            }));
-        };
+        let (first, enforced) = self
+            .target_block(name)
+            .ok_or_else(|| self.missing_target(name))?;
+
         let mut methods = Vec::new();
         let mut next = Some(first);
         while let Some(block) = next {
-            let Some(value) = block.body.attribute("method").map(|method| &method.value) else {
+            let Some(attribute) = block.body.attribute("method") else {
                 return Err(self.sources.error(&block.span, "the method is missing"));
             };
-            let error = |message: Message| self.sources.error(&value.span, message);
-            let path = reference::path(value).filter(|path| path.len() == 3 && path[0] == "method");
-            let address = path.map(|path| path.join(".")).ok_or_else(|| {
-                error(message!(
-                    "expected a reference of the form method.TYPE.NAME"
-                ))
-            })?;
-            let Some((method_block, _)) = self.encryption.get(&address) else {
-                return Err(error(message!("{address} is not declared")));
-            };
+            let (address, method_block) = self.method_block(&attribute.value)?;
             let method = Method::decode(&self.decoder(address.clone(), method_block))?;
+
             match &method {
                 Method::Unknown(kind) if methods.is_empty() => {
-                    let known = Method::TYPES;
-                    let message = message!(
-                        "unknown method type \"{kind}\"",
-                        help = "the types are {known}"
-                    );
-                    return Err(self.sources.error(&method_block.span, message));
+                    return Err(self.sources.error(&method_block.span, unknown_method(kind)));
                 }
                 Method::Unencrypted if *enforced => {
-                    return Err(error(match name {
-                        TargetName::Storage => {
-                            message!("the store is always encrypted, so it cannot use {address}")
-                        }
-                        _ => message!(
-                            "the {name} target is enforced, so it cannot use {address}",
-                            help = "remove the unencrypted method"
-                        ),
-                    }));
+                    let message = encryption_required(name, &address);
+                    return Err(self.sources.error(&attribute.value.span, message));
                 }
                 _ => methods.push(NamedMethod { address, method }),
             }
             next = block.body.blocks("fallback").next();
         }
+
         Ok(Target {
             name: name.clone(),
             methods,
@@ -359,12 +351,41 @@ impl Config {
         })
     }
 
+    /// A target's block, and whether the target is enforced.
     fn target_block(&self, name: &TargetName) -> Option<&(Block, bool)> {
         let default = match name {
             TargetName::Remote(_) => self.encryption.get("default"),
             _ => None,
         };
         self.encryption.get(&name.to_string()).or(default)
+    }
+
+    fn missing_target(&self, name: &TargetName) -> ConfigError {
+        let file = self.sources.name();
+        ConfigError::from(match name {
+            TargetName::Storage => message!(
+                "{file} has no storage block with an encryption method",
+                help = "add `storage \"file\" {{ method = method.TYPE.NAME }}`"
+            ),
+            _ => message!("{file} has no {name} block in an encryption block"),
+        })
+    }
+
+    /// The address and the block of the method that `value` refers to.
+    fn method_block(&self, value: &Expression) -> Result<(String, &Block), ConfigError> {
+        let address = match reference::path(value) {
+            Some(path) if path.len() == 3 && path[0] == "method" => path.join("."),
+            _ => {
+                let message = message!("expected a reference of the form method.TYPE.NAME");
+                return Err(self.sources.error(&value.span, message));
+            }
+        };
+
+        let Some((block, _)) = self.encryption.get(&address) else {
+            let message = message!("{address} is not declared");
+            return Err(self.sources.error(&value.span, message));
+        };
+        Ok((address, block))
     }
 
     /// The `recovery` block, if there is one.
@@ -389,6 +410,27 @@ impl Config {
             name,
             declared: Some(&self.blocks),
         }
+    }
+}
+
+fn unknown_method(kind: &str) -> Message {
+    let known = Method::TYPES;
+    message!(
+        "unknown method type \"{kind}\"",
+        help = "the types are {known}"
+    )
+}
+
+/// Why an enforced target cannot use the unencrypted method at `address`.
+fn encryption_required(name: &TargetName, address: &str) -> Message {
+    match name {
+        TargetName::Storage => {
+            message!("the store is always encrypted, so it cannot use {address}")
+        }
+        _ => message!(
+            "the {name} target is enforced, so it cannot use {address}",
+            help = "remove the unencrypted method"
+        ),
     }
 }
 

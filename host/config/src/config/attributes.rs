@@ -28,8 +28,9 @@ const MAXIMUM_DEPTH: usize = 8;
 impl Config {
     /// The address of every block of a kind.
     pub fn addresses(&self, plugin: PluginKind) -> impl Iterator<Item = &Address> {
-        let addresses = self.blocks.keys();
-        addresses.filter(move |address| address.plugin() == plugin)
+        self.blocks
+            .keys()
+            .filter(move |address| address.plugin() == plugin)
     }
 
     /// The component that implements the block at `address`.
@@ -39,22 +40,10 @@ impl Config {
     /// not pinned.
     pub fn component(&self, address: &Address) -> Result<&ComponentConfig, ConfigError> {
         let block = &self.block(address)?.block;
-        let kind = address.kind();
-        let component = self.components.get(kind).ok_or_else(|| {
-            if (address.plugin(), kind) == (PluginKind::CredentialsHelper, "vault") {
-                let message = message!(
-                    "the credentials helper \"vault\" was replaced by \"storage\"",
-                    help = "write `credentials_helper \"storage\" {{}}`, add a `method` to the storage block, and run `keyhost credentials migrate`"
-                );
-                return self.sources.error(&block.span, message);
-            }
-            let message = message!(
-                "{address}: unknown {} type \"{kind}\"",
-                address.plugin(),
-                help = "choose one from `keyhost components`, or add a component block"
-            );
-            self.sources.error(&block.span, message)
-        })?;
+        let Some(component) = self.components.get(address.kind()) else {
+            return Err(self.sources.error(&block.span, unknown_type(address)));
+        };
+
         self.require_pin(component)?;
         Ok(component)
     }
@@ -73,6 +62,7 @@ impl Config {
         let decoded = self
             .decoder(address.to_string(), block)
             .decode(descriptor)?;
+
         // A provider reads its recipients file only once. Watch the file, so that an edit marks the
         // configuration as stale and new keys are not encrypted to removed recipients.
         let recipients = decoded
@@ -82,6 +72,7 @@ impl Config {
         if let Some(Ok(path)) = recipients.map(expanded) {
             self.watch(&self.directory().join(path));
         }
+
         Ok(decoded)
     }
 
@@ -98,13 +89,15 @@ impl Config {
                 decoded.keys.push((name, KeySource::Provider(provider)));
                 continue;
             }
-            let value = serde_json::to_value(self.evaluator().evaluate(&attribute.value)?);
-            let invalid = |_| {
+
+            let value = self.evaluator().evaluate(&attribute.value)?;
+            let json = serde_json::to_value(value).map_err(|_| {
                 self.sources
                     .error(&attribute.span, "this value cannot be represented as JSON")
-            };
-            decoded.attributes.insert(name, value.map_err(invalid)?);
+            })?;
+            decoded.attributes.insert(name, json);
         }
+
         Ok(decoded)
     }
 
@@ -143,22 +136,17 @@ impl Config {
     /// file. Only such a value is the same wherever the configuration is used.
     #[doc(hidden)]
     pub fn written_attributes(&self, address: &Address) -> Vec<(String, bool)> {
-        let blocks = self.block(address).into_iter();
-        let attributes = blocks.flat_map(|block| &block.block.body.attributes);
-        fn is_literal(value: &expr::Expression) -> bool {
-            match value {
-                expr::Expression::String(text) => !text.contains("${") && !text.contains("%{"),
-                expr::Expression::Object(fields) => fields.iter().all(|(key, field)| {
-                    key.as_expr().is_none_or(is_literal) && is_literal(field.expr())
-                }),
-                expr::Expression::Number(_) | expr::Expression::Bool(_) => true,
-                _ => false,
-            }
-        }
+        let Ok(ComponentBlock { block, .. }) = self.block(address) else {
+            return Vec::new();
+        };
+
         let is_constant = |value: &Expression| {
             is_literal(&value.expression) && self.sources.of(&value.span).name() != TF_ENCRYPTION
         };
-        attributes
+        block
+            .body
+            .attributes
+            .iter()
             .map(|attribute| (attribute.name.clone(), is_constant(&attribute.value)))
             .collect()
     }
@@ -173,6 +161,7 @@ impl Config {
         let Ok(ComponentBlock { block, .. }) = self.block(address) else {
             return ConfigError::new(message);
         };
+
         let written = block.body.attribute(attribute);
         let span = written.map_or(&block.span, |written| &written.value.span);
         self.sources.of(span).error(span, message)
@@ -209,6 +198,7 @@ impl Config {
         let Some(written) = &self.block(address)?.tokens else {
             return Ok(None);
         };
+
         let mut tokens = written.value.clone();
         if let expr::Expression::Object(object) = &mut tokens.expression {
             for (key, value) in object.iter_mut() {
@@ -219,15 +209,14 @@ impl Config {
                         ..written.value.clone()
                     }),
                 };
-                if name?
-                    .as_str()
-                    .and_then(|it| it.parse().ok())
-                    .is_some_and(|it: HostName| it != *host)
-                {
+                let entry_host: Option<HostName> =
+                    name?.as_str().and_then(|name| name.parse().ok());
+                if entry_host.is_some_and(|entry_host| entry_host != *host) {
                     *value.expr_mut() = "".into();
                 }
             }
         }
+
         Ok(self.evaluate_tokens(&tokens)?.remove(host))
     }
 
@@ -241,10 +230,12 @@ impl Config {
             let message = "tokens must map hosts to tokens, as in { \"example.com\" = var.token }";
             return Err(error_at_tokens(Message::new(message)));
         };
+
         let mut tokens = BTreeMap::new();
         for (host, token) in fields {
-            let host = host.parse();
-            let host = host.map_err(|error: InvalidHost| error_at_tokens(error.explain()))?;
+            let host = host
+                .parse()
+                .map_err(|error: InvalidHost| error_at_tokens(error.explain()))?;
             if let Value::String(token) = token
                 && !token.is_empty()
             {
@@ -252,18 +243,22 @@ impl Config {
                 tokens.insert(host, token);
             }
         }
+
         Ok(tokens)
     }
 
     fn block(&self, address: &Address) -> Result<&ComponentBlock, ConfigError> {
         self.blocks.get(address).ok_or_else(|| {
-            let known = self.addresses(address.plugin());
-            let known: Vec<_> = known.map(|known| known.short()).collect();
+            let known: Vec<_> = self
+                .addresses(address.plugin())
+                .map(Address::short)
+                .collect();
             let known = if known.is_empty() {
                 "none".to_owned()
             } else {
                 known.join(", ")
             };
+
             let file = self.sources.name();
             ConfigError::new(format!("{file} has no {address}; it has {known}"))
         })
@@ -279,23 +274,18 @@ impl Config {
     }
 
     fn member(&self, object: &Expression, member: &str, depth: usize) -> Option<Value> {
-        let evaluator = self.evaluator();
         let depth = depth.checked_sub(1)?;
-        let evaluate = |value: &Expression| {
-            if evaluator.secret_in(value).is_some() || evaluator.runs_command(value) {
-                return None;
-            }
-            serde_json::to_value(evaluator.evaluate(value).ok()?).ok()
-        };
         let part = |expression: &expr::Expression| Expression {
             expression: expression.clone(),
             ..object.clone()
         };
+
         if let Some([root, name]) = reference::path(object).as_deref()
             && root == "local"
         {
-            return self.member(evaluator.local(name)?, member, depth);
+            return self.member(self.evaluator().local(name)?, member, depth);
         }
+
         let mut found = Some(Value::Null);
         match &object.expression {
             expr::Expression::Object(members) => {
@@ -305,7 +295,7 @@ impl Config {
                         ObjectKey::Expression(name) => name.as_str()?,
                     };
                     if name == member {
-                        found = evaluate(&part(value.expr()));
+                        found = self.plain_value(&part(value.expr()));
                     }
                 }
             }
@@ -319,11 +309,22 @@ impl Config {
                 }
             }
             _ => {
-                let value = evaluate(object).filter(|it| !it.is_null() && it != "")?;
+                let value = self
+                    .plain_value(object)
+                    .filter(|value| !value.is_null() && value != "")?;
                 found = Some(value[member].clone());
             }
         }
         found
+    }
+
+    /// Evaluates an expression, unless that needs a secret or runs a command.
+    fn plain_value(&self, value: &Expression) -> Option<Value> {
+        let evaluator = self.evaluator();
+        if evaluator.secret_in(value).is_some() || evaluator.runs_command(value) {
+            return None;
+        }
+        serde_json::to_value(evaluator.evaluate(value).ok()?).ok()
     }
 
     /// One line for every attribute whose value `component` will see.
@@ -337,8 +338,11 @@ impl Config {
         descriptor: &Descriptor,
     ) -> Vec<String> {
         let mut lines = Vec::new();
-        let blocks = self.blocks.iter();
-        for (address, block) in blocks.filter(|(address, _)| address.kind() == component.name) {
+        for (address, block) in &self.blocks {
+            if address.kind() != component.name {
+                continue;
+            }
+
             for attribute in &block.block.body.attributes {
                 let name = &attribute.name;
                 let seen = match descriptor.attribute(name).map(|declared| declared.kind) {
@@ -364,8 +368,36 @@ impl Config {
         if source.secret {
             return format!("`{name}`, which {} sets", source.name());
         }
+
         let text = value.expression.to_string();
         let lines: Vec<_> = text.trim().lines().map(str::trim).collect();
         format!("{name} = {}", lines.join(" "))
+    }
+}
+
+fn unknown_type(address: &Address) -> Message {
+    let kind = address.kind();
+    if address.plugin() == PluginKind::CredentialsHelper && kind == "vault" {
+        return message!(
+            "the credentials helper \"vault\" was replaced by \"storage\"",
+            help = "write `credentials_helper \"storage\" {{}}`, add a `method` to the storage block, and run `keyhost credentials migrate`"
+        );
+    }
+
+    message!(
+        "{address}: unknown {} type \"{kind}\"",
+        address.plugin(),
+        help = "choose one from `keyhost components`, or add a component block"
+    )
+}
+
+fn is_literal(value: &expr::Expression) -> bool {
+    match value {
+        expr::Expression::String(text) => !text.contains("${") && !text.contains("%{"),
+        expr::Expression::Object(fields) => fields
+            .iter()
+            .all(|(key, field)| key.as_expr().is_none_or(is_literal) && is_literal(field.expr())),
+        expr::Expression::Number(_) | expr::Expression::Bool(_) => true,
+        _ => false,
     }
 }

@@ -40,6 +40,7 @@ impl Config {
         let mut secrets =
             self.key_secrets_of(|address| self.components.contains_key(address.kind()))?;
         secrets.extend(self.method_secrets()?);
+
         secrets.sort_by(|one, other| one.variable.cmp(&other.variable));
         secrets.dedup_by(|one, other| one.variable == other.variable);
         Ok(secrets)
@@ -55,12 +56,10 @@ impl Config {
     ) -> Result<Vec<KeySecret>, ConfigError> {
         let mut secrets = self.evaluator().read_secrets()?;
         secrets.retain(|secret| {
-            let mut providers = self
-                .blocks
-                .iter()
-                .filter(|(address, _)| address.plugin() == PluginKind::KeyProvider);
-            providers.any(|(address, provider)| {
-                self.uses(&provider.block, secret) && is_selected(address)
+            self.blocks.iter().any(|(address, provider)| {
+                address.plugin() == PluginKind::KeyProvider
+                    && self.uses(&provider.block, secret)
+                    && is_selected(address)
             })
         });
         Ok(secrets)
@@ -81,8 +80,7 @@ impl Config {
     }
 
     fn uses(&self, block: &Block, secret: &KeySecret) -> bool {
-        let mut attributes = block.body.attributes.iter();
-        attributes.any(|attribute| {
+        block.body.attributes.iter().any(|attribute| {
             self.evaluator()
                 .has_variable(&attribute.value, &secret.variable)
         })
@@ -184,8 +182,10 @@ impl Config {
     /// Whether the variable `name` has a value here, which may differ from its value in `other`.
     #[doc(hidden)]
     pub fn has_other_value(&self, name: &str, other: &Self) -> bool {
-        let both = self.scope.variable(name).zip(other.scope.variable(name));
-        both.is_some_and(|(own, other)| own.has_value() && own.value != other.value)
+        self.scope
+            .variable(name)
+            .zip(other.scope.variable(name))
+            .is_some_and(|(own, other)| own.has_value() && own.value != other.value)
     }
 
     /// Resolves the variables, including those with a `command` or `file`, so that another process
@@ -198,8 +198,11 @@ impl Config {
     pub fn read_variables(&self) -> Result<Map<String, Value>, ConfigError> {
         let skipped = self.member_only_variables();
         let variables = self.evaluator().variables(|name| !skipped.contains(name))?;
-        let json = |(name, value)| Some((name, serde_json::to_value(&value).ok()?));
-        Ok(variables.into_iter().filter_map(json).collect())
+
+        Ok(variables
+            .into_iter()
+            .filter_map(|(name, value)| Some((name, serde_json::to_value(&value).ok()?)))
+            .collect())
     }
 
     /// The `sensitive` or `ephemeral` variables that have no `command` or `file`, and can therefore
@@ -228,8 +231,9 @@ impl Config {
     }
 
     fn location_variables(&self) -> impl Iterator<Item = String> {
-        let files = self.context().state_files.iter();
-        files
+        self.context()
+            .state_files
+            .iter()
             .flat_map(|path| self.context().variables_in(path))
             .flatten()
     }
@@ -237,10 +241,13 @@ impl Config {
     /// The variables that the `recovery` block depends on. `None` if it may depend on the workspace.
     #[doc(hidden)]
     pub fn recovery_variables(&self) -> Option<BTreeSet<String>> {
-        let mut attributes = self.recovery.iter().flat_map(|it| &it.body.attributes);
-        attributes.try_fold(BTreeSet::new(), |all, it| {
-            Some(&all | &self.evaluator().only_variables(&it.value)?)
-        })
+        let mut variables = BTreeSet::new();
+        if let Some(block) = &self.recovery {
+            for attribute in &block.body.attributes {
+                variables.extend(self.evaluator().only_variables(&attribute.value)?);
+            }
+        }
+        Some(variables)
     }
 
     /// A key provider and its transitive dependencies, each after its own dependencies.
@@ -270,8 +277,9 @@ impl Config {
         let mut pending = vec![address.clone()];
         while let Some(address) = pending.pop() {
             if found.insert(address.clone()) {
-                let attributes = self.attributes(&address);
-                pending.extend(attributes.flat_map(|it| self.chosen_providers(&address, it)));
+                for attribute in self.attributes(&address) {
+                    pending.extend(self.chosen_providers(&address, attribute));
+                }
             }
         }
         found
@@ -283,113 +291,138 @@ impl Config {
     /// # Errors
     /// [`ConfigError`] if a target is invalid.
     pub fn providers_in_use(&self) -> Result<BTreeSet<Address>, ConfigError> {
-        let plugins = self.blocks.keys();
-        let plugins = plugins.filter(|address| address.plugin() != PluginKind::KeyProvider);
-        let mut users: Vec<_> = plugins.cloned().collect();
+        let mut users: Vec<_> = self
+            .blocks
+            .keys()
+            .filter(|address| address.plugin() != PluginKind::KeyProvider)
+            .cloned()
+            .collect();
         for name in self.targets() {
-            let methods = self.target(&name)?.methods.into_iter();
-            users.extend(methods.filter_map(|named| named.method.key_provider().cloned()));
+            for named in self.target(&name)?.methods {
+                if let Some(provider) = named.method.key_provider() {
+                    users.push(provider.clone());
+                }
+            }
         }
-        let providers = users.iter().flat_map(|user| self.providers_behind(user));
-        Ok(providers.collect())
+
+        Ok(users
+            .iter()
+            .flat_map(|user| self.providers_behind(user))
+            .collect())
     }
 
     /// Whether evaluating a block runs a variable's `command`, which may prompt.
     pub fn runs_command(&self, address: &Address) -> bool {
-        let mut attributes = self.attributes(address);
-        attributes.any(|attribute| self.evaluator().runs_command(&attribute.value))
+        self.attributes(address)
+            .any(|attribute| self.evaluator().runs_command(&attribute.value))
     }
 
     /// Whether a block sets an attribute.
     pub fn has_attribute(&self, address: &Address, name: &str) -> bool {
-        self.attributes(address).any(|it| it.name == name)
+        self.attribute(address, name).is_some()
     }
 
     /// Whether an attribute evaluates to something other than null or the empty string.
     pub fn has_value(&self, address: &Address, name: &str) -> bool {
-        let attribute = self.attributes(address).find(|it| it.name == name);
-        let value = attribute.and_then(|it| self.evaluator().evaluate(&it.value).ok());
-        value.is_some_and(|it| !it.is_null() && it.as_str() != Some(""))
+        self.attribute(address, name)
+            .and_then(|attribute| self.evaluator().evaluate(&attribute.value).ok())
+            .is_some_and(|value| !value.is_null() && value.as_str() != Some(""))
     }
 
     /// The variables on which the selected attributes of a block depend, and those of the methods
     /// that use its keys and of the `recovery` block.
     pub fn variables_of(&self, address: &Address, is_selected: impl Fn(&str) -> bool) -> Vec<&str> {
         let users = self.users_of(address);
-        let methods = users.iter().filter_map(|name| self.encryption.get(name));
-        let own = self.attributes(address).filter(|it| is_selected(&it.name));
-        let others = methods.map(|(block, _)| block).chain(&self.recovery);
-        let all = Vec::from_iter(own.chain(others.flat_map(|block| &block.body.attributes)));
-        let is_used = |name: &&str| {
-            all.iter()
-                .any(|it| self.evaluator().has_variable(&it.value, name))
-        };
-        self.scope.variable_names().filter(is_used).collect()
+        let own = self
+            .attributes(address)
+            .filter(|attribute| is_selected(&attribute.name));
+        let others = users
+            .iter()
+            .filter_map(|name| self.encryption.get(name))
+            .map(|(block, _)| block)
+            .chain(&self.recovery)
+            .flat_map(|block| &block.body.attributes);
+        let attributes: Vec<_> = own.chain(others).collect();
+
+        self.scope
+            .variable_names()
+            .filter(|name| {
+                attributes
+                    .iter()
+                    .any(|attribute| self.evaluator().has_variable(&attribute.value, name))
+            })
+            .collect()
     }
 
     /// The attributes of a block that depend on a variable or on the workspace.
     pub fn varying_attributes(&self, address: &Address) -> Vec<&str> {
-        let attributes = self.attributes(address);
-        let varying = attributes.filter(|attribute| self.evaluator().varies(&attribute.value));
-        varying.map(|attribute| attribute.name.as_str()).collect()
+        self.attributes(address)
+            .filter(|attribute| self.evaluator().varies(&attribute.value))
+            .map(|attribute| attribute.name.as_str())
+            .collect()
     }
 
     /// Whether a variable or the workspace chooses a method's keys.
     #[doc(hidden)]
     pub fn has_varying_keys(&self, method: &str) -> bool {
-        let keys = self
-            .encryption
+        self.encryption
             .get(method)
-            .and_then(|(it, _)| it.body.attribute("keys"));
-        keys.is_some_and(|it| self.evaluator().varies(&it.value))
+            .and_then(|(block, _)| block.body.attribute("keys"))
+            .is_some_and(|keys| self.evaluator().varies(&keys.value))
     }
 
     /// The variables that an attribute depends on. `None` if it may depend on the workspace too.
     #[doc(hidden)]
     pub fn attribute_variables(&self, address: &Address, name: &str) -> Option<BTreeSet<String>> {
-        let attribute = self.attributes(address).find(|it| it.name == name)?;
+        let attribute = self.attribute(address, name)?;
         self.evaluator().only_variables(&attribute.value)
     }
 
     /// Whether an attribute of a block refers to a variable.
     pub fn attribute_uses(&self, address: &Address, name: &str, variable: &str) -> bool {
-        let mut attributes = self.attributes(address);
-        attributes.any(|it| it.name == name && self.evaluator().has_variable(&it.value, variable))
+        self.attributes(address).any(|attribute| {
+            attribute.name == name && self.evaluator().has_variable(&attribute.value, variable)
+        })
     }
 
     /// Whether a value of a variable is known not to be secret: it is part of a key's name, or the
     /// blocks use it only to choose such a name. Not everyone marks a passphrase as sensitive.
     pub fn is_public(&self, variable: &str, value: &str) -> bool {
-        // A structured value can hold a secret beside the name.
-        if self
+        let may_be_sensitive = self
             .scope
             .variable(variable)
-            .is_none_or(|it| it.is_sensitive)
-            || value.contains(['{', '['])
-        {
+            .is_none_or(|declared| declared.is_sensitive);
+        // A structured value can hold a secret beside the name.
+        if may_be_sensitive || value.contains(['{', '[']) {
             return false;
         }
+
         let evaluator = self.evaluator();
         let mut names = Vec::new();
         let mut has_other_use = false;
         for address in self.blocks.keys() {
-            let known = KEY_NAMES.iter().filter(|it| it.0 == address.kind());
             for attribute in self.attributes(address) {
                 if !evaluator.has_variable(&attribute.value, variable) {
                     continue;
                 }
-                if known.clone().any(|it| it.1.contains(&&*attribute.name))
+
+                if names_key(address, &attribute.name)
                     && !evaluator.runs_command(&attribute.value)
                     && evaluator.secret_in(&attribute.value).is_none()
                 {
-                    names.extend(evaluator.evaluate(&attribute.value))
+                    if let Ok(name) = evaluator.evaluate(&attribute.value) {
+                        names.push(name);
+                    }
                 } else {
                     has_other_use = true;
                 }
             }
         }
-        let mut names = names.iter().filter_map(|name| name.as_str());
-        names.any(|name| !has_other_use || name.contains(value))
+
+        names
+            .iter()
+            .filter_map(|name| name.as_str())
+            .any(|name| !has_other_use || name.contains(value))
     }
 
     /// The addresses of the blocks that may take their keys directly from a provider.
@@ -397,30 +430,37 @@ impl Config {
         let plugins = self
             .blocks
             .iter()
-            .map(|(address, it)| (address.to_string(), &it.block));
+            .map(|(address, plugin)| (address.to_string(), &plugin.block));
         let methods = self
             .encryption
             .iter()
             .map(|(name, (block, _))| (name.clone(), block));
-        let users = plugins.chain(methods).filter(|(_, block)| {
-            let mut attributes = block.body.attributes.iter();
-            attributes
-                .any(|it| reference::possible_addresses(&it.value.expression).contains(provider))
-        });
-        users.map(|(name, _)| name).collect()
+
+        plugins
+            .chain(methods)
+            .filter(|(_, block)| {
+                block.body.attributes.iter().any(|attribute| {
+                    reference::possible_addresses(&attribute.value.expression).contains(provider)
+                })
+            })
+            .map(|(name, _)| name)
+            .collect()
     }
 
     /// The variables that only the members of a team key use, or none if there is no team key. A
     /// key provider counts as a member if nothing else in the configuration uses it.
     fn member_only_variables(&self) -> BTreeSet<&str> {
-        let has_team = self.blocks.keys().any(|address| address.kind() == "team");
-        let Some(Ok(used)) = has_team.then(|| self.providers_in_use()) else {
+        if !self.blocks.keys().any(|address| address.kind() == "team") {
+            return BTreeSet::new();
+        }
+        let Ok(used) = self.providers_in_use() else {
             return BTreeSet::new();
         };
+
         let is_only_for_members = |variable: &&str| {
             let uses = |address: &&Address| {
-                let mut attributes = self.attributes(address);
-                attributes.any(|it| self.evaluator().has_variable(&it.value, variable))
+                self.attributes(address)
+                    .any(|attribute| self.evaluator().has_variable(&attribute.value, variable))
             };
             let mut users = self.blocks.keys().filter(uses).peekable();
             users.peek().is_some() && users.all(|address| !used.contains(address))
@@ -434,19 +474,36 @@ impl Config {
     /// The provider that an attribute refers to, or all candidates if its condition has no value.
     fn chosen_providers(&self, user: &Address, attribute: &Attribute) -> Vec<Address> {
         let possible = reference::possible_addresses(&attribute.value.expression);
-        let block = self.blocks.get(user).filter(|_| !possible.is_empty());
-        match block.map(|it| {
-            self.decoder(user.to_string(), &it.block)
-                .key(&attribute.value)
-        }) {
-            Some(Ok(KeySource::Provider(address))) => vec![address],
-            Some(Ok(KeySource::Literal(_))) => Vec::new(),
-            _ => possible,
+        if possible.is_empty() {
+            return possible;
+        }
+        let Some(plugin) = self.blocks.get(user) else {
+            return possible;
+        };
+
+        let decoder = self.decoder(user.to_string(), &plugin.block);
+        match decoder.key(&attribute.value) {
+            Ok(KeySource::Provider(address)) => vec![address],
+            Ok(KeySource::Literal(_)) => Vec::new(),
+            Err(_) => possible,
         }
     }
 
-    fn attributes(&self, address: &Address) -> impl Iterator<Item = &Attribute> + use<'_> {
-        let block = self.blocks.get(address).into_iter();
-        block.flat_map(|it| &it.block.body.attributes)
+    fn attribute(&self, address: &Address, name: &str) -> Option<&Attribute> {
+        self.attributes(address)
+            .find(|attribute| attribute.name == name)
     }
+
+    fn attributes(&self, address: &Address) -> impl Iterator<Item = &Attribute> + use<'_> {
+        self.blocks
+            .get(address)
+            .into_iter()
+            .flat_map(|plugin| &plugin.block.body.attributes)
+    }
+}
+
+fn names_key(address: &Address, attribute: &str) -> bool {
+    KEY_NAMES
+        .iter()
+        .any(|(kind, attributes)| *kind == address.kind() && attributes.contains(&attribute))
 }
