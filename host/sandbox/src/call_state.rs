@@ -87,14 +87,16 @@ impl State {
     pub(crate) fn record(&mut self, level: Level, message: &str) -> Result<(), LimitExceeded> {
         let length = message.len().max(MINIMUM_MESSAGE_COST);
         self.meter.spend(Limit::Log, length as u64)?;
+
         let log = &self.sandbox.log;
         let component = &self.sandbox.component;
         let redacted = self.redactions.sanitize(message);
         if self.sandbox.redacts {
-            log.record(component, level, &redacted)
+            log.record(component, level, &redacted);
         } else {
-            log.record_raw(component, level, message, &redacted)
+            log.record_raw(component, level, message, &redacted);
         }
+
         if self.recent_messages.len() == RECENT_MESSAGES {
             self.recent_messages.pop_front();
         }
@@ -115,12 +117,11 @@ impl State {
 
     /// Logs the guest's standard output and standard error, up to the `log` limit.
     pub(crate) fn record_output(&mut self) {
-        let lines = self
-            .wasi
-            .take()
-            .map(RestrictedWasi::lines)
-            .unwrap_or_default();
-        for (level, line) in lines {
+        let Some(wasi) = self.wasi.take() else {
+            return;
+        };
+
+        for (level, line) in wasi.lines() {
             if self.record(level, &line).is_err() {
                 return;
             }

@@ -40,6 +40,252 @@ pub use ahead::{ensure_cached, precompile};
 /// The start of the text that Git checks out in place of a file that Git LFS has not fetched.
 const LFS_POINTER: &[u8] = b"version https://git-lfs.github.com/spec/";
 
+/// Verifies, compiles and links a component.
+pub(crate) fn load(
+    engine: &Engine,
+    cache: &Cache,
+    name: &str,
+    request: &Request<'_>,
+) -> Result<(InstancePre<State>, Contents), Refused> {
+    let (bytes, contents) = request.read_verified()?;
+    let invalid = |error: wasmtime::Error| request.invalid(&error);
+
+    let component = match request.official.or_else(|| bundled::substitute(&bytes)) {
+        Some(official) => bundled::load(engine, official),
+        None => cache.compile(engine, name, contents.digest, &bytes),
+    };
+    let component = component.map_err(invalid)?;
+    let pre = link(&component, &contents.interface).map_err(invalid)?;
+
+    let missing = missing_exports(&component, &contents);
+    if !missing.is_empty() {
+        return Err(request.refused(InterfaceError::Incomplete(missing)));
+    }
+    check_exports(&pre, &contents).map_err(invalid)?;
+
+    Ok((pre, contents))
+}
+
+/// Resolves the component's imports, which have already been checked against its grants.
+fn link(component: &Component, interface: &Interface) -> wasmtime::Result<InstancePre<State>> {
+    let mut linker = Linker::new(component.engine());
+    host_api::add_to_linker(&mut linker)?;
+    if interface.imports_wasi() {
+        wasi::add_to_linker(&mut linker)?;
+    }
+    if interface.imports_network() {
+        host_api::http::add_to_linker(&mut linker)?;
+    }
+
+    linker.instantiate_pre(component)
+}
+
+/// The functions that the component's kind requires and that it does not export.
+fn missing_exports(component: &Component, contents: &Contents) -> Vec<String> {
+    let (export, functions) = contents.interface.contract(contents.kind);
+    let required = [
+        ("keyhost:plugin/configuration", &["describe", "check"][..]),
+        (export.as_str(), functions),
+    ];
+
+    let mut missing = Vec::new();
+    for (name, functions) in required {
+        let exported = contents
+            .interface
+            .export(name)
+            .and_then(|(export, _)| component.get_export_index(None, export));
+        for function in functions {
+            let found =
+                exported.and_then(|instance| component.get_export_index(Some(&instance), function));
+            if found.is_none() {
+                missing.push(format!("{name}#{function}"));
+            }
+        }
+    }
+
+    missing
+}
+
+/// Checks that the exports have the types that the contract specifies.
+fn check_exports(pre: &InstancePre<State>, contents: &Contents) -> wasmtime::Result<()> {
+    AnyPluginPre::new(pre.clone())?;
+
+    match contents.kind {
+        PluginKind::KeyProvider if contents.interface.is_kms_v2() => {
+            KmsProviderV2Pre::new(pre.clone()).map(drop)
+        }
+        PluginKind::KeyProvider if contents.interface.is_kms() => {
+            KmsProviderPre::new(pre.clone()).map(drop)
+        }
+        PluginKind::KeyProvider => KeyProviderPre::new(pre.clone()).map(drop),
+        PluginKind::CredentialsHelper => CredentialsHelperPre::new(pre.clone()).map(drop),
+        PluginKind::EphemeralResource => EphemeralResourcePre::new(pre.clone()).map(drop),
+    }
+}
+
+/// Whether a component's estimated compile cost is within the budget.
+#[cfg(any(feature = "compiler", fuzzing))]
+#[doc(hidden)]
+pub fn weigh(bytes: &[u8]) -> bool {
+    cost::check(bytes).is_ok()
+}
+
+/// Returns a component's plugin kind.
+///
+/// # Errors
+/// [`Refused`] if the file cannot be read or is not a keyhost plugin.
+pub fn kind_of(request: &Request<'_>) -> Result<PluginKind, Refused> {
+    Interface::of(&request.read()?)
+        .and_then(|interface| interface.kind(None))
+        .map_err(|error| request.refused(error))
+}
+
+/// How to load one component.
+#[derive(Clone, Debug)]
+pub struct Request<'a> {
+    /// The path of the component's file.
+    pub path: &'a Path,
+    /// The bundled component to load. If `None`, the file is read.
+    pub official: Option<&'static Official>,
+    /// The digest that the operator pinned. `None` is for inspecting and testing files, not for
+    /// running an operator's configuration.
+    pub sha256: Option<Digest>,
+    /// The component's grants.
+    pub grants: Grants,
+    /// The component's limits.
+    pub limits: &'a Limits,
+    /// The required plugin kind. `None` accepts any kind.
+    pub kind: Option<PluginKind>,
+}
+
+impl<'a> Request<'a> {
+    /// Creates a request without a pin or grants.
+    pub fn new(path: &'a Path, official: Option<&'static Official>, limits: &'a Limits) -> Self {
+        Self {
+            path,
+            official,
+            sha256: None,
+            grants: Grants::default(),
+            limits,
+            kind: None,
+        }
+    }
+
+    /// Reads the file, and checks its pin, kind and imports.
+    fn read_verified(&self) -> Result<(Cow<'static, [u8]>, Contents), Refused> {
+        let bytes = self.read()?;
+        let digest = Digest::of(&bytes);
+        self.check_pin(&bytes, digest)?;
+
+        let refused = |error| self.refused(error);
+        let interface = Interface::of(&bytes).map_err(refused)?;
+        let kind = interface.kind(self.kind).map_err(refused)?;
+        interface
+            .check_imports(&self.grants, kind)
+            .map_err(refused)?;
+
+        let contents = Contents {
+            size: bytes.len(),
+            digest,
+            interface,
+            kind,
+        };
+        Ok((bytes, contents))
+    }
+
+    fn read(&self) -> Result<Cow<'static, [u8]>, Refused> {
+        if self.is_content_addressed() && matches!(self.path.try_exists(), Ok(false)) {
+            return Err(Refused::NotDownloaded);
+        }
+
+        match self.official {
+            Some(official) => Ok(official.bytes.into()),
+            None => read_file(self.path, self.limits)
+                .map(Cow::from)
+                .map_err(|problem| Refused::Source(self.path.to_owned(), problem)),
+        }
+    }
+
+    /// Refuses bytes whose digest is not the pinned one. This applies to bundled components too.
+    fn check_pin(&self, bytes: &[u8], actual: Digest) -> Result<(), Refused> {
+        let Some(expected) = self.sha256 else {
+            return Ok(());
+        };
+        if actual == expected {
+            return Ok(());
+        }
+
+        if self.is_content_addressed() {
+            return Err(Refused::DamagedDownload(self.path.to_owned()));
+        }
+        // Pinning is no remedy for a file that is not WebAssembly, such as an error page.
+        if !bytes.starts_with(imports::MAGIC) {
+            Interface::of(bytes).map_err(|error| self.refused(error))?;
+        }
+
+        Err(Refused::Pin {
+            path: self.path.to_owned(),
+            expected,
+            actual,
+        })
+    }
+
+    /// Whether the file is named after its pinned digest, as files in the component store are.
+    fn is_content_addressed(&self) -> bool {
+        self.sha256
+            .is_some_and(|pin| self.path.ends_with(format!("sha256/{pin}.wasm")))
+    }
+
+    fn refused(&self, error: InterfaceError) -> Refused {
+        Refused::Interface(self.path.to_owned(), error)
+    }
+
+    fn invalid(&self, error: &wasmtime::Error) -> Refused {
+        // Wasmtime's own errors may quote the file.
+        let reason = match error.downcast_ref::<Message>() {
+            Some(own) => own.to_string(),
+            None => message!("{error:#}").sanitized_line(),
+        };
+        Refused::Invalid(self.path.to_owned(), reason)
+    }
+}
+
+/// Reads a component's file, up to the limit `component_size`. The error is worded to follow
+/// the file's name.
+fn read_file(path: &Path, limits: &Limits) -> Result<Vec<u8>, String> {
+    let maximum = usize::try_from(limits.get(Limit::ComponentSize)).unwrap_or(usize::MAX);
+    let mut bytes = file::read(path, maximum).map_err(|error| {
+        let length = path.metadata().map_or(0, |metadata| metadata.len());
+        match limits.check(Limit::ComponentSize, length) {
+            Err(exceeded) => format!("is too large: {exceeded}"),
+            Ok(()) => format!("cannot be read: {error}"),
+        }
+    })?;
+
+    if bytes.starts_with(LFS_POINTER) {
+        let message = message!(
+            "is a Git LFS pointer",
+            help = "run `git lfs install` and `git lfs pull`"
+        );
+        return Err(message.to_string());
+    }
+
+    Ok(mem::take(&mut *bytes))
+}
+
+/// A summary of a component's file.
+#[derive(Clone, Debug)]
+pub struct Contents {
+    /// The file's size in bytes.
+    pub size: usize,
+    /// The file's digest.
+    pub digest: Digest,
+    /// The imports and exports.
+    pub interface: Interface,
+    /// The plugin kind.
+    pub kind: PluginKind,
+}
+
 /// Why a component was refused before it ran. Most messages include the file's path.
 #[derive(Debug, thiserror::Error)]
 #[error("{}", self.explain())]
@@ -102,223 +348,4 @@ impl Explain for Refused {
             ),
         }
     }
-}
-
-/// How to load one component.
-#[derive(Clone, Debug)]
-pub struct Request<'a> {
-    /// The path of the component's file.
-    pub path: &'a Path,
-    /// The bundled component to load. If `None`, the file is read.
-    pub official: Option<&'static Official>,
-    /// The digest that the operator pinned. `None` is for inspecting and testing files, not for
-    /// running an operator's configuration.
-    pub sha256: Option<Digest>,
-    /// The component's grants.
-    pub grants: Grants,
-    /// The component's limits.
-    pub limits: &'a Limits,
-    /// The required plugin kind. `None` accepts any kind.
-    pub kind: Option<PluginKind>,
-}
-
-/// A summary of a component's file.
-#[derive(Clone, Debug)]
-pub struct Contents {
-    /// The file's size in bytes.
-    pub size: usize,
-    /// The file's digest.
-    pub digest: Digest,
-    /// The imports and exports.
-    pub interface: Interface,
-    /// The plugin kind.
-    pub kind: PluginKind,
-}
-
-impl<'a> Request<'a> {
-    /// Creates a request without a pin or grants.
-    pub fn new(path: &'a Path, official: Option<&'static Official>, limits: &'a Limits) -> Self {
-        Self {
-            path,
-            official,
-            sha256: None,
-            grants: Grants::default(),
-            limits,
-            kind: None,
-        }
-    }
-
-    fn read(&self) -> Result<Cow<'static, [u8]>, Refused> {
-        if self.is_content_addressed() && matches!(self.path.try_exists(), Ok(false)) {
-            return Err(Refused::NotDownloaded);
-        }
-        match self.official {
-            Some(official) => Ok(official.bytes.into()),
-            None => read_file(self.path, self.limits)
-                .map(Cow::from)
-                .map_err(|problem| Refused::Source(self.path.to_owned(), problem)),
-        }
-    }
-
-    /// Reads the file, and checks its pin, kind and imports.
-    fn read_verified(&self) -> Result<(Cow<'static, [u8]>, Contents), Refused> {
-        let bytes = self.read()?;
-        let digest = Digest::of(&bytes);
-        if let Some(expected) = self.sha256.filter(|expected| *expected != digest) {
-            if self.is_content_addressed() {
-                return Err(Refused::DamagedDownload(self.path.to_owned()));
-            }
-            // Pinning is no remedy for a file that is not WebAssembly, such as an error page.
-            if !bytes.starts_with(imports::MAGIC) {
-                Interface::of(&bytes).map_err(|error| self.refused(error))?;
-            }
-            return Err(Refused::Pin {
-                path: self.path.to_owned(),
-                expected,
-                actual: digest,
-            });
-        }
-        let refused = |error| self.refused(error);
-        let interface = Interface::of(&bytes).map_err(refused)?;
-        let kind = interface.kind(self.kind).map_err(refused)?;
-        let checked = interface.check_imports(&self.grants, kind);
-        checked.map_err(refused)?;
-        let contents = Contents {
-            size: bytes.len(),
-            digest,
-            interface,
-            kind,
-        };
-        Ok((bytes, contents))
-    }
-
-    /// Whether the file is named after its pinned digest, as files in the component store are.
-    fn is_content_addressed(&self) -> bool {
-        self.sha256
-            .is_some_and(|pin| self.path.ends_with(format!("sha256/{pin}.wasm")))
-    }
-
-    fn refused(&self, error: InterfaceError) -> Refused {
-        Refused::Interface(self.path.to_owned(), error)
-    }
-
-    fn invalid(&self, error: &wasmtime::Error) -> Refused {
-        // Wasmtime's own errors may quote the file.
-        let reason = match error.downcast_ref::<Message>() {
-            Some(own) => own.to_string(),
-            None => message!("{error:#}").sanitized_line(),
-        };
-        Refused::Invalid(self.path.to_owned(), reason)
-    }
-}
-
-/// Verifies, compiles and links a component.
-pub(crate) fn load(
-    engine: &Engine,
-    cache: &Cache,
-    name: &str,
-    request: &Request<'_>,
-) -> Result<(InstancePre<State>, Contents), Refused> {
-    let (bytes, contents) = request.read_verified()?;
-    let invalid = |error: wasmtime::Error| request.invalid(&error);
-    let component = match request.official.or_else(|| bundled::substitute(&bytes)) {
-        Some(official) => bundled::load(engine, official),
-        None => cache.compile(engine, name, contents.digest, &bytes),
-    };
-    let component = component.map_err(invalid)?;
-    let pre = link(&component, &contents.interface).map_err(invalid)?;
-    let missing = missing_exports(&component, &contents);
-    if !missing.is_empty() {
-        return Err(request.refused(InterfaceError::Incomplete(missing)));
-    }
-    check_exports(&pre, &contents).map_err(invalid)?;
-    Ok((pre, contents))
-}
-
-fn link(component: &Component, interface: &Interface) -> wasmtime::Result<InstancePre<State>> {
-    let mut linker = Linker::new(component.engine());
-    host_api::add_to_linker(&mut linker)?;
-    if interface.imports_wasi() {
-        wasi::add_to_linker(&mut linker)?;
-    }
-    if interface.imports_network() {
-        host_api::http::add_to_linker(&mut linker)?;
-    }
-    linker.instantiate_pre(component)
-}
-
-/// The functions that the component's kind requires and that it does not export.
-fn missing_exports(component: &Component, contents: &Contents) -> Vec<String> {
-    let (export, functions) = contents.interface.contract(contents.kind);
-    let required = [
-        ("keyhost:plugin/configuration", &["describe", "check"][..]),
-        (export.as_str(), functions),
-    ];
-    let mut missing = Vec::new();
-    for (name, functions) in required {
-        let exported = contents.interface.export(name);
-        let exported = exported.and_then(|(export, _)| component.get_export_index(None, export));
-        for function in functions {
-            let found =
-                exported.and_then(|instance| component.get_export_index(Some(&instance), function));
-            if found.is_none() {
-                missing.push(format!("{name}#{function}"));
-            }
-        }
-    }
-    missing
-}
-
-/// Checks that the exports have the types that the contract specifies.
-fn check_exports(pre: &InstancePre<State>, contents: &Contents) -> wasmtime::Result<()> {
-    AnyPluginPre::new(pre.clone())?;
-    match contents.kind {
-        PluginKind::KeyProvider if contents.interface.is_kms_v2() => {
-            KmsProviderV2Pre::new(pre.clone()).map(drop)
-        }
-        PluginKind::KeyProvider if contents.interface.is_kms() => {
-            KmsProviderPre::new(pre.clone()).map(drop)
-        }
-        PluginKind::KeyProvider => KeyProviderPre::new(pre.clone()).map(drop),
-        PluginKind::CredentialsHelper => CredentialsHelperPre::new(pre.clone()).map(drop),
-        PluginKind::EphemeralResource => EphemeralResourcePre::new(pre.clone()).map(drop),
-    }
-}
-
-/// Whether a component's estimated compile cost is within the budget.
-#[cfg(any(feature = "compiler", fuzzing))]
-#[doc(hidden)]
-pub fn weigh(bytes: &[u8]) -> bool {
-    cost::check(bytes).is_ok()
-}
-
-/// Returns a component's plugin kind.
-///
-/// # Errors
-/// [`Refused`] if the file cannot be read or is not a keyhost plugin.
-pub fn kind_of(request: &Request<'_>) -> Result<PluginKind, Refused> {
-    let interface = Interface::of(&request.read()?);
-    let kind = interface.and_then(|interface| interface.kind(None));
-    kind.map_err(|error| request.refused(error))
-}
-
-/// Reads a component's file, up to the limit `component_size`. The error is worded to follow
-/// the file's name.
-fn read_file(path: &Path, limits: &Limits) -> Result<Vec<u8>, String> {
-    let maximum = usize::try_from(limits.get(Limit::ComponentSize)).unwrap_or(usize::MAX);
-    let mut bytes = file::read(path, maximum).map_err(|error| {
-        let length = path.metadata().map_or(0, |metadata| metadata.len());
-        match limits.check(Limit::ComponentSize, length) {
-            Err(exceeded) => format!("is too large: {exceeded}"),
-            Ok(()) => format!("cannot be read: {error}"),
-        }
-    })?;
-    if bytes.starts_with(LFS_POINTER) {
-        let message = message!(
-            "is a Git LFS pointer",
-            help = "run `git lfs install` and `git lfs pull`"
-        );
-        return Err(message.to_string());
-    }
-    Ok(mem::take(&mut *bytes))
 }

@@ -70,6 +70,7 @@ impl Engine {
         if is_address_space_small() {
             return Self::new();
         }
+
         let mut config = config();
         config.allocation_strategy(pool());
         Self::with(&mut config)
@@ -78,8 +79,10 @@ impl Engine {
     fn with(native: &mut Config) -> Result<Self, EngineError> {
         let failed = |error: wasmtime::Error| EngineError(error.to_string());
         let native = runtime(native).map_err(failed)?;
-        let interpreter = interpreter_config().and_then(|mut config| runtime(&mut config));
-        let interpreter = interpreter.map_err(failed)?;
+        let interpreter = interpreter_config()
+            .and_then(|mut config| runtime(&mut config))
+            .map_err(failed)?;
+
         let clock = Arc::new(Clock::new([native.clone(), interpreter.clone()]));
         Ok(Self {
             native,
@@ -103,6 +106,7 @@ impl Engine {
         config.native_unwind_info(false);
         config.memory_guaranteed_dense_image_size(maximum_sparse_image(wasm.len()));
         let engine = wasmtime::Engine::new(&config)?;
+
         let cores = keyhost_secrets::threads::cores();
         let pool = rayon::ThreadPoolBuilder::new()
             .num_threads(threads.min(cores))
@@ -158,12 +162,14 @@ fn config() -> Config {
         .wasm_backtrace_details(WasmBacktraceDetails::Disable)
         .generate_address_map(false)
         .memory_guaranteed_dense_image_size(PAGE_SIZE);
+
     if is_address_space_small() {
         config
             .memory_reservation(0)
             .memory_reservation_for_growth(1 << 20)
             .memory_guard_size(0);
     }
+
     config
 }
 

@@ -78,10 +78,12 @@ impl Fault {
         if let Some(failure) = error.downcast_ref::<StorageError>() {
             return Self::Storage(failure.to_string());
         }
+
         let meter = &store.data().meter;
         if let Some(exceeded) = meter.exceeded() {
             return Self::Limit(exceeded.clone());
         }
+
         let reason = match (error.downcast_ref(), error.downcast_ref()) {
             (Some(Trap::OutOfFuel), _) => {
                 return Self::Limit(meter.exceeded_without_value(Limit::Fuel));
@@ -94,10 +96,17 @@ impl Fault {
             (None, None) if error.root_cause().is::<io::Error>() => return Self::internal(error),
             (None, None) => store.data().sanitize(&error.root_cause().to_string()),
         };
+
+        Self::trap(reason, error, store)
+    }
+
+    /// Reports a trap to the log, with the backtrace of `error`.
+    fn trap(reason: String, error: &wasmtime::Error, store: &mut Store<State>) -> Self {
         let frames = error.downcast_ref().map_or(&[][..], WasmBacktrace::frames);
         let names = frames.iter().filter_map(FrameInfo::func_name);
         let backtrace = backtrace(names, &store.data().redactions);
         let function = backtrace.first().cloned();
+
         store.data_mut().record_crash(&reason, backtrace);
         Self::Trap { reason, function }
     }
@@ -118,11 +127,16 @@ fn describe(trap: Trap) -> String {
 
 /// Makes function names, which the component chooses, readable and safe to show.
 fn backtrace<'a>(names: impl Iterator<Item = &'a str>, redactions: &Redactions) -> Vec<String> {
-    let readable = names.take(MAXIMUM_FRAMES).map(|name| match name.len() {
-        ..=MAXIMUM_MANGLED => redactions.sanitize(&format!("{:#}", rustc_demangle::demangle(name))),
-        _ => redactions.sanitize(name),
-    });
-    readable.collect()
+    names
+        .take(MAXIMUM_FRAMES)
+        .map(|name| {
+            if name.len() > MAXIMUM_MANGLED {
+                redactions.sanitize(name)
+            } else {
+                redactions.sanitize(&format!("{:#}", rustc_demangle::demangle(name)))
+            }
+        })
+        .collect()
 }
 
 #[cfg(test)]

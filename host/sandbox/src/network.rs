@@ -55,6 +55,7 @@ impl Network {
     pub(crate) fn new(sandbox: &Sandbox) -> Self {
         let mut context = WasiHttpCtx::new();
         context.set_field_size_limit(MAXIMUM_HEADERS);
+
         let hooks = Hooks {
             hosts: sandbox.grants.network.clone(),
             withholds_requests: sandbox.withholds_requests,
@@ -99,30 +100,47 @@ impl WasiHttpHooks for Hooks {
     ) -> Box<dyn Future<Output = SendResult> + Send> {
         self.sent += 1;
         let deadline = Instant::now() + self.remaining_time;
+
         if self.withholds_requests {
-            let observer = self
-                .observer
-                .clone()
-                .filter(|_| self.sent <= MAXIMUM_REQUESTS);
+            let observer = if self.sent <= MAXIMUM_REQUESTS {
+                self.observer.clone()
+            } else {
+                None
+            };
             return Box::new(withhold(request, observer, deadline));
         }
-        if let Some(outage) = self.observer.as_ref().and_then(|it| it.outage()) {
+        if let Some(observer) = &self.observer
+            && let Some(outage) = observer.outage()
+        {
             return Box::new(std::future::ready(simulate(outage)));
         }
+
+        Box::new(self.send_if_granted(request, deadline))
+    }
+}
+
+impl Hooks {
+    fn send_if_granted(
+        &self,
+        request: Request<WasiBody>,
+        deadline: Instant,
+    ) -> impl Future<Output = SendResult> + Send + use<> {
         let simulator = self
             .observer
             .clone()
             .filter(|observer| observer.simulated_time().is_some());
         // A simulated request opens no socket, and its observer knows which hosts to expect.
         let is_granted = |host: &String| simulator.is_some() || self.hosts.contains(host);
-        let host = match self.sent {
-            ..=MAXIMUM_REQUESTS => authorize(is_granted, request.uri()),
-            _ => Err(RequestError::TooMany),
+        let host = if self.sent <= MAXIMUM_REQUESTS {
+            authorize(is_granted, request.uri())
+        } else {
+            Err(RequestError::TooMany)
         };
+
         let component = self.component.clone();
         let log = Arc::clone(&self.log);
         let observer = self.observer.clone();
-        Box::new(async move {
+        async move {
             let response = match host {
                 Ok(host) => send(host, request, deadline, observer.clone(), simulator).await,
                 Err(error) => Err(error),
@@ -133,18 +151,20 @@ impl WasiHttpHooks for Hooks {
                 log.record(&component, Level::Warn, &error.explain().one_line());
                 Error::from(error)
             })?;
-            match observer.and_then(|it| it.lost_response()) {
+
+            match observer.and_then(|observer| observer.lost_response()) {
                 Some(outage) => simulate(outage),
                 None => deliver(response),
             }
-        })
+        }
     }
 }
 
 fn deliver(response: Response<Vec<u8>>) -> SendResult {
     let response = response.map(|body| {
-        let body = Full::new(Bytes::from(body));
-        body.map_err(Error::from).boxed_unsync()
+        Full::new(Bytes::from(body))
+            .map_err(Error::from)
+            .boxed_unsync()
     });
     Ok((response, Box::new(std::future::ready(Ok(())))))
 }
@@ -163,15 +183,22 @@ async fn withhold(
     observer: Option<Arc<dyn Observer>>,
     deadline: Instant,
 ) -> SendResult {
-    if let (Some(observer), Some(request)) = (observer, collect(request, deadline).await) {
-        let headers = request.headers().iter().map(|(name, value)| {
-            let value = String::from_utf8_lossy(value.as_bytes());
-            (name.to_string(), value.into_owned())
-        });
+    if let Some(request) = collect(request, deadline).await
+        && let Some(observer) = observer
+    {
+        let headers: Vec<_> = request
+            .headers()
+            .iter()
+            .map(|(name, value)| {
+                let value = String::from_utf8_lossy(value.as_bytes());
+                (name.to_string(), value.into_owned())
+            })
+            .collect();
         let method = request.method().as_str();
         let url = request.uri().to_string();
-        observer.unsent_request(method, &url, &Vec::from_iter(headers), request.body());
+        observer.unsent_request(method, &url, &headers, request.body());
     }
+
     Err(Error::DestinationUnavailable)
 }
 
@@ -228,11 +255,13 @@ async fn send(
     let Some(request) = collect(request, deadline).await else {
         return Err(RequestError::Incomplete { host });
     };
+
     let observed = observer.map(|observer| {
         let url = request.uri();
         let body = String::from_utf8_lossy(request.body());
         (observer, format!("{url} {:?} {body}\n", request.headers()))
     });
+
     let mut response = match simulator {
         Some(simulator) => simulator.simulate(&request),
         None => tokio::task::spawn_blocking(move || exchange(request, deadline))
@@ -240,6 +269,7 @@ async fn send(
             .map_err(|_| RequestError::Incomplete { host })?
             .map_err(RequestError::Failed)?,
     };
+
     if let Some((observer, request)) = observed {
         observer.response(response.status().as_u16());
         if let Some(body) = observer.exchange(&request, response.body()) {
@@ -249,17 +279,17 @@ async fn send(
             *response.body_mut() = body;
         }
     }
+
     Ok(response)
 }
 
 /// Reads the whole body of a request. Returns `None` if it is too large or too late.
 async fn collect(request: Request<WasiBody>, deadline: Instant) -> Option<Request<Vec<u8>>> {
     let (head, body) = request.into_parts();
-    let body = tokio::time::timeout_at(deadline.into(), body.collect()).await;
-    Some(Request::from_parts(
-        head,
-        body.ok()?.ok()?.to_bytes().to_vec(),
-    ))
+    let Ok(Ok(body)) = tokio::time::timeout_at(deadline.into(), body.collect()).await else {
+        return None;
+    };
+    Some(Request::from_parts(head, body.to_bytes().to_vec()))
 }
 
 /// Returns the URI's host if it is granted, and the request uses HTTPS or a loopback address.
@@ -271,22 +301,24 @@ fn authorize(is_granted: impl Fn(&String) -> bool, address: &Uri) -> Result<Stri
         .map_or("", |authority| authority.as_str());
     let name = address.host().unwrap_or_default();
     let port = address.port_u16().unwrap_or(if secure { 443 } else { 80 });
+
     let requested = format!("{name}:{port}");
     let Ok(host) = requested.parse::<HostName>() else {
         return Err(RequestError::NotGranted(shown_text::sanitize(&requested)));
     };
     let host = host.to_string();
+
     // Also refuse a URI with user information (`user@host`), which would be sent in the `Host`
     // header.
     if !is_granted(&host) || authority.contains('@') {
         return Err(RequestError::NotGranted(host));
     }
+
     let is_loopback = name.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback());
-    if secure || is_loopback {
-        Ok(host)
-    } else {
-        Err(RequestError::Unencrypted(host))
+    if !secure && !is_loopback {
+        return Err(RequestError::Unencrypted(host));
     }
+    Ok(host)
 }
 
 /// Sends one request without a proxy. Each request gets a new client, so that components never

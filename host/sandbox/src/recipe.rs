@@ -69,8 +69,11 @@ impl Recipe {
         let mut seen = HashSet::new();
         let mut work: u64 = 0;
         while let Some(key) = pending.pop() {
-            match &self.operations[key.0] {
-                _ if !seen.insert(key) => {}
+            if !seen.insert(key) {
+                continue;
+            }
+
+            match &self.operations[key.index()] {
                 Operation::Derive { input, kdf, .. } => {
                     work = work.saturating_add(kdf.work());
                     pending.push(*input);
@@ -79,6 +82,7 @@ impl Recipe {
                 Operation::Given(_) | Operation::Concealed(_) => {}
             }
         }
+
         work
     }
 
@@ -126,9 +130,10 @@ impl From<&Made> for Recipe {
             Step::Concealed(index) => Operation::Concealed(*index),
             Step::Xor(a, b) => Operation::Xor(*a, *b),
             Step::Pbkdf2(step) => {
-                let iterations = step.iterations;
-                let hash = step.hash;
-                let algorithm = Algorithm::Pbkdf2 { iterations, hash };
+                let algorithm = Algorithm::Pbkdf2 {
+                    iterations: step.iterations,
+                    hash: step.hash,
+                };
                 Operation::Derive {
                     input: step.password,
                     kdf: Kdf::new(algorithm, step.salt.clone(), step.length),
@@ -136,6 +141,7 @@ impl From<&Made> for Recipe {
                 }
             }
         });
+
         Self {
             operations: operations.collect(),
             concealed: made.concealed.clone(),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use keyhost_policy::grants::Grants;
-use keyhost_policy::limits::{Limit, Limits};
+use keyhost_policy::limits::{Limit, LimitExceeded, Limits};
 use keyhost_policy::log::LogSink;
 use keyhost_storage::Bucket;
 use wasmtime::{Store, UpdateDeadline};
@@ -64,29 +64,36 @@ impl Sandbox {
             .engine
             .run_clock()
             .map_err(|error| Fault::internal(&error.into()))?;
+        let mut store = self.limited_store(engine)?;
+
+        let result = call(&mut store);
+        store.data_mut().record_output();
+        let result = result?;
+
+        // Check the deadline once more. Epochs interrupt only running guest code, so a guest that
+        // was blocked in the host can return after its deadline.
+        check_deadline(store.data()).map_err(Fault::Limit)?;
+        Ok(result)
+    }
+
+    /// Creates a store that limits the guest's memory, fuel and time.
+    fn limited_store(&self, engine: &wasmtime::Engine) -> Result<Store<State>, Fault> {
         let mut store = Store::new(engine, State::new(self));
         store.limiter(|state| &mut state.meter);
         store
             .set_fuel(self.limits.get(Limit::Fuel))
             .map_err(|error| Fault::internal(&error))?;
         set_deadline(&mut store);
+
         // Limit the size of a host call's arguments, because wasmtime copies them before any other
         // limit applies.
         let metadata = usize::try_from(self.limits.get(Limit::Metadata)).unwrap_or(usize::MAX);
         store.set_hostcall_fuel(MAXIMUM_BODY.max(metadata.saturating_mul(2)));
+
         if !self.grants.network.is_empty() {
             store.data_mut().table.set_max_capacity(MAXIMUM_RESOURCES);
         }
-        let result = call(&mut store);
-        store.data_mut().record_output();
-        let result = result?;
-        // Check the deadline once more. Epochs interrupt only running guest code, so a guest that
-        // was blocked in the host can return after its deadline.
-        let meter = &store.data().meter;
-        if meter.remaining_time().is_zero() {
-            return Err(Fault::Limit(meter.exceeded_without_value(Limit::Deadline)).into());
-        }
-        Ok(result)
+        Ok(store)
     }
 }
 
@@ -94,14 +101,19 @@ impl Sandbox {
 fn set_deadline(store: &mut Store<State>) {
     store.set_epoch_deadline(ticks(store.data()));
     store.epoch_deadline_callback(|context| {
-        let meter = &context.data().meter;
-        if meter.remaining_time().is_zero() {
-            return Err(meter.exceeded_without_value(Limit::Deadline).into());
-        }
+        check_deadline(context.data())?;
         Ok(UpdateDeadline::Continue(ticks(context.data())))
     });
 }
 
+fn check_deadline(state: &State) -> Result<(), LimitExceeded> {
+    if state.meter.remaining_time().is_zero() {
+        return Err(state.meter.exceeded_without_value(Limit::Deadline));
+    }
+    Ok(())
+}
+
+/// The number of epochs after which the deadline has passed.
 fn ticks(state: &State) -> u64 {
     let ticks = state.meter.remaining_time().as_millis() / TICK.as_millis();
     u64::try_from(ticks)

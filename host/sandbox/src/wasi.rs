@@ -78,8 +78,11 @@ fn wait(
     state: &mut State,
     duration_from: impl FnOnce(u64) -> u64,
 ) -> wasmtime::Result<Resource<DynPollable>> {
-    let new = || RestrictedWasi::new(&state.meter, &state.sandbox);
-    let clock = &state.wasi.get_or_insert_with(new).clock;
+    let clock = &state
+        .wasi
+        .get_or_insert_with(|| RestrictedWasi::new(&state.meter, &state.sandbox))
+        .clock;
+
     // Cap the wait at the remaining time, because the deadline cannot interrupt a guest that is
     // blocked in the host.
     let duration = clock.wait(duration_from(clock.now()), state.meter.remaining_time());
@@ -99,42 +102,25 @@ pub(crate) struct RestrictedWasi {
 impl RestrictedWasi {
     pub(crate) fn new(meter: &Meter, sandbox: &Sandbox) -> Self {
         let output = Output::new(meter.exceeded_without_value(Limit::Log));
-        let simulated = sandbox
-            .observer
-            .as_ref()
-            .and_then(|observer| observer.simulated_time());
-        let skips_waits =
-            simulated.is_some() || sandbox.observer.as_ref().is_some_and(|it| it.is_down());
-        let clock = MonotonicClock::new(sandbox.is_online && !skips_waits);
+
         // The builder denies access by default, and this context inherits nothing from the process
         // and opens no directory.
         let mut context = WasiCtxBuilder::new();
         context
             .allow_tcp(false)
             .allow_udp(false)
-            .monotonic_clock(clock.clone())
             .stdout(output.stream(Level::Debug))
             .stderr(output.stream(Level::Info));
-        if sandbox.withholds_requests {
-            context.wall_clock(StoppedClock::PLAUSIBLE);
-        } else if !sandbox.is_online {
-            context.wall_clock(StoppedClock::EPOCH);
-        } else if skips_waits {
-            context.wall_clock(SkippingClock(clock.clone(), simulated));
-        }
+        let clock = set_clocks(&mut context, sandbox);
+
         // WASI's generators are not seeded for a component that makes HTTP requests, because the
         // nonce of a signed request must not repeat, even during decryption.
-        if let Some(seed) = sandbox.seed.filter(|_| !sandbox.is_online) {
-            // Give each generator its own seed, distinct from the seed of `random-bytes`.
-            // Generators with equal output would reveal to a component that it is being tested.
-            let mut seeds = StdRng::seed_from_u64(!seed);
-            context
-                .secure_random(StdRng::from_rng(&mut seeds))
-                .insecure_random(StdRng::from_rng(&mut seeds))
-                .insecure_random_seed(
-                    u128::from(seeds.next_u64()) << 64 | u128::from(seeds.next_u64()),
-                );
+        if let Some(seed) = sandbox.seed
+            && !sandbox.is_online
+        {
+            seed_generators(&mut context, seed);
         }
+
         Self {
             context: context.build(),
             clock,
@@ -146,4 +132,38 @@ impl RestrictedWasi {
     pub(crate) fn lines(self) -> Vec<(Level, String)> {
         self.output.lines()
     }
+}
+
+/// Gives the guest real clocks only if it is online. Returns its monotonic clock.
+fn set_clocks(context: &mut WasiCtxBuilder, sandbox: &Sandbox) -> MonotonicClock {
+    let observer = sandbox.observer.as_ref();
+    let simulated_time = observer.and_then(|observer| observer.simulated_time());
+    let skips_waits =
+        simulated_time.is_some() || observer.is_some_and(|observer| observer.is_down());
+
+    let clock = MonotonicClock::new(sandbox.is_online && !skips_waits);
+    context.monotonic_clock(clock.clone());
+
+    if sandbox.withholds_requests {
+        context.wall_clock(StoppedClock::PLAUSIBLE);
+    } else if !sandbox.is_online {
+        context.wall_clock(StoppedClock::EPOCH);
+    } else if skips_waits {
+        context.wall_clock(SkippingClock {
+            monotonic: clock.clone(),
+            simulated_time,
+        });
+    }
+
+    clock
+}
+
+/// Gives each generator its own seed, distinct from the seed of `random-bytes`. Generators with
+/// equal output would reveal to a component that it is being tested.
+fn seed_generators(context: &mut WasiCtxBuilder, seed: u64) {
+    let mut seeds = StdRng::seed_from_u64(!seed);
+    context
+        .secure_random(StdRng::from_rng(&mut seeds))
+        .insecure_random(StdRng::from_rng(&mut seeds))
+        .insecure_random_seed(u128::from(seeds.next_u64()) << 64 | u128::from(seeds.next_u64()));
 }

@@ -15,8 +15,10 @@ use crate::engine::Engine;
 pub fn precompile(cache: &Cache, request: &Request<'_>) -> Result<PathBuf, Refused> {
     let (bytes, contents) = request.read_verified()?;
     let entry = writable_entry(cache, contents.digest)?;
-    let code = cache.compile_anew(&shown_text::path(request.path), &bytes);
-    let code = code.map_err(|error| request.invalid(&error))?;
+
+    let code = cache
+        .compile_anew(&shown_text::path(request.path), &bytes)
+        .map_err(|error| request.invalid(&error))?;
     entry
         .write(&code)
         .map_err(|reason| unwritable(&entry, &reason))?;
@@ -32,14 +34,18 @@ pub fn ensure_cached(
     request: &Request<'_>,
 ) -> Result<(), Refused> {
     let (bytes, contents) = request.read_verified()?;
-    if !cache
+
+    let is_cached = cache
         .entry(contents.digest)
-        .is_some_and(|it| it.path.exists())
-    {
+        .is_some_and(|entry| entry.path.exists());
+    if !is_cached {
         writable_entry(cache, contents.digest)?;
     }
-    let compiled = cache.compile(engine, name, contents.digest, &bytes);
-    compiled.map(drop).map_err(|error| request.invalid(&error))
+
+    cache
+        .compile(engine, name, contents.digest, &bytes)
+        .map_err(|error| request.invalid(&error))?;
+    Ok(())
 }
 
 /// Fails before anything is compiled if the cache could not keep the result.
@@ -51,6 +57,7 @@ fn writable_entry(cache: &Cache, component: Digest) -> Result<Entry<'_>, Refused
         );
         Refused::Cache(message.to_string())
     })?;
+
     entry
         .create()
         .map_err(|reason| unwritable(&entry, &reason))?;

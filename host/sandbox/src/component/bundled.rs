@@ -9,8 +9,12 @@ use crate::engine::Engine;
 /// In a build without the compiler, the bundled component whose bytecode can run in place of this
 /// identical file. The file keeps its own grants and limits.
 pub(super) fn substitute(wasm: &[u8]) -> Option<&'static Official> {
-    let mut bundled = keyhost_components::BUNDLED.iter();
-    bundled.find(|official| cfg!(not(feature = "compiler")) && official.bytes == wasm)
+    if cfg!(feature = "compiler") {
+        return None;
+    }
+    keyhost_components::BUNDLED
+        .iter()
+        .find(|official| official.bytes == wasm)
 }
 
 #[allow(unsafe_code)]

@@ -81,22 +81,10 @@ impl Cache {
         let Some(entry) = self.entry(component) else {
             return load(engine, &self.compile_anew(name, wasm)?);
         };
-        // The whole path would be redacted, because the entry's name looks like a key.
-        let file_name = entry.path.file_name().unwrap_or_default().display();
-        let path = format!("{}/{file_name}", shown_text::path(entry.directory));
-        match entry.open() {
-            Ok(file) => match load_file(engine, &entry.path, &file) {
-                Ok(component) => return Ok(component),
-                Err(error) => (self.warn)(&match error.root_cause().downcast_ref::<io::Error>() {
-                    Some(reason) => format!("ignoring the compile cache {path}: {reason}"),
-                    None => format!(
-                        "ignoring the cache entry {path}, which is for another version or CPU"
-                    ),
-                }),
-            },
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            Err(reason) => (self.warn)(&format!("ignoring the compile cache {path}: {reason}")),
+        if let Some(cached) = self.load_entry(engine, &entry) {
+            return Ok(cached);
         }
+
         let code = self.compile_anew(name, wasm)?;
         if let Err(reason) = entry.write(&code) {
             let directory = shown_text::path(entry.directory);
@@ -104,20 +92,48 @@ impl Cache {
                 "failed to write to the compile cache {directory}: {reason}"
             ));
         }
+
         load(engine, &code)
+    }
+
+    /// Loads an entry's code. Warns if the entry exists but cannot be used.
+    fn load_entry(&self, engine: &Engine, entry: &Entry<'_>) -> Option<Component> {
+        // The whole path would be redacted, because the entry's name looks like a key.
+        let file_name = entry.path.file_name().unwrap_or_default().display();
+        let path = format!("{}/{file_name}", shown_text::path(entry.directory));
+
+        let warning = match entry.open() {
+            Ok(file) => match load_file(engine, &entry.path, &file) {
+                Ok(component) => return Some(component),
+                Err(error) => match error.root_cause().downcast_ref::<io::Error>() {
+                    Some(reason) => format!("ignoring the compile cache {path}: {reason}"),
+                    None => format!(
+                        "ignoring the cache entry {path}, which is for another version or CPU"
+                    ),
+                },
+            },
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return None,
+            Err(reason) => format!("ignoring the compile cache {path}: {reason}"),
+        };
+
+        (self.warn)(&warning);
+        None
     }
 
     /// Returns the bytes that [`Self::set_note`] stored under `name`, which must not be a
     /// component's digest.
     pub fn note(&self, name: Digest) -> Option<Vec<u8>> {
-        contents(&self.note_entry(name)?.open().ok()?).ok()
+        let file = self.note_entry(name)?.open().ok()?;
+        contents(&file).ok()
     }
 
     /// Stores a note, which is data other than code, under `name`. Does nothing if the cache is
     /// disabled.
     pub fn set_note(&self, name: Digest, bytes: &[u8]) {
-        // Callers can work without their notes, so a failed write is ignored.
-        let _ = self.note_entry(name).map(|entry| entry.write(bytes));
+        if let Some(entry) = self.note_entry(name) {
+            // Callers can work without their notes, so a failed write is ignored.
+            let _ = entry.write(bytes);
+        }
     }
 
     /// A component's entry, which may not exist yet. Its name depends on the versions of keyhost
@@ -186,6 +202,7 @@ fn load_file(engine: &Engine, path: &Path, file: &File) -> wasmtime::Result<Comp
     // Load the file that was verified, even if its path has been replaced since.
     let opened = PathBuf::from(format!("/proc/self/fd/{}", file.as_raw_fd()));
     let path = if opened.exists() { &opened } else { path };
+
     // SAFETY: this program wrote the code: the user owns the file and its directory, no other user
     // can write them, and the digest matches. Entries are replaced, never modified, so the mapping
     // cannot change. wasmtime checks the version, settings and CPU.

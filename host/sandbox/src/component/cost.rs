@@ -71,6 +71,7 @@ fn invalid(error: &BinaryReaderError) -> wasmtime::Error {
     let Some((name, feature)) = missing.and_then(|features| features.iter_names().next()) else {
         return format_err!("the file is damaged: {}", damage(error));
     };
+
     // wasmparser splits the garbage collection proposal in two.
     let name = name.trim_end_matches("_TYPES");
     let help = if feature == WasmFeatures::CM_ASYNC {
@@ -78,6 +79,7 @@ fn invalid(error: &BinaryReaderError) -> wasmtime::Error {
     } else {
         "build it without that feature"
     };
+
     wasmtime::Error::new(message!(
         "it uses the WebAssembly feature `{}`, which keyhost does not support",
         name.to_lowercase().replace('_', "-"),
@@ -92,14 +94,17 @@ fn estimate(wasm: &[u8]) -> wasmtime::Result<usize> {
     };
     let mut validator = Validator::new_with_features(FEATURES);
     let mut allocations = FuncValidatorAllocations::default();
+
     for payload in Parser::new(0).parse_all(wasm) {
         let payload = payload?;
+
         // Check the cost first, because the validator itself expands types and instances.
         estimator.add_section(&payload, validator.types(0))?;
         if let ValidPayload::Func(function, body) = validator.payload(&payload)? {
             let cost = function::estimate(function, &body, &mut allocations)?;
             estimator.add_function(&cost, body.range().start)?;
         }
+
         // The outermost component is never popped, so that its instance remains in the total.
         if let (Payload::End(_), Some(types)) = (&payload, validator.types(0))
             && let Some((encoding, instance)) = estimator.open.pop()
@@ -107,6 +112,7 @@ fn estimate(wasm: &[u8]) -> wasmtime::Result<usize> {
             estimator.definitions.add(encoding, instance, types);
         }
     }
+
     Ok(estimator.threads())
 }
 
@@ -139,6 +145,7 @@ impl Estimator {
             self.retained += DEFINITION;
             self.open.push((*encoding, INSTANCE));
         }
+
         match (self.open.last_mut(), types) {
             (Some((Encoding::Module, instance)), _) => {
                 let cost = module::estimate(payload, types, self.length)?;
@@ -152,6 +159,7 @@ impl Estimator {
             }
             _ => {}
         }
+
         let start = payload.as_section().map_or(0, |(_, range)| range.start);
         self.check(0, start)
     }
@@ -166,12 +174,18 @@ impl Estimator {
     /// How many functions can be compiled in parallel within the memory budget.
     fn threads(mut self) -> usize {
         self.functions.sort_unstable_by(|a, b| b.cmp(a));
+
         let mut memory = self.memory();
-        let fitting = self.functions.iter().take_while(|function| {
-            memory = memory.saturating_add(**function);
-            memory <= MEMORY.for_size(self.length)
-        });
-        fitting.count().max(1)
+        let mut fitting = 0;
+        for function in &self.functions {
+            memory = memory.saturating_add(*function);
+            if memory > MEMORY.for_size(self.length) {
+                break;
+            }
+            fitting += 1;
+        }
+
+        fitting.max(1)
     }
 
     /// The memory needed regardless of which functions are being compiled.
@@ -188,6 +202,7 @@ impl Estimator {
         } else {
             return Ok(());
         };
+
         bail!(
             "compiling up to byte {offset} would take more {resource} than is allowed for a file of {} bytes; \
              make the component smaller or simpler",

@@ -8,20 +8,6 @@ use wasmparser::{BinaryReaderError, Encoding, Parser, Payload};
 
 use crate::wasi;
 
-/// The interfaces that each kind may import without a grant.
-const fn default_imports(kind: PluginKind) -> &'static [&'static str] {
-    match kind {
-        PluginKind::KeyProvider => &[
-            HANDLES,
-            LOG,
-            "keyhost:plugin/derivation@0.2.",
-            "keyhost:plugin/kdf@0.2.",
-        ],
-        PluginKind::CredentialsHelper => &[HANDLES, LOG],
-        PluginKind::EphemeralResource => &[HANDLES, LOG, "keyhost:plugin/outputs@0.2."],
-    }
-}
-
 const HANDLES: &str = "keyhost:plugin/handles@0.2.";
 const LOG: &str = "keyhost:plugin/log@0.2.";
 
@@ -43,69 +29,6 @@ const MAXIMUM_NAMES: usize = 1_000;
 /// The first bytes of modules and components.
 pub const MAGIC: &[u8] = b"\0asm";
 
-/// Why a file is not a usable plugin. The message is worded to follow the file's name.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{}", self.explain())]
-#[non_exhaustive]
-pub enum InterfaceError {
-    /// Not WebAssembly, or damaged.
-    Malformed(String),
-    /// A core module.
-    CoreModule,
-    /// The component does not implement the required world.
-    OtherWorld(PluginKind),
-    /// The component is built for another version of the plugin API.
-    OtherVersion(String),
-    /// The component implements none of keyhost's worlds.
-    NoPlugin,
-    /// An import requires an unsupported version of WASI.
-    OtherWasi(String),
-    /// The component does not export all functions of its kind.
-    Incomplete(Vec<String>),
-    /// The component has an import that the operator did not grant.
-    NotGranted {
-        /// The import.
-        import: String,
-        /// How to grant it.
-        hint: String,
-    },
-}
-
-impl Explain for InterfaceError {
-    fn explain(&self) -> Message {
-        match self {
-            Self::Malformed(reason) => message!("is not a WebAssembly component: {reason}"),
-            Self::CoreModule => message!(
-                "is a core WebAssembly module, not a component",
-                help = "convert it with `keyhost componentize`"
-            ),
-            Self::OtherWorld(kind) => message!(
-                "cannot be used as the {kind}, because it does not export {}",
-                kind.export()
-            ),
-            Self::OtherVersion(version) => message!(
-                "is built for version {version} of the contract, and this keyhost has {CONTRACT}",
-                help = "remove its `component` block if keyhost bundles it, or rebuild it with this keyhost's `wit`; docs/upgrading.md has the steps"
-            ),
-            Self::NoPlugin => message!("is not a plugin: it exports none of keyhost's interfaces"),
-            Self::OtherWasi(import) => message!(
-                "requires {import}, but this keyhost supports WASI {WASI}",
-                help = "rebuild the component, or update keyhost"
-            ),
-            Self::Incomplete(names) => message!(
-                "does not export {}",
-                names.join(", "),
-                help = "rebuild it with this keyhost's `wit`"
-            ),
-            Self::NotGranted { import, hint } => {
-                // `hint` has the text of all help lines, without the first label.
-                let message = message!("imports {import}, which is not granted", help = "{hint}");
-                Message::parse(&message.to_string())
-            }
-        }
-    }
-}
-
 /// The names that a component imports and exports.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Interface {
@@ -125,6 +48,7 @@ impl Interface {
             let reason = "missing WebAssembly header".to_owned();
             return Err(InterfaceError::Malformed(reason));
         }
+
         let mut interface = Self::default();
         // Nested modules and components have their own imports and exports.
         let mut depth = 0;
@@ -150,6 +74,7 @@ impl Interface {
                 _ => {}
             }
         }
+
         Ok(interface)
     }
 
@@ -218,8 +143,7 @@ impl Interface {
 
     /// Finds an export of any version, and returns its full name and its version.
     pub(super) fn export(&self, name: &str) -> Option<(&str, &str)> {
-        let mut exports = self.exports.iter();
-        exports.find_map(|export| {
+        self.exports.iter().find_map(|export| {
             let version = export.strip_prefix(name)?.strip_prefix('@')?;
             Some((export.as_str(), version))
         })
@@ -232,15 +156,15 @@ impl Interface {
     /// [`InterfaceError::NoPlugin`], [`InterfaceError::OtherWorld`] and
     /// [`InterfaceError::OtherVersion`].
     pub fn kind(&self, required: Option<PluginKind>) -> Result<PluginKind, InterfaceError> {
-        let version = |kind: PluginKind| Some((kind, self.export(&self.contract(kind).0)?.1));
-        let exported = || PluginKind::ALL.into_iter().filter_map(version);
-        let first = exported().next().ok_or(InterfaceError::NoPlugin)?;
-        let (kind, version) = match required {
-            None => first,
-            Some(required) => exported()
-                .find(|(kind, _)| *kind == required)
-                .ok_or(InterfaceError::OtherWorld(required))?,
-        };
+        let first = PluginKind::ALL
+            .into_iter()
+            .find(|kind| self.contract_version(*kind).is_some())
+            .ok_or(InterfaceError::NoPlugin)?;
+        let kind = required.unwrap_or(first);
+        let version = self
+            .contract_version(kind)
+            .ok_or(InterfaceError::OtherWorld(kind))?;
+
         // A patch release of the contract changes no function, so compare only the major and minor
         // versions.
         let minor = |version: &str| version.rsplit_once('.').map(|(minor, _)| minor.to_owned());
@@ -250,41 +174,68 @@ impl Interface {
         Ok(kind)
     }
 
+    /// The version in which the component exports the interface of `kind`, if it does.
+    fn contract_version(&self, kind: PluginKind) -> Option<&str> {
+        let (name, _) = self.contract(kind);
+        let (_, version) = self.export(&name)?;
+        Some(version)
+    }
+
     /// Refuses imports that neither the grants nor the component's kind allow.
     ///
     /// # Errors
     /// [`InterfaceError::NotGranted`] and [`InterfaceError::OtherWasi`].
     pub fn check_imports(&self, grants: &Grants, kind: PluginKind) -> Result<(), InterfaceError> {
-        let (wasi_imports, others): (Vec<_>, Vec<_>) = self
-            .imports
-            .iter()
-            .partition(|import| wasi::provides(import));
-        for import in wasi_imports {
+        self.check_wasi_versions()?;
+
+        for import in self.imports_beyond_wasi() {
+            if let Some(hint) = missing_grant(import, grants, kind) {
+                return Err(InterfaceError::NotGranted {
+                    import: import.clone(),
+                    hint: self.with_other_hints(hint, grants, kind),
+                });
+            }
+        }
+        Ok(())
+    }
+
+    fn check_wasi_versions(&self) -> Result<(), InterfaceError> {
+        for import in self.imports.iter().filter(|import| wasi::provides(import)) {
             let version = import.split_once('@').map_or(WASI, |(_, version)| version);
             if !version.starts_with(WASI) {
                 return Err(InterfaceError::OtherWasi(import.clone()));
             }
         }
-        let denied = |import: &&&String| missing_grant(import, grants, kind).is_some();
-        let Some(import) = others.iter().find(denied) else {
-            return Ok(());
-        };
-        // Name every missing grant, so that the operator can decide on them together.
-        let mut hints = Vec::from_iter(missing_grant(import, grants, kind));
-        for other in others.iter().filter(|other| is_grantable(other, kind)) {
-            let hint = missing_grant(other, grants, kind).filter(|hint| !hints.contains(hint));
-            hints.extend(hint);
+        Ok(())
+    }
+
+    /// The imports that the restricted WASI does not provide.
+    fn imports_beyond_wasi(&self) -> impl Iterator<Item = &String> {
+        self.imports.iter().filter(|import| !wasi::provides(import))
+    }
+
+    /// Names every missing grant, so that the operator can decide on them together.
+    fn with_other_hints(&self, first: String, grants: &Grants, kind: PluginKind) -> String {
+        let mut others = Vec::new();
+        for import in self.imports_beyond_wasi() {
+            if is_grantable(import, kind)
+                && let Some(hint) = missing_grant(import, grants, kind)
+                && hint != first
+                && !others.contains(&hint)
+            {
+                others.push(hint);
+            }
         }
+
         if self.may_choose_keys(kind) && !grants.choose_keys {
-            hints
-                .push("to encrypt with keys of its own, it also needs `choose_keys = true`".into());
+            let hint = "to encrypt with keys of its own, it also needs `choose_keys = true`";
+            others.push(hint.to_owned());
         }
-        let mut hints = hints.into_iter();
-        let first = hints.next().unwrap_or_default();
-        Err(InterfaceError::NotGranted {
-            import: (*import).clone(),
-            hint: hints.fold(Message::new(first), Message::help).to_string(),
-        })
+
+        others
+            .into_iter()
+            .fold(Message::new(first), Message::help)
+            .to_string()
     }
 
     /// Whether the component can supply keys that it chose itself. Such keys may encrypt only if
@@ -294,40 +245,150 @@ impl Interface {
     }
 }
 
-fn is_grantable(import: &str, kind: PluginKind) -> bool {
-    missing_grant(import, &Grants::to_look_at(), kind).is_none()
-}
-
 fn add(names: &mut Vec<String>, name: &str) -> Result<(), InterfaceError> {
     if names.len() == MAXIMUM_NAMES {
         let reason = format!("it imports or exports more than {MAXIMUM_NAMES} names");
         return Err(InterfaceError::Malformed(reason));
     }
+
     names.push(keyhost_secrets::shown_text::sanitize(name));
     Ok(())
 }
 
 /// Returns a hint for the operator if the import is not allowed.
 fn missing_grant(import: &str, grants: &Grants, kind: PluginKind) -> Option<String> {
-    let (is_granted, hint) = if import == STORAGE_IMPORT && kind == PluginKind::EphemeralResource {
-        let hint = "to let it store values, add `grants { storage = true }` to its component block";
-        (grants.storage, hint.to_owned())
-    } else if import.starts_with(SECRETS_IMPORT) {
-        let hint = "to let it read secrets, add `grants { secrets = true }` to its component block";
-        (grants.secrets, hint.to_owned())
-    } else if import.starts_with(NETWORK_IMPORT) {
-        let hint =
-            "to let it send requests, add `grants { network = [\"HOST\"] }` to its component block";
-        (!grants.network.is_empty(), hint.to_owned())
-    } else {
-        let mut allowed = default_imports(kind).iter();
-        let hint = format!(
-            "this import is never available to {} {kind}",
-            kind.article()
-        );
-        (allowed.any(|allowed| import.starts_with(allowed)), hint)
+    if is_allowed(import, grants, kind) {
+        return None;
+    }
+
+    let (ability, grant) = match Grant::for_import(import, kind) {
+        Some(Grant::Storage) => ("store values", "storage = true"),
+        Some(Grant::Secrets) => ("read secrets", "secrets = true"),
+        Some(Grant::Network) => ("send requests", "network = [\"HOST\"]"),
+        None => {
+            let article = kind.article();
+            return Some(format!(
+                "this import is never available to {article} {kind}"
+            ));
+        }
     };
-    (!is_granted).then_some(hint)
+    Some(format!(
+        "to let it {ability}, add `grants {{ {grant} }}` to its component block"
+    ))
+}
+
+/// Whether any grant would allow the import.
+fn is_grantable(import: &str, kind: PluginKind) -> bool {
+    is_allowed(import, &Grants::to_look_at(), kind)
+}
+
+fn is_allowed(import: &str, grants: &Grants, kind: PluginKind) -> bool {
+    match Grant::for_import(import, kind) {
+        Some(Grant::Storage) => grants.storage,
+        Some(Grant::Secrets) => grants.secrets,
+        Some(Grant::Network) => !grants.network.is_empty(),
+        None => default_imports(kind)
+            .iter()
+            .any(|allowed| import.starts_with(allowed)),
+    }
+}
+
+/// The interfaces that each kind may import without a grant.
+const fn default_imports(kind: PluginKind) -> &'static [&'static str] {
+    match kind {
+        PluginKind::KeyProvider => &[
+            HANDLES,
+            LOG,
+            "keyhost:plugin/derivation@0.2.",
+            "keyhost:plugin/kdf@0.2.",
+        ],
+        PluginKind::CredentialsHelper => &[HANDLES, LOG],
+        PluginKind::EphemeralResource => &[HANDLES, LOG, "keyhost:plugin/outputs@0.2."],
+    }
+}
+
+/// A grant that allows an import.
+enum Grant {
+    Storage,
+    Secrets,
+    Network,
+}
+
+impl Grant {
+    fn for_import(import: &str, kind: PluginKind) -> Option<Self> {
+        if import == STORAGE_IMPORT && kind == PluginKind::EphemeralResource {
+            Some(Self::Storage)
+        } else if import.starts_with(SECRETS_IMPORT) {
+            Some(Self::Secrets)
+        } else if import.starts_with(NETWORK_IMPORT) {
+            Some(Self::Network)
+        } else {
+            None
+        }
+    }
+}
+
+/// Why a file is not a usable plugin. The message is worded to follow the file's name.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{}", self.explain())]
+#[non_exhaustive]
+pub enum InterfaceError {
+    /// Not WebAssembly, or damaged.
+    Malformed(String),
+    /// A core module.
+    CoreModule,
+    /// The component does not implement the required world.
+    OtherWorld(PluginKind),
+    /// The component is built for another version of the plugin API.
+    OtherVersion(String),
+    /// The component implements none of keyhost's worlds.
+    NoPlugin,
+    /// An import requires an unsupported version of WASI.
+    OtherWasi(String),
+    /// The component does not export all functions of its kind.
+    Incomplete(Vec<String>),
+    /// The component has an import that the operator did not grant.
+    NotGranted {
+        /// The import.
+        import: String,
+        /// How to grant it.
+        hint: String,
+    },
+}
+
+impl Explain for InterfaceError {
+    fn explain(&self) -> Message {
+        match self {
+            Self::Malformed(reason) => message!("is not a WebAssembly component: {reason}"),
+            Self::CoreModule => message!(
+                "is a core WebAssembly module, not a component",
+                help = "convert it with `keyhost componentize`"
+            ),
+            Self::OtherWorld(kind) => message!(
+                "cannot be used as the {kind}, because it does not export {}",
+                kind.export()
+            ),
+            Self::OtherVersion(version) => message!(
+                "is built for version {version} of the contract, and this keyhost has {CONTRACT}",
+                help = "remove its `component` block if keyhost bundles it, or rebuild it with this keyhost's `wit`; docs/upgrading.md has the steps"
+            ),
+            Self::NoPlugin => message!("is not a plugin: it exports none of keyhost's interfaces"),
+            Self::OtherWasi(import) => message!(
+                "requires {import}, but this keyhost supports WASI {WASI}",
+                help = "rebuild the component, or update keyhost"
+            ),
+            Self::Incomplete(names) => message!(
+                "does not export {}",
+                names.join(", "),
+                help = "rebuild it with this keyhost's `wit`"
+            ),
+            Self::NotGranted { import, hint } => {
+                // `hint` has the text of all help lines, without the first label.
+                let message = message!("imports {import}, which is not granted", help = "{hint}");
+                Message::parse(&message.to_string())
+            }
+        }
+    }
 }
 
 impl From<BinaryReaderError> for InterfaceError {

@@ -27,8 +27,10 @@ struct State {
 
 impl Clock {
     pub(super) fn new(engines: [Engine; 2]) -> Self {
-        let state = Mutex::default();
-        Self { engines, state }
+        Self {
+            engines,
+            state: Mutex::default(),
+        }
     }
 
     /// Advances the epochs until the returned guard is dropped.
@@ -39,6 +41,7 @@ impl Clock {
             thread::Builder::new().spawn(move || clock.tick())?;
             state.is_running = true;
         }
+
         state.guests += 1;
         Ok(RunningClock(self))
     }
@@ -47,7 +50,10 @@ impl Clock {
         let mut idle = 0;
         while idle < IDLE_TICKS {
             thread::sleep(TICK);
-            self.engines.iter().for_each(Engine::increment_epoch);
+            for engine in &self.engines {
+                engine.increment_epoch();
+            }
+
             let mut state = self.lock();
             idle = if state.guests > 0 { 0 } else { idle + 1 };
             state.is_running = idle < IDLE_TICKS;

@@ -19,13 +19,16 @@ impl derivation::Host for State {
         length: u32,
         hash: HashFunction,
     ) -> wasmtime::Result<Resource<Key>> {
-        let hash = hash.into();
-        let algorithm = Algorithm::Pbkdf2 { iterations, hash };
+        let algorithm = Algorithm::Pbkdf2 {
+            iterations,
+            hash: hash.into(),
+        };
         self.derive(&password, Kdf::new(algorithm, salt, length))
     }
 
     fn xor(&mut self, a: Resource<Key>, b: Resource<Key>) -> wasmtime::Result<Resource<Key>> {
         self.count_call()?;
+
         let a = *self.table.get(&a)?;
         let b = *self.table.get(&b)?;
         self.add_key(Operation::Xor(a, b), 0)
@@ -58,11 +61,11 @@ impl kdf::Host for State {
         length: u32,
         hash: HashFunction,
     ) -> wasmtime::Result<Resource<Key>> {
-        let hash = hash.into();
-        self.derive(
-            &root,
-            Kdf::new(Algorithm::Hkdf { info, hash }, salt, length),
-        )
+        let algorithm = Algorithm::Hkdf {
+            info,
+            hash: hash.into(),
+        };
+        self.derive(&root, Kdf::new(algorithm, salt, length))
     }
 }
 
@@ -71,11 +74,13 @@ impl State {
     /// on the secret input would reveal something about it to the component.
     fn derive(&mut self, input: &Resource<Key>, kdf: Kdf) -> wasmtime::Result<Resource<Key>> {
         self.count_call()?;
+
         kdf.validate()
             .map_err(|error| self.invalid_argument(error))?;
         kdf.check_budget()?;
         self.meter.check(Limit::KeyLength, kdf.length.into())?;
         self.meter.spend(Limit::KeyDerivation, kdf.work())?;
+
         let size = kdf.size();
         let operation = Operation::Derive {
             input: *self.table.get(input)?,

@@ -14,10 +14,12 @@ impl Host for State {
         // The bytes count twice against the limit, because the host keeps a copy to recognize them
         // when they are used as a salt.
         self.meter.spend(Limit::Memory, 2 * u64::from(length))?;
+
         let mut bytes = self.random.bytes(length as usize)?;
         if let Some(observer) = &self.sandbox.observer {
             observer.random_bytes(&mut bytes);
         }
+
         self.random_outputs.insert(bytes.clone());
         Ok(bytes)
     }

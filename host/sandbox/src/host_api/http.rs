@@ -25,6 +25,7 @@ impl WasiHttpView for State {
 /// Links `wasi:http` for a component that imports it.
 pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
     wasmtime_wasi_http::p2::add_only_http_to_linker_sync(linker)?;
+
     linker.allow_shadowing(true);
     let mut types = linker.instance(TYPES)?;
     types.func_wrap(
@@ -42,6 +43,7 @@ pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> 
         },
     )?;
     linker.allow_shadowing(false);
+
     Ok(())
 }
 
@@ -52,6 +54,7 @@ fn open_body(
     request: &Resource<HostOutgoingRequest>,
 ) -> wasmtime::Result<Result<Resource<HostOutgoingBody>, ()>> {
     state.meter.spend(Limit::Memory, MAXIMUM_BODY as u64)?;
+
     let opened = state.http().body(Resource::new_borrow(request.rep()))?;
     if opened.is_ok() {
         let request = state.table.get_mut(request)?;
@@ -75,6 +78,7 @@ fn buffer_body(body: HyperOutgoingBody) -> HyperOutgoingBody {
             }
         })
     });
+
     buffered.boxed_unsync()
 }
 

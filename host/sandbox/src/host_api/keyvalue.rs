@@ -23,12 +23,14 @@ type HostResult<T> = wasmtime::Result<Result<T, Error>>;
 impl Host for State {
     fn open(&mut self, identifier: String) -> HostResult<Resource<Bucket>> {
         self.count_call()?;
+
         let Some(bucket) = &self.sandbox.bucket else {
             return Ok(Err(Error::AccessDenied));
         };
         if !OWN_BUCKET_NAMES.contains(&identifier.as_str()) {
             return Ok(Err(Error::NoSuchStore));
         }
+
         Ok(Ok(self.table.push(bucket.clone())?))
     }
 }
@@ -63,11 +65,12 @@ impl HostBucket for State {
         cursor: Option<u64>,
     ) -> HostResult<KeyResponse> {
         self.with_bucket(&bucket, "", |state, bucket| {
-            let start = usize::try_from(cursor.unwrap_or(0)).unwrap_or(usize::MAX);
             let all = bucket.keys()?;
             // Each page reads all keys from the storage backend, so all of them count against the
             // `storage` limit.
             state.count_stored(all.iter().map(String::len).sum())?;
+
+            let start = usize::try_from(cursor.unwrap_or(0)).unwrap_or(usize::MAX);
             let keys: Vec<_> = all.iter().skip(start).take(PAGE_SIZE).cloned().collect();
             let end = start.saturating_add(PAGE_SIZE);
             let cursor = (end < all.len()).then_some(end as u64);
@@ -94,11 +97,13 @@ impl State {
         operation: impl FnOnce(&mut Self, &Bucket) -> wasmtime::Result<T>,
     ) -> HostResult<T> {
         self.count_call()?;
+
         let bucket = self.table.get(handle)?.clone();
         if key.len() > MAXIMUM_KEY_LENGTH {
             let text = format!("a key is longer than {MAXIMUM_KEY_LENGTH} bytes");
             return Ok(Err(Error::Other(text)));
         }
+
         operation(self, &bucket).map(Ok)
     }
 }

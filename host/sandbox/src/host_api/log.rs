@@ -8,6 +8,7 @@ use crate::call_state::State;
 impl Host for State {
     fn write(&mut self, level: Level, message: String) -> wasmtime::Result<()> {
         self.count_call()?;
+
         let level = match level {
             Level::Debug => log::Level::Debug,
             Level::Info => log::Level::Info,

@@ -21,6 +21,7 @@ impl Host for State {
         encoding: Encoding,
     ) -> wasmtime::Result<Resource<Text>> {
         self.count_call()?;
+
         let length = message.len();
         let step = TextStep::Hmac {
             key: *self.table.get(&key)?,
@@ -40,6 +41,7 @@ impl Host for State {
     ) -> wasmtime::Result<Resource<Text>> {
         self.count_call()?;
         self.check_length("hkdf", length)?;
+
         let public_size = info.len();
         let step = TextStep::Hkdf {
             key: *self.table.get(&key)?,
@@ -53,6 +55,7 @@ impl Host for State {
     fn random(&mut self, length: u32, encoding: Encoding) -> wasmtime::Result<Resource<Text>> {
         self.count_call()?;
         self.check_length("random", length)?;
+
         let encoding = encoding.into();
         self.add_text(TextStep::Random { length, encoding }, 0)
     }

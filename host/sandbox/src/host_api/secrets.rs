@@ -14,12 +14,16 @@ impl Host for State {
     fn reveal(&mut self, key: Resource<Key>) -> wasmtime::Result<Vec<u8>> {
         self.count_call()?;
         let key = *self.table.get(&key)?;
-        let reveal = self.reveal.as_ref();
-        let reveal = reveal.ok_or_else(|| format_err!("secrets are not granted"))?;
+        let reveal = self
+            .reveal
+            .as_ref()
+            .ok_or_else(|| format_err!("secrets are not granted"))?;
+
         let work = self.recipe.work(key);
         self.meter.spend(Limit::KeyDerivation, work)?;
         let secret = reveal(&self.recipe, key)?;
         self.meter.spend(Limit::SecretBytes, secret.len() as u64)?;
+
         self.note_visible(&secret);
         Ok(secret.expose().to_vec())
     }
@@ -27,6 +31,7 @@ impl Host for State {
     fn conceal_key(&mut self, bytes: Vec<u8>) -> wasmtime::Result<Resource<Key>> {
         self.count_call()?;
         self.meter.check(Limit::KeyLength, bytes.len() as u64)?;
+
         let index = self.conceal(bytes)?;
         self.add_key(Operation::Concealed(index), 0)
     }
@@ -51,6 +56,7 @@ impl State {
     /// Stores bytes that the component concealed, and returns their index.
     fn conceal(&mut self, bytes: Vec<u8>) -> wasmtime::Result<usize> {
         self.meter.spend(Limit::SecretBytes, bytes.len() as u64)?;
+
         let secret = Secret::new(bytes);
         self.note_visible(&secret);
         self.recipe.concealed.push(secret);

@@ -4,6 +4,7 @@ use std::mem::take;
 use std::sync::Arc;
 
 use keyhost_policy::grants::Grants;
+use keyhost_policy::kind::PluginKind;
 use keyhost_policy::limits::{Limit, Limits};
 use keyhost_policy::log::LogSink;
 use keyhost_storage::Bucket;
@@ -21,7 +22,6 @@ use crate::fault::Fault;
 use crate::observer::Observer;
 use crate::recipe::{Operation, RevealKey};
 use crate::sandbox::Sandbox;
-use keyhost_policy::kind::PluginKind;
 
 /// A loaded component.
 #[derive(Clone)]
@@ -84,11 +84,13 @@ impl Given {
         state.reveal = self.reveal.clone().map(|reveal| -> RevealKey {
             Arc::new(move |recipe, key| reveal(&recipe.clone().into_made(Vec::new())?, key))
         });
-        let keys = self.keys.iter().enumerate();
-        keys.map(|(position, name)| {
-            Ok((name.clone(), state.add_key(Operation::Given(position), 0)?))
-        })
-        .collect()
+
+        let mut handles = Vec::new();
+        for (position, name) in self.keys.iter().enumerate() {
+            let handle = state.add_key(Operation::Given(position), 0)?;
+            handles.push((name.clone(), handle));
+        }
+        Ok(handles)
     }
 }
 
@@ -107,6 +109,7 @@ impl Component {
         let (pre, contents) = component::load(engine, cache, name, request)?;
         // Importing `wasi:http` implies the `network` grant, because loading fails without it.
         let is_online = contents.interface.imports_network();
+
         Ok(Self {
             pre,
             contents: Arc::new(contents),
@@ -202,6 +205,7 @@ impl Component {
             return outside_tokio(|| self.call_here(sandbox, call))
                 .map_err(|error| CallError::Fault(Fault::internal(&error.into())))?;
         }
+
         self.call_here(sandbox, call)
     }
 
@@ -211,15 +215,21 @@ impl Component {
         call: impl FnOnce(&Instance, &mut Store<State>) -> wasmtime::Result<T>,
     ) -> Result<Answered<T>, CallError> {
         sandbox.run(self.pre.engine(), |store| {
-            let instance = self.pre.instantiate(&mut *store);
-            let answer = instance.and_then(|instance| call(&instance, store));
-            let answer = answer.map_err(|error| CallError::of(&error, store))?;
+            let answer = self
+                .pre
+                .instantiate(&mut *store)
+                .and_then(|instance| call(&instance, store))
+                .map_err(|error| CallError::of(&error, store))?;
+
             let fuel_left = store.get_fuel().unwrap_or(0);
             let state = store.data_mut();
-            let made = take(&mut state.recipe).into_made(take(&mut state.texts));
+            let made = take(&mut state.recipe)
+                .into_made(take(&mut state.texts))
+                .map_err(|error| CallError::Fault(Fault::internal(&error)))?;
+
             Ok(Answered {
                 answer,
-                made: made.map_err(|error| CallError::Fault(Fault::internal(&error)))?,
+                made,
                 usage: Usage {
                     fuel: sandbox.limits.get(Limit::Fuel).saturating_sub(fuel_left),
                     memory: state.meter.used(Limit::Memory),

@@ -1,6 +1,7 @@
 //! The calls that every component supports: `describe` and `check`.
 
 use keyhost_policy::descriptor::{Attribute, AttributeType, Descriptor};
+use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::shown_text::sanitize;
 
 use super::component::{Component, Given};
@@ -8,7 +9,6 @@ use super::ephemeral_resource;
 use super::error::{CallError, ErrorKind};
 use crate::bindings::configuration::AnyPlugin;
 use crate::bindings::configuration::exports::keyhost::plugin::configuration as guest;
-use keyhost_policy::kind::PluginKind;
 
 impl Component {
     /// Returns the component's descriptor, after validating it.
@@ -25,10 +25,12 @@ impl Component {
         // Withhold the real clock, because the descriptor that `inspect` shows must not depend on
         // the date.
         sandbox.is_online = false;
+
         let described = self.call(&sandbox, |instance, store| {
             let plugin = AnyPlugin::new(&mut *store, instance)?;
-            let plugin = plugin.keyhost_plugin_configuration();
-            let described = plugin.call_describe(&mut *store)?;
+            let described = plugin
+                .keyhost_plugin_configuration()
+                .call_describe(&mut *store)?;
             let outputs = match self.kind() {
                 PluginKind::EphemeralResource => ephemeral_resource::outputs(instance, store)?,
                 _ => Vec::new(),
@@ -36,6 +38,7 @@ impl Component {
             Ok((described, outputs))
         })?;
         let (described, outputs) = described.answer;
+
         let attributes = described.attributes.into_iter().map(|attribute| {
             Attribute::described(
                 sanitize(&attribute.name),
@@ -59,9 +62,11 @@ impl Component {
     pub fn check(&self, given: &Given) -> Result<(), CallError> {
         self.call(&self.sandbox.deterministic(), |instance, store| {
             let plugin = AnyPlugin::new(&mut *store, instance)?;
-            let plugin = plugin.keyhost_plugin_configuration();
-            let checked = plugin.call_check(store, &given.to_json())?;
-            Ok(checked.map_err(|text| CallError::guest(ErrorKind::InvalidConfiguration, text))?)
+            plugin
+                .keyhost_plugin_configuration()
+                .call_check(store, &given.to_json())?
+                .map_err(|text| CallError::guest(ErrorKind::InvalidConfiguration, text))?;
+            Ok(())
         })
         .map(drop)
     }

@@ -37,6 +37,7 @@ impl Component {
             let keys = given.key_handles(store)?;
             let plugin = CredentialsHelper::new(&mut *store, instance)?;
             let helper = plugin.keyhost_plugin_credentials_helper();
+
             let answer = helper.call_get(&mut *store, &given.to_json(), &keys, host.as_str())?;
             Ok(match answer.map_err(CallError::failure)? {
                 guest::Answer::Unknown => Answer::Unknown,
@@ -57,6 +58,7 @@ impl Component {
         self.call(&self.sandbox, |instance, store| {
             let plugin = CredentialsHelper::new(&mut *store, instance)?;
             let helper = plugin.keyhost_plugin_credentials_helper();
+
             let attributes = &given.to_json();
             let host = host.as_str();
             let answer = match change {

@@ -50,6 +50,7 @@ pub(super) fn outputs(
     let outputs = plugin
         .keyhost_plugin_ephemeral_resource()
         .call_outputs(store)?;
+
     let outputs = outputs.into_iter().map(|output| Output {
         name: sanitize(&output.name),
         kind: match output.kind {
@@ -72,28 +73,17 @@ impl Component {
             let keys = given.key_handles(store)?;
             let plugin = EphemeralResource::new(&mut *store, instance)?;
             let resource = plugin.keyhost_plugin_ephemeral_resource();
-            let opened = resource.call_open(&mut *store, &given.to_json(), &keys, now)?;
-            let opened = opened.map_err(CallError::failure)?;
+            let opened = resource
+                .call_open(&mut *store, &given.to_json(), &keys, now)?
+                .map_err(CallError::failure)?;
+
             let mut secrets = Vec::new();
             for (name, parts) in opened.secrets {
-                let parts = parts.into_iter().map(|part| {
-                    Ok(match part {
-                        guest::Part::Text(text) => Part::Public(text),
-                        guest::Part::Secret(secret) => {
-                            Part::Secret(store.data_mut().table.delete(secret)?)
-                        }
-                    })
-                });
-                secrets.push((name, parts.collect::<wasmtime::Result<_>>()?));
+                secrets.push((name, take_parts(parts, store.data_mut())?));
             }
-            let length = opened.values.len() as u64;
-            store.data_mut().meter.check(Limit::Metadata, length)?;
-            let Ok(Value::Object(values)) = serde_json::from_str(&opened.values) else {
-                let violation = "`values` is not a JSON object".to_owned();
-                return Err(CallError::contract(violation).into());
-            };
+
             Ok(Opened {
-                values,
+                values: parse_values(&opened.values, store.data_mut())?,
                 secrets,
                 lease: finish_lease(opened.lease, store)?,
             })
@@ -105,6 +95,7 @@ impl Component {
         let renewed = self.call(&self.sandbox, |instance, store| {
             let plugin = EphemeralResource::new(&mut *store, instance)?;
             let resource = plugin.keyhost_plugin_ephemeral_resource();
+
             let private = resume(private, store);
             let renewed = resource.call_renew(&mut *store, private, now)?;
             finish_lease(renewed.map_err(CallError::failure)?, store)
@@ -117,6 +108,7 @@ impl Component {
         self.call(&self.sandbox, |instance, store| {
             let plugin = EphemeralResource::new(&mut *store, instance)?;
             let resource = plugin.keyhost_plugin_ephemeral_resource();
+
             let private = resume(private, store);
             let closed = resource.call_close(store, private)?;
             Ok(closed.map_err(CallError::failure)?)
@@ -125,10 +117,33 @@ impl Component {
     }
 }
 
+/// Takes the handles in a secret string back from the component.
+fn take_parts(parts: Vec<guest::Part>, state: &mut State) -> wasmtime::Result<Vec<Part>> {
+    let mut taken = Vec::new();
+    for part in parts {
+        taken.push(match part {
+            guest::Part::Text(text) => Part::Public(text),
+            guest::Part::Secret(secret) => Part::Secret(state.table.delete(secret)?),
+        });
+    }
+    Ok(taken)
+}
+
+fn parse_values(json: &str, state: &mut State) -> wasmtime::Result<Map<String, Value>> {
+    state.meter.check(Limit::Metadata, json.len() as u64)?;
+
+    let Ok(Value::Object(values)) = serde_json::from_str(json) else {
+        let violation = "`values` is not a JSON object".to_owned();
+        return Err(CallError::contract(violation).into());
+    };
+    Ok(values)
+}
+
 /// The part of a lease's private state that the component returned.
 #[doc(hidden)]
 pub fn own_state(private: &str) -> &str {
-    split_private(private).1
+    let (_, own) = split_private(private);
+    own
 }
 
 /// Recalls the secrets that the component saw in earlier calls, and returns its own state.
@@ -146,6 +161,7 @@ fn finish_lease(lease: Lease, store: &mut Store<State>) -> wasmtime::Result<Leas
     state
         .meter
         .check(Limit::Metadata, lease.private.len() as u64)?;
+
     Ok(Lease {
         private: join_private(state.redactions.masked(), lease.private),
         ..lease
@@ -161,18 +177,24 @@ fn join_private<'a>(secrets: impl Iterator<Item = &'a [u8]>, own: String) -> Str
     if secrets.is_empty() && !own.starts_with(MARKER) {
         return own;
     }
-    let encoded = Vec::from_iter(secrets.into_iter().map(hex::encode));
+
+    let encoded: Vec<_> = secrets.into_iter().map(hex::encode).collect();
     format!("{MARKER}{}\n{own}", encoded.join(" "))
 }
 
 /// The inverse of [`join_private`]. Any other string is a component's own state.
 fn split_private(private: &str) -> (Vec<Secret>, &str) {
-    let parts = private
+    let (encoded, own) = private
         .strip_prefix(MARKER)
-        .and_then(|it| it.split_once('\n'));
-    let (encoded, own) = parts.unwrap_or(("", private));
-    let secrets = encoded.split_whitespace().flat_map(hex::decode);
-    (secrets.map(Secret::new).collect(), own)
+        .and_then(|rest| rest.split_once('\n'))
+        .unwrap_or(("", private));
+
+    let secrets = encoded
+        .split_whitespace()
+        .flat_map(hex::decode)
+        .map(Secret::new)
+        .collect();
+    (secrets, own)
 }
 
 #[cfg(test)]
@@ -187,7 +209,10 @@ mod tests {
                 let private = join_private(secrets.iter().copied(), own.to_owned());
                 let (found, rest) = split_private(&private);
                 assert_eq!(rest, own);
-                assert_eq!(Vec::from_iter(found.iter().map(|it| it.expose())), secrets);
+                assert_eq!(
+                    Vec::from_iter(found.iter().map(|secret| secret.expose())),
+                    secrets
+                );
             }
         }
     }

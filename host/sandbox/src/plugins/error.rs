@@ -75,8 +75,13 @@ impl CallError {
 
     /// Whether the component rejected its configuration, which the user can fix.
     pub fn is_of_configuration(&self) -> bool {
-        let kind = ErrorKind::InvalidConfiguration;
-        matches!(self, Self::Guest { kind: found, .. } if *found == kind)
+        matches!(
+            self,
+            Self::Guest {
+                kind: ErrorKind::InvalidConfiguration,
+                ..
+            }
+        )
     }
 
     /// An error of no particular kind that a component returned.
@@ -92,17 +97,19 @@ impl CallError {
     /// Classifies the error of a call. If the component exceeded a limit and then returned its own
     /// error, the limit is reported instead.
     pub(super) fn of(error: &wasmtime::Error, store: &mut Store<State>) -> Self {
+        let Some(Self::Guest { kind, message }) = error.downcast_ref() else {
+            return Fault::of(error, store).into();
+        };
+
         let state = store.data();
-        match (error.downcast_ref(), state.meter.exceeded()) {
-            (Some(Self::Guest { .. }), Some(exceeded)) => exceeded.clone().into(),
-            (Some(Self::Guest { .. }), None) if state.meter.remaining_time().is_zero() => {
-                state.meter.exceeded_without_value(Limit::Deadline).into()
-            }
-            (Some(Self::Guest { kind, message }), None) => {
-                Self::guest(*kind, state.sanitize(message))
-            }
-            _ => Fault::of(error, store).into(),
+        if let Some(exceeded) = state.meter.exceeded() {
+            return exceeded.clone().into();
         }
+        if state.meter.remaining_time().is_zero() {
+            return state.meter.exceeded_without_value(Limit::Deadline).into();
+        }
+
+        Self::guest(*kind, state.sanitize(message))
     }
 }
 

@@ -40,13 +40,17 @@ impl Component {
         metadata: Option<&str>,
     ) -> Result<Answered<Decision>, CallError> {
         let response = self.provide_recipe(given, None, is_new, metadata)?;
-        let made = response.recipe.into_made(Vec::new());
+        let made = response
+            .recipe
+            .into_made(Vec::new())
+            .map_err(|error| CallError::Fault(Fault::internal(&error)))?;
+
         Ok(Answered {
             answer: Decision {
                 key: response.key,
                 metadata: response.metadata,
             },
-            made: made.map_err(|error| CallError::Fault(Fault::internal(&error)))?,
+            made,
             usage: response.usage,
         })
     }
@@ -66,24 +70,24 @@ impl Component {
         } else {
             self.sandbox.deterministic()
         };
+
         let result = self.call(&sandbox, |instance, store| {
             let keys = given.key_handles(store)?;
             if reveal.is_some() {
                 store.data_mut().reveal = reveal;
             }
+
             let plugin = KeyProvider::new(&mut *store, instance)?;
-            let plugin = plugin.keyhost_plugin_key_provider();
-            let provided = plugin.call_provide(&mut *store, &given.to_json(), &keys, metadata)?;
-            let provided = provided.map_err(|error| match error {
-                guest::Error::InvalidMetadata(text) => {
-                    CallError::guest(ErrorKind::InvalidMetadata, text)
-                }
-                guest::Error::KeyProviderFailure(text) => CallError::failure(text),
-            })?;
+            let provided = plugin
+                .keyhost_plugin_key_provider()
+                .call_provide(&mut *store, &given.to_json(), &keys, metadata)?
+                .map_err(call_error)?;
+
             let state = store.data_mut();
             let key = state.table.delete(provided.key)?;
             Ok((std::mem::take(&mut state.recipe), key, provided.metadata))
         })?;
+
         let (recipe, key, metadata) = result.answer;
         Ok(KeyResponse {
             recipe,
@@ -91,5 +95,12 @@ impl Component {
             metadata,
             usage: result.usage,
         })
+    }
+}
+
+fn call_error(error: guest::Error) -> CallError {
+    match error {
+        guest::Error::InvalidMetadata(text) => CallError::guest(ErrorKind::InvalidMetadata, text),
+        guest::Error::KeyProviderFailure(text) => CallError::failure(text),
     }
 }

@@ -41,6 +41,7 @@ impl Component {
             guest.call_describe_service(store, &given.to_json())
         })?;
         let described = result.answer;
+
         let mut service = Service::default();
         service.wrap_url = described.wrap_url;
         service.unwrap_url = described.unwrap_url;

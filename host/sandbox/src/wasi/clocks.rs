@@ -72,7 +72,10 @@ fn nanoseconds(duration: Duration) -> u64 {
 }
 
 /// The real time or a given Unix time, plus the waits that a virtual clock has skipped.
-pub(super) struct SkippingClock(pub(super) MonotonicClock, pub(super) Option<u64>);
+pub(super) struct SkippingClock {
+    pub(super) monotonic: MonotonicClock,
+    pub(super) simulated_time: Option<u64>,
+}
 
 impl HostWallClock for SkippingClock {
     fn resolution(&self) -> Duration {
@@ -80,8 +83,11 @@ impl HostWallClock for SkippingClock {
     }
 
     fn now(&self) -> Duration {
-        let real = || UNIX_EPOCH.elapsed().unwrap_or_default();
-        self.1.map_or_else(real, Duration::from_secs) + Duration::from_nanos(self.0.now() - START)
+        let base = match self.simulated_time {
+            Some(seconds) => Duration::from_secs(seconds),
+            None => UNIX_EPOCH.elapsed().unwrap_or_default(),
+        };
+        base + Duration::from_nanos(self.monotonic.now() - START)
     }
 }
 

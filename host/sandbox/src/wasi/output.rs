@@ -51,6 +51,7 @@ impl Output {
 
     fn add(&self, level: Level, bytes: &[u8]) -> Result<(), LimitExceeded> {
         let mut buffer = self.buffer.lock().unwrap_or_else(PoisonError::into_inner);
+
         let last = buffer.segments.last().map(|(last, _)| *last);
         let overhead = if last == Some(level) {
             0
@@ -61,6 +62,7 @@ impl Output {
         if size > self.limit_error.maximum {
             return Err(self.limit_error.clone());
         }
+
         buffer.size = size;
         match buffer.segments.last_mut() {
             Some((last, segment)) if *last == level => segment.extend_from_slice(bytes),
@@ -72,6 +74,7 @@ impl Output {
     /// The non-blank lines.
     pub(super) fn lines(&self) -> Vec<(Level, String)> {
         let buffer = self.buffer.lock().unwrap_or_else(PoisonError::into_inner);
+
         let mut lines = Vec::new();
         for (level, segment) in &buffer.segments {
             let text = String::from_utf8_lossy(segment);
@@ -82,6 +85,7 @@ impl Output {
                 None => (*level, line.to_owned()),
             }));
         }
+
         lines
     }
 }

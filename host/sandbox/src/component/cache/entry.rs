@@ -45,6 +45,7 @@ impl Entry<'_> {
             // Without `NONBLOCK`, opening a FIFO that has no writer would hang.
             .custom_flags((OFlags::NOFOLLOW | OFlags::NONBLOCK).bits().cast_signed())
             .open(&self.path)?;
+
         let metadata = file.metadata()?;
         check_owner("the entry", &metadata)?;
         if metadata.mode() & 0o777 != MODE {
@@ -53,6 +54,7 @@ impl Entry<'_> {
         if !metadata.is_file() || !self.is_intact(&file, metadata.len())? {
             return Err(io::Error::other("the entry is damaged"));
         }
+
         Ok(file)
     }
 
@@ -60,6 +62,7 @@ impl Entry<'_> {
         let Some(code_length) = length.checked_sub(FOOTER_LENGTH as u64) else {
             return Ok(false);
         };
+
         let mut digest = Sha256::new_with_prefix(self.component.as_bytes());
         let mut code = file.take(code_length);
         let mut buffer = vec![0; READ_SIZE];
@@ -69,6 +72,7 @@ impl Entry<'_> {
                 length => digest.update(&buffer[..length]),
             }
         }
+
         let mut footer = [0; FOOTER_LENGTH];
         file.read_exact(&mut footer)?;
         let (magic, expected) = footer.split_at(MAGIC.len());
@@ -82,6 +86,7 @@ impl Entry<'_> {
             .mode(0o700)
             .create(self.directory)?;
         check_owner("the directory", &fs::symlink_metadata(self.directory)?)?;
+
         tempfile::Builder::new()
             .prefix(".new-")
             .tempfile_in(self.directory)
@@ -94,6 +99,7 @@ impl Entry<'_> {
         file.write_all(MAGIC)?;
         let digest = Sha256::new_with_prefix(self.component.as_bytes()).chain_update(code);
         file.write_all(&digest.finalize())?;
+
         file.as_file()
             .set_permissions(Permissions::from_mode(MODE))?;
         file.persist(&self.path)?;

@@ -3,8 +3,8 @@
 use std::mem;
 
 use wasmparser::{
-    CompositeInnerType, FuncToValidate, FuncValidatorAllocations, FunctionBody, Operator,
-    OperatorsReader, ValidatorResources, WasmModuleResources,
+    CompositeInnerType, FuncToValidate, FuncValidator, FuncValidatorAllocations, FunctionBody,
+    Operator, OperatorsReader, ValidatorResources, WasmModuleResources,
 };
 
 use super::module::WIDTH;
@@ -69,6 +69,7 @@ pub(super) fn estimate(
     let mut reader = body.get_binary_reader();
     validator.read_locals(&mut reader)?;
     memory += LOCAL * u64::from(validator.len_locals());
+
     let mut locals = Locals {
         last_uses: vec![0; validator.len_locals() as usize],
         blocks: 0,
@@ -78,43 +79,91 @@ pub(super) fn estimate(
     let mut operators = OperatorsReader::new(reader);
     while !operators.eof() {
         let (operator, offset) = operators.read_with_offset()?;
-        let (operands, results) = operator.operator_arity(&validator).unwrap_or_default();
-        let values = u64::from(operands) + u64::from(results);
-        let height = u64::from(validator.operand_stack_height());
-        let blocks = validator.control_stack_height();
-        memory += match operator {
-            Operator::LocalGet { local_index }
-            | Operator::LocalSet { local_index }
-            | Operator::LocalTee { local_index } => {
-                live_values += u64::from(validator.len_locals());
-                PLAIN + locals.record_use(local_index)
+        let length = operators.original_position() - offset;
+        memory += estimate_operator(&operator, length, &validator, &mut locals, &mut live_values)?;
+
+        // The function is already over budget. Stop before validating this operator, which could
+        // mean comparing every operand with the types of every branch target.
+        if memory > CUTOFF {
+            break;
+        }
+        validator.op(offset, &operator)?;
+    }
+
+    *allocations = validator.into_allocations();
+    Ok(FunctionCost {
+        memory,
+        work: memory + LIVE_VALUE * live_values,
+    })
+}
+
+/// The memory that compiling an operator of `length` bytes takes. Adds the values that are live
+/// meanwhile to `live_values`.
+fn estimate_operator(
+    operator: &Operator<'_>,
+    length: usize,
+    validator: &FuncValidator<ValidatorResources>,
+    locals: &mut Locals,
+    live_values: &mut u64,
+) -> wasmparser::Result<u64> {
+    let (operands, results) = operator.operator_arity(validator).unwrap_or_default();
+    let values = u64::from(operands) + u64::from(results);
+    let height = u64::from(validator.operand_stack_height());
+    let blocks = validator.control_stack_height();
+
+    Ok(match *operator {
+        Operator::LocalGet { local_index }
+        | Operator::LocalSet { local_index }
+        | Operator::LocalTee { local_index } => {
+            *live_values += u64::from(validator.len_locals());
+            PLAIN + locals.record_use(local_index)
+        }
+        Operator::Loop { .. } => {
+            locals.enter_loop(blocks + 1);
+            SLOW + 5 * PASSED * values + CARRIED * height
+        }
+        Operator::Block { .. } | Operator::If { .. } | Operator::Else => {
+            locals.blocks += 1;
+            BRANCH + PASSED * values + CARRIED * height
+        }
+        Operator::BrIf { relative_depth } => {
+            locals.blocks += 1;
+            locals.branch(blocks.saturating_sub(relative_depth));
+            BRANCH + PASSED * values + CARRIED * height
+        }
+        Operator::End => BRANCH + PASSED * values + CARRIED * height + locals.leave(blocks),
+        Operator::Br { relative_depth } => {
+            locals.branch(blocks.saturating_sub(relative_depth));
+            BRANCH + PASSED * values
+        }
+        Operator::Return | Operator::Call { .. } => BRANCH + PASSED * values,
+        Operator::BrTable { ref targets } => {
+            for relative_depth in targets.targets() {
+                locals.branch(blocks.saturating_sub(relative_depth?));
             }
-            Operator::Loop { .. } => {
-                locals.enter_loop(blocks + 1);
-                SLOW + 5 * PASSED * values + CARRIED * height
-            }
-            Operator::Block { .. } | Operator::If { .. } | Operator::Else => {
-                locals.blocks += 1;
-                BRANCH + PASSED * values + CARRIED * height
-            }
-            Operator::BrIf { relative_depth } => {
-                locals.blocks += 1;
-                locals.branch(blocks.saturating_sub(relative_depth));
-                BRANCH + PASSED * values + CARRIED * height
-            }
-            Operator::End => BRANCH + PASSED * values + CARRIED * height + locals.leave(blocks),
-            Operator::Br { relative_depth } => {
-                locals.branch(blocks.saturating_sub(relative_depth));
-                BRANCH + PASSED * values
-            }
-            Operator::Return | Operator::Call { .. } => BRANCH + PASSED * values,
-            Operator::BrTable { ref targets } => {
-                for relative_depth in targets.targets() {
-                    locals.branch(blocks.saturating_sub(relative_depth?));
-                }
-                BRANCH + PASSED / 2 * values * u64::from(targets.len())
-            }
-            Operator::CallIndirect { .. }
+            BRANCH + PASSED / 2 * values * u64::from(targets.len())
+        }
+        Operator::I32Const { .. }
+        | Operator::I64Const { .. }
+        | Operator::F32Const { .. }
+        | Operator::F64Const { .. }
+        | Operator::V128Const { .. } => PLAIN,
+        _ if is_slow(operator) => SLOW + PASSED * values,
+        _ if is_heavy(operator) => {
+            *live_values += height;
+            HEAVY
+        }
+        _ => {
+            *live_values += height;
+            PLAIN + LARGE_OFFSET * length.saturating_sub(3) as u64
+        }
+    })
+}
+
+fn is_slow(operator: &Operator<'_>) -> bool {
+    matches!(
+        operator,
+        Operator::CallIndirect { .. }
             | Operator::CallRef { .. }
             | Operator::ReturnCall { .. }
             | Operator::ReturnCallIndirect { .. }
@@ -131,34 +180,8 @@ pub(super) fn estimate(
             | Operator::TableFill { .. }
             | Operator::TableCopy { .. }
             | Operator::TableInit { .. }
-            | Operator::ElemDrop { .. } => SLOW + PASSED * values,
-            Operator::I32Const { .. }
-            | Operator::I64Const { .. }
-            | Operator::F32Const { .. }
-            | Operator::F64Const { .. }
-            | Operator::V128Const { .. } => PLAIN,
-            ref operator if is_heavy(operator) => {
-                live_values += height;
-                HEAVY
-            }
-            _ => {
-                live_values += height;
-                let length = operators.original_position() - offset;
-                PLAIN + LARGE_OFFSET * length.saturating_sub(3) as u64
-            }
-        };
-        // The function is already over budget. Stop before validating this operator, which could
-        // mean comparing every operand with the types of every branch target.
-        if memory > CUTOFF {
-            break;
-        }
-        validator.op(offset, &operator)?;
-    }
-    *allocations = validator.into_allocations();
-    Ok(FunctionCost {
-        memory,
-        work: memory + LIVE_VALUE * live_values,
-    })
+            | Operator::ElemDrop { .. }
+    )
 }
 
 macro_rules! define_is_vector {
@@ -258,13 +281,17 @@ impl Locals {
         let Some(last_use) = self.last_uses.get_mut(local as usize) else {
             return 0;
         };
+
         let blocks = self.blocks - *last_use;
         let seen = self
             .loops
             .partition_point(|enclosing| enclosing.block <= *last_use);
         let inner = &mut self.loops[seen..];
-        inner.iter_mut().for_each(|enclosing| enclosing.locals += 1);
+        for enclosing in inner.iter_mut() {
+            enclosing.locals += 1;
+        }
         let loops = inner.len() as u64;
+
         *last_use = self.blocks;
         CARRIED * blocks + LOOPED * loops
     }

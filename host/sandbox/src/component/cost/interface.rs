@@ -50,102 +50,160 @@ impl Definitions {
         payload: &Payload<'_>,
         types: TypesRef<'_>,
     ) -> wasmtime::Result<u64> {
-        let parts = &mut self.parts;
-        // `passed` is the total type size, as `Parts` counts it, of the items that the section
-        // declares or passes on. `instantiated` is the cost of the instances that the section
-        // creates.
-        let mut passed = 0_u64;
-        let mut instantiated = 0_u64;
-        let mut add = |count: u64| passed = passed.saturating_add(count);
+        let mut cost = SectionCost {
+            definitions: self,
+            types,
+            passed: 0,
+            instantiated: 0,
+        };
+        cost.add_section(payload)?;
+
+        Ok(cost
+            .passed
+            .saturating_mul(PART)
+            .saturating_add(cost.instantiated))
+    }
+}
+
+/// The running totals for one section.
+struct SectionCost<'a> {
+    definitions: &'a mut Definitions,
+    types: TypesRef<'a>,
+    /// The total type size, as [`Parts`] counts it, of the items that the section declares or
+    /// passes on.
+    passed: u64,
+    /// The cost of the instances that the section creates.
+    instantiated: u64,
+}
+
+impl SectionCost<'_> {
+    fn add_section(&mut self, payload: &Payload<'_>) -> wasmtime::Result<()> {
         match payload {
             Payload::ComponentTypeSection(section) => {
                 for ty in section.clone() {
                     ensure!(!is_nested(&ty?), "nested instance types are not supported");
-                    add(1);
+                    self.pass(1);
                 }
             }
             Payload::ComponentImportSection(section) => {
                 for import in section.clone() {
-                    add(match import?.ty {
-                        ComponentTypeRef::Instance(index) | ComponentTypeRef::Func(index) => {
-                            parts.of_item(types, Kind::Type, index)
-                        }
-                        _ => 1,
-                    });
+                    self.add_import(import?.ty);
                 }
             }
             Payload::ComponentAliasSection(section) => {
                 for alias in section.clone() {
-                    add(match alias? {
-                        ComponentAlias::InstanceExport {
-                            kind: Kind::Instance,
-                            instance_index,
-                            ..
-                        } => parts.of_item(types, Kind::Instance, instance_index),
-                        _ => 1,
-                    });
+                    self.add_alias(alias?);
                 }
             }
             Payload::InstanceSection(section) => {
                 for instance in section.clone() {
-                    match instance? {
-                        Instance::Instantiate { module_index, .. }
-                            if module_index < types.module_count() =>
-                        {
-                            let module = self.modules.get(&types.module_at(module_index));
-                            instantiated = instantiated
-                                .saturating_add(*module.ok_or_else(unsupported_import)?);
-                        }
-                        Instance::Instantiate { .. } => {}
-                        Instance::FromExports(exports) => add(1 + exports.len() as u64),
-                    }
+                    self.add_core_instance(instance?)?;
                 }
             }
             Payload::ComponentInstanceSection(section) => {
                 for instance in section.clone() {
-                    match instance? {
-                        ComponentInstance::Instantiate {
-                            component_index: index,
-                            args,
-                        } => {
-                            add(parts.of_item(types, Kind::Component, index));
-                            add(parts.of_items(types, args.iter().map(|arg| (arg.kind, arg.index))));
-                            if index < types.component_count() {
-                                let component = self.components.get(&types.component_at(index));
-                                instantiated = instantiated
-                                    .saturating_add(*component.ok_or_else(unsupported_import)?);
-                            }
-                        }
-                        ComponentInstance::FromExports(exports) => {
-                            let exports = exports.iter().map(|export| (export.kind, export.index));
-                            add(parts.of_items(types, exports));
-                        }
-                    }
+                    self.add_component_instance(instance?)?;
                 }
             }
             Payload::ComponentExportSection(section) => {
                 for export in section.clone() {
                     let export = export?;
-                    add(parts.of_item(types, export.kind, export.index));
+                    self.pass_item(export.kind, export.index);
                 }
             }
             Payload::ComponentCanonicalSection(section) => {
                 for function in section.clone() {
-                    add(CROSSING);
-                    add(match function? {
-                        CanonicalFunction::Lift { type_index, .. } => {
-                            parts.of_item(types, Kind::Type, type_index)
-                        }
-                        CanonicalFunction::Lower { func_index, .. } => {
-                            parts.of_item(types, Kind::Func, func_index)
-                        }
-                        _ => 0,
-                    });
+                    self.add_canonical(function?);
                 }
             }
             _ => {}
         }
-        Ok(passed.saturating_mul(PART).saturating_add(instantiated))
+
+        Ok(())
+    }
+
+    fn add_import(&mut self, ty: ComponentTypeRef) {
+        match ty {
+            ComponentTypeRef::Instance(index) | ComponentTypeRef::Func(index) => {
+                self.pass_item(Kind::Type, index);
+            }
+            _ => self.pass(1),
+        }
+    }
+
+    fn add_alias(&mut self, alias: ComponentAlias<'_>) {
+        match alias {
+            ComponentAlias::InstanceExport {
+                kind: Kind::Instance,
+                instance_index,
+                ..
+            } => self.pass_item(Kind::Instance, instance_index),
+            _ => self.pass(1),
+        }
+    }
+
+    fn add_core_instance(&mut self, instance: Instance<'_>) -> wasmtime::Result<()> {
+        match instance {
+            Instance::Instantiate { module_index, .. } => {
+                if module_index < self.types.module_count() {
+                    let module = self.types.module_at(module_index);
+                    self.instantiate(self.definitions.modules.get(&module).copied())?;
+                }
+            }
+            Instance::FromExports(exports) => self.pass(1 + exports.len() as u64),
+        }
+        Ok(())
+    }
+
+    fn add_component_instance(&mut self, instance: ComponentInstance<'_>) -> wasmtime::Result<()> {
+        match instance {
+            ComponentInstance::Instantiate {
+                component_index: index,
+                args,
+            } => {
+                self.pass_item(Kind::Component, index);
+                self.pass_items(args.iter().map(|arg| (arg.kind, arg.index)));
+
+                if index < self.types.component_count() {
+                    let component = self.types.component_at(index);
+                    self.instantiate(self.definitions.components.get(&component).copied())?;
+                }
+            }
+            ComponentInstance::FromExports(exports) => {
+                self.pass_items(exports.iter().map(|export| (export.kind, export.index)));
+            }
+        }
+        Ok(())
+    }
+
+    fn add_canonical(&mut self, function: CanonicalFunction) {
+        self.pass(CROSSING);
+        match function {
+            CanonicalFunction::Lift { type_index, .. } => self.pass_item(Kind::Type, type_index),
+            CanonicalFunction::Lower { func_index, .. } => self.pass_item(Kind::Func, func_index),
+            _ => {}
+        }
+    }
+
+    /// Adds an instance. Its `cost` is unknown if its definition is imported.
+    fn instantiate(&mut self, cost: Option<u64>) -> wasmtime::Result<()> {
+        let cost = cost.ok_or_else(unsupported_import)?;
+        self.instantiated = self.instantiated.saturating_add(cost);
+        Ok(())
+    }
+
+    fn pass_item(&mut self, kind: Kind, index: u32) {
+        let parts = self.definitions.parts.of_item(self.types, kind, index);
+        self.pass(parts);
+    }
+
+    fn pass_items(&mut self, items: impl Iterator<Item = (Kind, u32)>) {
+        let parts = self.definitions.parts.of_items(self.types, items);
+        self.pass(parts);
+    }
+
+    fn pass(&mut self, parts: u64) {
+        self.passed = self.passed.saturating_add(parts);
     }
 }
 
@@ -203,14 +261,17 @@ impl Parts {
             // Assume that its type is as large as the largest so far.
             _ => return self.largest.max(1),
         };
+
         self.of(types, id)
     }
 
     /// The number of parts in an instance that consists of `items`.
     fn of_items(&mut self, types: TypesRef<'_>, items: impl Iterator<Item = (Kind, u32)>) -> u64 {
-        let sum = items.fold(1_u64, |sum, (kind, index)| {
-            sum.saturating_add(self.of_item(types, kind, index))
-        });
+        let mut sum = 1_u64;
+        for (kind, index) in items {
+            sum = sum.saturating_add(self.of_item(types, kind, index));
+        }
+
         self.largest = self.largest.max(sum);
         sum
     }
@@ -219,6 +280,7 @@ impl Parts {
         if let Some(parts) = self.known.get(&id) {
             return *parts;
         }
+
         let parts = 1 + match id {
             ComponentAnyTypeId::Resource(_) => 0,
             ComponentAnyTypeId::Defined(id) => self.of_defined(types, &types[id]),
@@ -227,19 +289,19 @@ impl Parts {
                 let names: u64 = types[id].params.iter().map(|(name, _)| of_name(name)).sum();
                 names + self.of_values(types, params.chain(&types[id].result))
             }
-            ComponentAnyTypeId::Instance(id) => {
-                let exports = types[id].exports.iter();
-                exports
-                    .map(|(name, item)| of_name(name) + self.of_entity(types, &item.ty))
-                    .sum()
-            }
-            ComponentAnyTypeId::Component(id) => {
-                let items = types[id].imports.iter().chain(&types[id].exports);
-                items
-                    .map(|(name, item)| of_name(name) + self.of_entity(types, &item.ty))
-                    .sum()
-            }
+            ComponentAnyTypeId::Instance(id) => types[id]
+                .exports
+                .iter()
+                .map(|(name, item)| of_name(name) + self.of_entity(types, &item.ty))
+                .sum(),
+            ComponentAnyTypeId::Component(id) => types[id]
+                .imports
+                .iter()
+                .chain(&types[id].exports)
+                .map(|(name, item)| of_name(name) + self.of_entity(types, &item.ty))
+                .sum(),
         };
+
         self.known.insert(id, parts);
         self.largest = self.largest.max(parts);
         parts
@@ -293,11 +355,13 @@ impl Parts {
         types: TypesRef<'_>,
         values: impl IntoIterator<Item = &'a ComponentValType>,
     ) -> u64 {
-        let parts = values.into_iter().map(|value| match value {
-            ComponentValType::Primitive(_) => 1,
-            ComponentValType::Type(id) => self.of(types, (*id).into()),
-        });
-        parts.sum()
+        values
+            .into_iter()
+            .map(|value| match value {
+                ComponentValType::Primitive(_) => 1,
+                ComponentValType::Type(id) => self.of(types, (*id).into()),
+            })
+            .sum()
     }
 }
 

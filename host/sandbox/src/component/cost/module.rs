@@ -79,6 +79,7 @@ pub(super) fn estimate(
         cost.retained += count * retained;
         cost.instance += count * instance;
     };
+
     match payload {
         Payload::TypeSection(section) => {
             for group in section.clone() {
@@ -129,6 +130,7 @@ pub(super) fn estimate(
         }
         _ => {}
     }
+
     Ok(cost)
 }
 
@@ -137,6 +139,19 @@ struct Image {
     start: u64,
     end: u64,
     content: u64,
+}
+
+impl Image {
+    fn size(&self) -> u64 {
+        self.end - self.start
+    }
+
+    /// Whether Wasmtime builds this image: it must fit its memory, and be small or dense.
+    fn is_built(&self, memory: u32, types: TypesRef<'_>, file_size: usize) -> bool {
+        memory < types.memory_count()
+            && self.end <= types.memory_at(memory).initial << 16
+            && (self.size() < maximum_sparse_image(file_size) || self.size() < 2 * self.content)
+    }
 }
 
 /// Estimates the cost of a data section, in bytes. Wasmtime builds an image of each memory. If the
@@ -148,42 +163,48 @@ fn estimate_data(
     file_size: usize,
 ) -> wasmparser::Result<u64> {
     let Some(types) = types else { return Ok(0) };
-    let mut imports = types.core_imports().into_iter().flatten();
-    let mut uses_images = !imports.any(|(_, _, ty)| matches!(ty, EntityType::Memory(_)));
+    let imports_memory = types
+        .core_imports()
+        .into_iter()
+        .flatten()
+        .any(|(_, _, ty)| matches!(ty, EntityType::Memory(_)));
+    let mut uses_images = !imports_memory;
+
     let mut images = BTreeMap::<u32, Image>::new();
     let mut segments = 0_u64;
     for segment in section.clone() {
         let segment = segment?;
-        if let DataKind::Active {
+        let DataKind::Active {
             memory_index,
             offset_expr,
         } = segment.kind
-        {
-            segments += 1;
-            let Some(start) = constant(&offset_expr) else {
-                uses_images = false;
-                continue;
-            };
-            let length = segment.data.len() as u64;
-            let image = images.entry(memory_index).or_insert(Image {
-                start,
-                end: start,
-                content: 0,
-            });
-            image.start = image.start.min(start);
-            image.end = image.end.max(start + length);
-            image.content += length;
-        }
+        else {
+            continue;
+        };
+
+        segments += 1;
+        let Some(start) = constant(&offset_expr) else {
+            uses_images = false;
+            continue;
+        };
+
+        let length = segment.data.len() as u64;
+        let image = images.entry(memory_index).or_insert(Image {
+            start,
+            end: start,
+            content: 0,
+        });
+        image.start = image.start.min(start);
+        image.end = image.end.max(start + length);
+        image.content += length;
     }
-    uses_images &= images.iter().all(|(memory, image)| {
-        let size = image.end - image.start;
-        *memory < types.memory_count()
-            && image.end <= types.memory_at(*memory).initial << 16
-            && (size < maximum_sparse_image(file_size) || size < 2 * image.content)
-    });
+
+    uses_images &= images
+        .iter()
+        .all(|(memory, image)| image.is_built(*memory, types, file_size));
+
     if uses_images {
-        let sizes = images.values().map(|image| image.end - image.start);
-        Ok(sizes.sum::<u64>() * COPIES)
+        Ok(images.values().map(Image::size).sum::<u64>() * COPIES)
     } else {
         Ok(segments * COPIED_SEGMENT)
     }
