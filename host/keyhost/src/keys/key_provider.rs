@@ -1,4 +1,7 @@
 //! Turns the `key_provider` blocks of a configuration into keys and metadata.
+//!
+//! Start at [`KeyProviders::new_key`] to encrypt, and at [`KeyProviders::decryption_key`] to
+//! decrypt.
 
 pub mod metadata;
 pub mod output;
@@ -25,7 +28,7 @@ use keyhost_config::source::ConfigError;
 use keyhost_config::target::TargetName;
 use keyhost_policy::log::LogSink;
 use keyhost_sandbox::component::cache::Cache;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Explain, message};
 use keyhost_secrets::secret::KeyPair;
 use keyhost_secrets::threads::side_by_side;
 
@@ -159,7 +162,10 @@ impl<'a> KeyProviders<'a> {
     /// # Errors
     /// [`Error`] if either key is unavailable.
     pub fn provide(&self, address: &Address, purpose: &Purpose) -> Result<Output> {
-        self.with_decryption_key(address, purpose, || Ok(self.generate(address)?.0))
+        self.with_decryption_key(address, purpose, || {
+            let (output, _) = self.generate(address)?;
+            Ok(output)
+        })
     }
 
     /// Why this user cannot recover a key that was generated for `address`, if that is the case.
@@ -177,14 +183,13 @@ impl<'a> KeyProviders<'a> {
         purpose: &Purpose,
     ) -> Result<(String, Option<String>)> {
         let chain = self.chain(address)?;
-        let explain = |request| {
-            let evaluation = chain.evaluate(request, Strength::Any, |node, inputs, graph| {
-                node.provider.explain(request, inputs, graph).map(Arc::new)
-            })?;
-            Ok::<_, Error>(evaluation.graph.explain(evaluation.key()))
+
+        let new = chain.explain(Request::New)?;
+        let existing = match purpose {
+            Purpose::Encrypt => None,
+            Purpose::Decrypt(stored) => Some(chain.explain(Request::Stored(stored))?),
         };
-        let stored = purpose.stored().map(Request::Stored);
-        Ok((explain(Request::New)?, stored.map(explain).transpose()?))
+        Ok((new, existing))
     }
 
     /// The key of existing data.
@@ -201,11 +206,13 @@ impl<'a> KeyProviders<'a> {
                 .unwrap_key(stored, &self.user.prompter())
                 .map_err(|reason| Error::Recovery(reason.to_string()));
         }
+
         if let Some(remote) = &self.remote
             && let Some(key) = remote.stored_key(address, stored)?
         {
             return Ok(key);
         }
+
         self.local_stored_key(address, stored)
     }
 
@@ -216,19 +223,20 @@ impl<'a> KeyProviders<'a> {
     /// [`Error::Weak`] or [`Error::PublicKeys`] if the key is refused.
     pub fn lasting_key(&self, address: &Address, stored: &StoredMetadata) -> Result<DecryptionKey> {
         self.blocks.refuse_team(address)?;
+
         if let Some(remote) = &self.remote
             && let Some(key) = remote.lasting_key(address, stored)?
         {
             return Ok(key);
         }
+
         let chain = self.chain(address)?;
         if let Some(forgeable) = chain.forgeable_provider() {
             return Err(Error::PublicKeys(forgeable.clone()));
         }
-        self.share(
-            address,
-            self.evaluate_stored(&chain, stored, Strength::Required)?,
-        )
+
+        let evaluation = self.evaluate_stored(&chain, stored, Strength::Required)?;
+        self.share(address, evaluation)
     }
 
     /// As [`KeyProviders::decryption_key`], for a key that another program will receive. Refuses a
@@ -244,26 +252,31 @@ impl<'a> KeyProviders<'a> {
         let Some(identity) = &self.recovery_identity else {
             return self.shared_provider_key(address, stored);
         };
+        let reason = match identity.unwrap_key(stored, &self.user.prompter()) {
+            Ok(key) => return Ok(key),
+            Err(reason) => reason,
+        };
+
         // Fall back to the configured provider, because `tofu` also reads states that have already
         // been re-encrypted for another recovery key.
-        identity
-            .unwrap_key(stored, &self.user.prompter())
-            .or_else(|reason| {
-                let key = self.shared_provider_key(address, stored);
-                let key = key.map_err(|_| Error::Recovery(reason.to_string()))?;
-                let is_own = self.keys.session_metadata(address).as_ref() == Some(stored);
-                if !is_own && self.user.is_new_warning(reason.to_string()) {
-                    self.user.callbacks.warn(
-                        &message!(
-                            "the recovery identity does not decrypt the data, so keyhost used the configured key",
-                            cause = reason,
-                            help = "test a recovery key with `keyhost status --recovery-identity FILE`"
-                        )
-                        .to_string(),
-                    );
-                }
-                Ok(key)
-            })
+        let key = self
+            .shared_provider_key(address, stored)
+            .map_err(|_| Error::Recovery(reason.to_string()))?;
+
+        let is_own = self.keys.session_metadata(address).as_ref() == Some(stored);
+        if !is_own && self.user.is_new_warning(reason.to_string()) {
+            self.warn_about_unused_identity(reason);
+        }
+        Ok(key)
+    }
+
+    fn warn_about_unused_identity(&self, reason: impl Explain) {
+        let warning = message!(
+            "the recovery identity does not decrypt the data, so keyhost used the configured key",
+            cause = reason,
+            help = "test a recovery key with `keyhost status --recovery-identity FILE`"
+        );
+        self.user.callbacks.warn(&warning.to_string());
     }
 
     /// Refuses the metadata of a plan unless it uses the current generation of the team key. A
@@ -275,11 +288,14 @@ impl<'a> KeyProviders<'a> {
     /// [`TeamError`](crate::TeamError) if the metadata is refused.
     #[doc(hidden)]
     pub fn check_plan(&self, address: &Address, stored: &StoredMetadata) -> Result<()> {
-        let is_explicit = self.teams.allows_retired || self.has_recovery_identity();
-        match self.blocks.team_behind(address).filter(|_| !is_explicit) {
-            Some(team) => TeamProvider::new(self, &team)?.check_plan(stored),
-            None => Ok(()),
+        let Some(team) = self.blocks.team_behind(address) else {
+            return Ok(());
+        };
+        if self.teams.allows_retired || self.has_recovery_identity() {
+            return Ok(());
         }
+
+        TeamProvider::new(self, &team)?.check_plan(stored)
     }
 
     /// Runs `generate`, and meanwhile confirms the provider's secrets by reading their sources
@@ -296,13 +312,17 @@ impl<'a> KeyProviders<'a> {
         if self.is_remote() {
             return generate(address);
         }
+
         let chain = self.chain(address)?;
         passphrase::refuse_references(self.config, &chain)?;
+
         let (key, confirmed) = side_by_side(
             || generate(address),
             || confirm_chain(self, address, &chain),
         );
-        key.and_then(|key| confirmed.map(|()| key))
+        let key = key?;
+        confirmed?;
+        Ok(key)
     }
 
     /// Confirms the secrets that were read so far against their sources, for a program that cannot
@@ -319,8 +339,9 @@ impl<'a> KeyProviders<'a> {
     /// may belong to another member, so this user need not have them.
     #[doc(hidden)]
     pub fn is_only_member(&self, address: &Address) -> bool {
-        let mut all = self.config.addresses(address.plugin());
-        all.any(|other| self.blocks.is_team(other))
+        self.config
+            .addresses(address.plugin())
+            .any(|other| self.blocks.is_team(other))
             && self.blocks.team_behind(address).is_none()
             && self
                 .config
@@ -367,47 +388,12 @@ impl<'a> KeyProviders<'a> {
         {
             return Ok(reasons);
         }
+
         let chain = self.chain(address)?;
-        let nodes = chain.nodes();
-        Ok(nodes
+        Ok(chain
+            .nodes()
             .flat_map(|node| node.provider.skipped_recipients())
             .collect())
-    }
-
-    /// Generates a key and runs the round-trip check on it. Every new key comes from this function.
-    pub(crate) fn generate(&self, address: &Address) -> Result<(Output, Recovery)> {
-        if let Some(remote) = &self.remote
-            && let Some(output) = remote.new_key(address)?
-        {
-            return Ok((output, Recovery::Verified));
-        }
-        let chain = self.chain(address)?;
-        passphrase::warn_about_stray_bytes(self, &chain);
-        let new = chain.evaluate(Request::New, Strength::Required, |node, inputs, graph| {
-            node.provider
-                .provide(Request::New, inputs, graph)
-                .map(Arc::new)
-        })?;
-        let key = new.compute(&self.keys.derived)?;
-        let recovery = round_trip::check(self, address, &new, &key)?;
-        if let Recovery::Denied(cause) | Recovery::OneWay(cause) = &recovery {
-            self.keys.mark_encrypt_only(address, cause);
-        }
-        // Record the new key's salts. A salt that was already used with another iteration count is
-        // not an error here, because only stored metadata lets an attacker choose these parameters.
-        let _ = self
-            .keys
-            .disclosed
-            .record(&new.graph.derivations(new.key()));
-        let mut output = Output {
-            keys: KeyPair {
-                encryption_key: key,
-                decryption_key: None,
-            },
-            metadata: new.metadata,
-        };
-        team::recovery::add_entry(self, &chain, &mut output)?;
-        Ok((output, recovery))
     }
 
     /// Calls [`decide`] for a module on its own, without a migration.
@@ -421,16 +407,6 @@ impl<'a> KeyProviders<'a> {
             .is_some_and(|remote| remote.is_available())
     }
 
-    /// A provider and every provider that it refers to.
-    pub(super) fn chain(&self, address: &Address) -> Result<Chain<'_>> {
-        Chain::new(self.config, address, |address| self.node(address))
-    }
-
-    fn node(&self, address: &Address) -> Result<Node<'_>> {
-        let team = || Ok(Arc::new(TeamProvider::new(self, address)?) as _);
-        self.blocks.node(address, &self.user.prompter(), team)
-    }
-
     /// Runs `new_key` and, if `purpose` has stored metadata, adds the key of the existing data. The
     /// two keys are requested separately, so that stored metadata cannot influence the new key.
     fn with_decryption_key(
@@ -442,11 +418,50 @@ impl<'a> KeyProviders<'a> {
         let Purpose::Decrypt(stored) = purpose else {
             return new_key();
         };
+
         let (new, old) = side_by_side(new_key, || self.decryption_key(address, stored));
         let old = old?;
         let mut output = new?;
+
         output.keys.decryption_key = Some(old.key);
         Ok(output)
+    }
+
+    /// Generates a key and runs the round-trip check on it. Every new key comes from this function.
+    pub(crate) fn generate(&self, address: &Address) -> Result<(Output, Recovery)> {
+        if let Some(remote) = &self.remote
+            && let Some(output) = remote.new_key(address)?
+        {
+            return Ok((output, Recovery::Verified));
+        }
+
+        let chain = self.chain(address)?;
+        passphrase::warn_about_stray_bytes(self, &chain);
+        let new = chain.evaluate(Request::New, Strength::Required, |node, inputs, graph| {
+            node.provider
+                .provide(Request::New, inputs, graph)
+                .map(Arc::new)
+        })?;
+        let key = new.compute(&self.keys.derived)?;
+
+        let recovery = round_trip::check(self, address, &new, &key)?;
+        if let Recovery::Denied(cause) | Recovery::OneWay(cause) = &recovery {
+            self.keys.mark_encrypt_only(address, cause);
+        }
+
+        // Record the new key's salts. A salt that was already used with another iteration count is
+        // not an error here, because only stored metadata lets an attacker choose these parameters.
+        let _ = self.keys.disclosed.record(&new.derivations());
+
+        let mut output = Output {
+            keys: KeyPair {
+                encryption_key: key,
+                decryption_key: None,
+            },
+            metadata: new.metadata,
+        };
+        team::recovery::add_entry(self, &chain, &mut output)?;
+        Ok((output, recovery))
     }
 
     /// Requests the key from the provider itself, bypassing any agent or recovery identity.
@@ -455,9 +470,12 @@ impl<'a> KeyProviders<'a> {
         address: &Address,
         stored: &StoredMetadata,
     ) -> Result<DecryptionKey> {
-        self.finish(self.evaluate_stored(&self.chain(address)?, stored, Strength::Any)?)
+        let chain = self.chain(address)?;
+        let evaluation = self.evaluate_stored(&chain, stored, Strength::Any)?;
+        self.derive(evaluation)
     }
 
+    /// As [`KeyProviders::shared_decryption_key`], but ignores any recovery identity.
     pub(crate) fn shared_provider_key(
         &self,
         address: &Address,
@@ -468,13 +486,25 @@ impl<'a> KeyProviders<'a> {
         {
             return Ok(key);
         }
+
         let chain = self.chain(address)?;
         let evaluation = self.evaluate_stored(&chain, stored, Strength::Any)?;
-        let checked = disclosure::check_cost(&evaluation.graph.derivations(evaluation.key()));
-        checked.map_err(|cause| refused(address, cause))?;
+        disclosure::check_cost(&evaluation.derivations())
+            .map_err(|cause| refused(address, cause))?;
         self.share(address, evaluation)
     }
 
+    /// A provider and every provider that it refers to.
+    pub(super) fn chain(&self, address: &Address) -> Result<Chain<'_>> {
+        Chain::new(self.config, address, |address| self.node(address))
+    }
+
+    fn node(&self, address: &Address) -> Result<Node<'_>> {
+        let team = || Ok(Arc::new(TeamProvider::new(self, address)?) as _);
+        self.blocks.node(address, &self.user.prompter(), team)
+    }
+
+    /// Asks each provider of the chain for the key of `stored`, unless its response is cached.
     fn evaluate_stored(
         &self,
         chain: &Chain<'_>,
@@ -482,24 +512,26 @@ impl<'a> KeyProviders<'a> {
         strength: Strength,
     ) -> Result<Evaluation> {
         passphrase::warn_about_stray_bytes(self, chain);
+
         let request = Request::Stored(stored);
         let fingerprints = chain.fingerprints(stored);
         chain.evaluate(request, strength, |node, inputs, graph| {
-            let provide = || node.provider.provide(request, inputs, graph);
-            self.keys.response(node, &fingerprints, provide)
+            self.keys.response(node, &fingerprints, || {
+                node.provider.provide(request, inputs, graph)
+            })
         })
     }
 
+    /// Derives a key, unless it reuses the salt of an earlier key with another iteration count.
     fn share(&self, address: &Address, evaluation: Evaluation) -> Result<DecryptionKey> {
-        let recorded = self
-            .keys
+        self.keys
             .disclosed
-            .record(&evaluation.graph.derivations(evaluation.key()));
-        recorded.map_err(|cause| refused(address, cause))?;
-        self.finish(evaluation)
+            .record(&evaluation.derivations())
+            .map_err(|cause| refused(address, cause))?;
+        self.derive(evaluation)
     }
 
-    fn finish(&self, evaluation: Evaluation) -> Result<DecryptionKey> {
+    fn derive(&self, evaluation: Evaluation) -> Result<DecryptionKey> {
         Ok(DecryptionKey {
             key: evaluation.compute(&self.keys.derived)?,
             metadata_keys: evaluation.metadata.into_keys().collect(),
@@ -508,8 +540,10 @@ impl<'a> KeyProviders<'a> {
 }
 
 fn refused(address: &Address, cause: MetadataError) -> Error {
-    let address = address.clone();
-    Error::Metadata { address, cause }
+    Error::Metadata {
+        address: address.clone(),
+        cause,
+    }
 }
 
 #[cfg(test)]

@@ -10,6 +10,7 @@ use keyhost_config::decode::{Decoded, KeySource};
 use keyhost_config::reference::Address;
 use keyhost_config::source::ConfigError;
 use keyhost_policy::descriptor::Descriptor;
+use keyhost_secrets::crypto::kdf::Kdf;
 use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::sha256::Digest;
@@ -55,6 +56,13 @@ impl Node<'_> {
     }
 }
 
+/// Whether a key must be strong enough to encrypt new data.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Strength {
+    Required,
+    Any,
+}
+
 /// A provider and every provider that it refers to.
 pub(crate) struct Chain<'a> {
     config: &'a Config,
@@ -63,24 +71,8 @@ pub(crate) struct Chain<'a> {
     pub(super) levels: Vec<Vec<Node<'a>>>,
 }
 
-/// Whether a key must be strong enough to encrypt new data.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Strength {
-    Required,
-    Any,
-}
-
-/// The derivation graph of a chain's key.
-pub(crate) struct Evaluation {
-    root: Address,
-    pub(super) graph: DerivationGraph,
-    keys: BTreeMap<Address, KeyHandle>,
-    pub(super) responses: BTreeMap<Address, Arc<Response>>,
-    /// The metadata from which the key can be derived again.
-    pub(super) metadata: StoredMetadata,
-}
-
 impl<'a> Chain<'a> {
+    /// Follows the references from `root`, and configures each block with `node`.
     pub(super) fn new(
         config: &'a Config,
         root: &Address,
@@ -91,33 +83,16 @@ impl<'a> Chain<'a> {
             let node = nodes.entry(address.clone()).or_insert(node(address)?);
             Ok::<_, Error>(node.references().cloned().collect())
         })?;
-        let mut levels: Vec<Vec<Node<'a>>> = Vec::new();
-        let mut level_of: BTreeMap<Address, usize> = BTreeMap::new();
-        let mut owners = BTreeMap::new();
-        for node in order.iter().filter_map(|address| nodes.remove(address)) {
-            let key = &node.metadata_key;
-            let second = &node.address;
-            if let Some(first) = owners.insert(key.clone(), second.clone()) {
-                let message = message!(
-                    "{first} and {second} both store metadata under \"{key}\"",
-                    help = "give one of them a different encrypted_metadata_alias"
-                );
-                return Err(ConfigError::from(message).into());
-            }
-            let level = node
-                .references()
-                .map(|address| level_of[address] + 1)
-                .max()
-                .unwrap_or(0);
-            level_of.insert(node.address.clone(), level);
-            levels.resize_with(levels.len().max(level + 1), Vec::new);
-            levels[level].push(node);
-        }
-        let root = root.clone();
+        let ordered: Vec<_> = order
+            .iter()
+            .filter_map(|address| nodes.remove(address))
+            .collect();
+
+        check_metadata_keys(&ordered)?;
         Ok(Self {
             config,
-            root,
-            levels,
+            root: root.clone(),
+            levels: group_into_levels(ordered),
         })
     }
 
@@ -127,8 +102,9 @@ impl<'a> Chain<'a> {
 
     /// The first provider of the chain for which public data suffices to forge metadata, if any.
     pub(super) fn forgeable_provider(&self) -> Option<&Address> {
-        let node = self.nodes().find(|node| node.provider.has_public_keys());
-        node.map(|node| &node.address)
+        self.nodes()
+            .find(|node| node.provider.has_public_keys())
+            .map(|node| &node.address)
     }
 
     /// For each node, a digest of the non-secret data that determines its decryption key for
@@ -136,12 +112,14 @@ impl<'a> Chain<'a> {
     pub(super) fn fingerprints(&self, stored: &StoredMetadata) -> BTreeMap<Address, Digest> {
         let mut digests: BTreeMap<Address, Digest> = BTreeMap::new();
         for node in self.nodes() {
-            let metadata = stored.get(&node.metadata_key);
-            let metadata = metadata.map(|text| Digest::of(text.as_bytes()).to_string());
+            let metadata = stored
+                .get(&node.metadata_key)
+                .map(|text| Digest::of(text.as_bytes()).to_string());
             let inputs: Vec<_> = node
                 .references()
                 .map(|input| digests[input].to_string())
                 .collect();
+
             let data = json!([
                 node.address.to_string(),
                 node.decoded.attributes,
@@ -153,7 +131,16 @@ impl<'a> Chain<'a> {
                 Digest::of(data.to_string().as_bytes()),
             );
         }
+
         digests
+    }
+
+    /// Describes how the requested key is derived.
+    pub(super) fn explain(&self, request: Request<'_>) -> Result<String> {
+        let evaluation = self.evaluate(request, Strength::Any, |node, inputs, graph| {
+            node.provider.explain(request, inputs, graph).map(Arc::new)
+        })?;
+        Ok(evaluation.graph.explain(evaluation.key()))
     }
 
     /// Runs `call` once for every node, in dependency order, and adds each response to the
@@ -173,19 +160,25 @@ impl<'a> Chain<'a> {
                 }
                 calls.push((node, self.inputs(node, request, &mut evaluation)?));
             }
+
             let responses = threads::map(&calls, MAXIMUM_THREADS, |(node, inputs)| {
                 call(node, inputs, &evaluation.graph)
             });
+
             for ((node, inputs), response) in calls.into_iter().zip(responses) {
                 evaluation.add(node, request, &inputs, response?)?;
             }
         }
-        match (strength, evaluation.graph.weakness(evaluation.key())) {
-            (Strength::Required, Some(weakness)) => Err(weak(&self.root, weakness)),
-            _ => Ok(evaluation),
+
+        if strength == Strength::Required
+            && let Some(weakness) = evaluation.graph.weakness(evaluation.key())
+        {
+            return Err(weak(&self.root, weakness));
         }
+        Ok(evaluation)
     }
 
+    /// Adds the secrets of a node's block to the graph, and returns the handles of all its inputs.
     fn inputs(
         &self,
         node: &Node<'_>,
@@ -199,9 +192,57 @@ impl<'a> Chain<'a> {
             request,
             is_nested: node.address != self.root,
         };
+
         let Evaluation { graph, keys, .. } = evaluation;
         reader.read(&node.decoded, graph, |address, _| Ok(keys[address]))
     }
+}
+
+/// Refuses two providers that would overwrite each other's metadata.
+fn check_metadata_keys(nodes: &[Node<'_>]) -> Result<()> {
+    let mut owners = BTreeMap::new();
+    for node in nodes {
+        let key = &node.metadata_key;
+        let second = &node.address;
+        if let Some(first) = owners.insert(key, second) {
+            let message = message!(
+                "{first} and {second} both store metadata under \"{key}\"",
+                help = "give one of them a different encrypted_metadata_alias"
+            );
+            return Err(ConfigError::from(message).into());
+        }
+    }
+
+    Ok(())
+}
+
+/// Puts each node one level after its deepest dependency. `nodes` must be in dependency order.
+fn group_into_levels(nodes: Vec<Node<'_>>) -> Vec<Vec<Node<'_>>> {
+    let mut levels: Vec<Vec<Node<'_>>> = Vec::new();
+    let mut level_of: BTreeMap<Address, usize> = BTreeMap::new();
+    for node in nodes {
+        let level = node
+            .references()
+            .map(|address| level_of[address] + 1)
+            .max()
+            .unwrap_or(0);
+
+        level_of.insert(node.address.clone(), level);
+        levels.resize_with(levels.len().max(level + 1), Vec::new);
+        levels[level].push(node);
+    }
+
+    levels
+}
+
+/// The derivation graph of a chain's key.
+pub(crate) struct Evaluation {
+    root: Address,
+    pub(super) graph: DerivationGraph,
+    keys: BTreeMap<Address, KeyHandle>,
+    pub(super) responses: BTreeMap<Address, Arc<Response>>,
+    /// The metadata from which the key can be derived again.
+    pub(super) metadata: StoredMetadata,
 }
 
 impl Evaluation {
@@ -223,13 +264,19 @@ impl Evaluation {
         self.keys[&self.root]
     }
 
+    /// Every derivation that the key of the chain's root depends on.
+    pub(super) fn derivations(&self) -> Vec<&Kdf> {
+        self.graph.derivations(self.key())
+    }
+
     /// Derives the key of the chain's root.
     pub(super) fn compute(&self, derived: &DerivedKeys) -> Result<Secret> {
-        let key = self.graph.compute_key(self.key(), derived);
-        key.map_err(|cause| Error::Key {
-            address: self.root.clone(),
-            cause,
-        })
+        self.graph
+            .compute_key(self.key(), derived)
+            .map_err(|cause| Error::Key {
+                address: self.root.clone(),
+                cause,
+            })
     }
 
     /// Refuses a weak key from another provider before `node` receives it. The `choose_keys` grant
@@ -248,6 +295,7 @@ impl Evaluation {
         Ok(())
     }
 
+    /// Records the key and the metadata that a node returned.
     fn add(
         &mut self,
         node: &Node<'_>,
@@ -258,6 +306,7 @@ impl Evaluation {
         let address = node.address.clone();
         let trust = node.provider.trust();
         let key = response.key.add_to(&mut self.graph, inputs, trust);
+
         // A third-party component without `secrets` or `choose_keys` must use every input in its
         // decryption key. Otherwise forged metadata could select the one input that an attacker
         // knows.
@@ -267,6 +316,7 @@ impl Evaluation {
             let cause = KeyError::UnusedInput(name.to_owned());
             return Err(Error::Key { address, cause });
         }
+
         if let Some(text) = &response.metadata {
             self.metadata
                 .insert(node.metadata_key.clone(), text.clone());
@@ -278,6 +328,8 @@ impl Evaluation {
 }
 
 fn weak(address: &Address, weakness: Weakness) -> Error {
-    let address = address.clone();
-    Error::Weak { address, weakness }
+    Error::Weak {
+        address: address.clone(),
+        weakness,
+    }
 }

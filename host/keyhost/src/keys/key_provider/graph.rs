@@ -61,6 +61,17 @@ enum Origin {
     Xor(usize, usize),
 }
 
+impl Origin {
+    /// The entries from which this one is computed.
+    fn inputs(&self) -> Vec<usize> {
+        match *self {
+            Self::Derived(input, _) => vec![input],
+            Self::Xor(a, b) => vec![a, b],
+            Self::Given(..) | Self::Passphrase(..) | Self::Concealed(_) => Vec::new(),
+        }
+    }
+}
+
 impl DerivationGraph {
     /// A derivation graph for the keys of stored data, whose salts need not be freshly generated.
     pub(crate) fn for_stored_data() -> Self {
@@ -87,10 +98,6 @@ impl DerivationGraph {
     /// Identifies a secret by the first entry that holds it, so that equal values count as one
     /// secret. Trailing zeros are ignored, because HMAC pads its key with zeros.
     fn source(&self, secret: &Secret) -> Sources {
-        let trim_zeros = |secret: &Secret| {
-            let zeros = secret.expose().iter().rev().take_while(|byte| **byte == 0);
-            Secret::new(secret.expose()[..secret.len() - zeros.count()].to_vec())
-        };
         let secret = trim_zeros(secret);
         let same = self.entries.iter().position(|entry| match &entry.origin {
             Origin::Given(other, _) | Origin::Passphrase(other, _) | Origin::Concealed(other) => {
@@ -136,6 +143,7 @@ impl DerivationGraph {
             };
             keys.push(key);
         }
+
         keys
     }
 
@@ -150,6 +158,7 @@ impl DerivationGraph {
         let input_keys: Vec<_> = inputs.iter().map(|(_, key)| *key).collect();
         let key = self.add_recipe(recipe, &input_keys)[key.index()];
         let mut entry = self.entries[key.0].clone();
+
         // Bytes that the component chose count as a separate secret, so that the key of a later
         // component in the chain has to depend on them too.
         if let Origin::Concealed(secret) = &entry.origin {
@@ -157,6 +166,7 @@ impl DerivationGraph {
         } else if !recipe.concealed.is_empty() {
             entry.sources = entry.sources.xor(&Sources::one(self.entries.len()));
         }
+
         let key = self.add(entry.origin, entry.weakness, entry.sources);
         if chooses_keys {
             self.allow(key)
@@ -168,9 +178,12 @@ impl DerivationGraph {
     fn add_xor(&mut self, a: usize, b: usize) -> KeyHandle {
         let one = &self.entries[a];
         let other = &self.entries[b];
-        let overlaps = one.sources.overlaps(&other.sources);
-        let weakness = one.weakness.clone().or_else(|| other.weakness.clone());
-        let weakness = weakness.or(overlaps.then_some(Weakness::Twice));
+
+        let mut weakness = one.weakness.clone().or_else(|| other.weakness.clone());
+        if weakness.is_none() && one.sources.overlaps(&other.sources) {
+            weakness = Some(Weakness::Twice);
+        }
+
         let sources = one.sources.xor(&other.sources);
         self.add(Origin::Xor(a, b), weakness, sources)
     }
@@ -181,9 +194,15 @@ impl DerivationGraph {
             (Origin::Passphrase(..), Some(Weakness::Passphrase)) if stretches(kdf) => None,
             (_, weakness) => weakness.clone(),
         };
-        let weakness = inherited
-            .or_else(|| Weakness::of(kdf, salt_is_random || self.is_stored))
-            .or_else(|| Weakness::of_rounding(kdf).filter(|_| !self.is_stored));
+
+        let weakness = inherited.or_else(|| {
+            if self.is_stored {
+                Weakness::of(kdf, true)
+            } else {
+                Weakness::of(kdf, salt_is_random).or_else(|| Weakness::of_rounding(kdf))
+            }
+        });
+
         let sources = entry.sources.clone();
         self.add(Origin::Derived(input, kdf.clone()), weakness, sources)
     }
@@ -199,11 +218,7 @@ impl DerivationGraph {
     }
 
     /// Returns the key, marked as weak unless it depends on every secret of `inputs`.
-    pub(crate) fn require_all_inputs(
-        &mut self,
-        key: KeyHandle,
-        inputs: &[(String, KeyHandle)],
-    ) -> KeyHandle {
+    pub(crate) fn require_all_inputs(&mut self, key: KeyHandle, inputs: &[Input]) -> KeyHandle {
         match (self.missing_input_weakness(key, inputs), self.weakness(key)) {
             // A later KDF would clear `Weakness::Passphrase`. Replace it with the missing-input
             // weakness, which derived keys inherit.
@@ -227,10 +242,10 @@ impl DerivationGraph {
     /// The name of an input that `key` does not use, or that an XOR may have cancelled out.
     pub(super) fn unused_input<'a>(&self, key: KeyHandle, inputs: &'a [Input]) -> Option<&'a str> {
         let sources = |key: KeyHandle| &self.entries[key.0].sources;
-        let unused = inputs
+        inputs
             .iter()
-            .find(|(_, input)| !sources(key).covers(sources(*input)));
-        unused.map(|(name, _)| name.as_str())
+            .find(|(_, input)| !sources(key).covers(sources(*input)))
+            .map(|(name, _)| name.as_str())
     }
 
     /// Every derivation that a key depends on.
@@ -239,16 +254,17 @@ impl DerivationGraph {
         let mut pending = vec![key.0];
         let mut derivations = Vec::new();
         while let Some(entry) = pending.pop() {
-            match &self.entries[entry].origin {
-                _ if !seen.insert(entry) => {}
-                Origin::Derived(password, derivation) => {
-                    derivations.push(derivation);
-                    pending.push(*password);
-                }
-                Origin::Xor(a, b) => pending.extend([*a, *b]),
-                Origin::Given(..) | Origin::Passphrase(..) | Origin::Concealed(_) => {}
+            if !seen.insert(entry) {
+                continue;
             }
+
+            let origin = &self.entries[entry].origin;
+            if let Origin::Derived(_, kdf) = origin {
+                derivations.push(kdf);
+            }
+            pending.extend(origin.inputs());
         }
+
         derivations
     }
 
@@ -275,25 +291,10 @@ impl DerivationGraph {
     ) -> Result<Secret, KeyError> {
         let mut computed = Computed(vec![None; self.entries.len()]);
         for level in self.levels(target) {
-            let mut derivations = Vec::new();
-            let mut jobs = Vec::new();
-            for entry in &level {
-                if let Origin::Derived(password, derivation) = &self.entries[*entry].origin {
-                    jobs.push(self.job(*password, derivation, &computed)?);
-                    derivations.push(*entry);
-                }
-            }
-            for (entry, key) in derivations.into_iter().zip(derived.derive(&jobs)?) {
-                computed.0[entry] = Some(key);
-            }
-            for entry in level {
-                computed.0[entry] = match &self.entries[entry].origin {
-                    Origin::Given(key, _) | Origin::Concealed(key) => Some(key.clone()),
-                    Origin::Xor(a, b) => Some(xor(computed.key(*a)?, computed.key(*b)?)?),
-                    Origin::Passphrase(..) | Origin::Derived(..) => continue,
-                };
-            }
+            self.compute_derivations(&level, derived, &mut computed)?;
+            self.compute_other_keys(&level, &mut computed)?;
         }
+
         computed.key(target.0).cloned()
     }
 
@@ -301,29 +302,61 @@ impl DerivationGraph {
     /// index order. A derivation depends only on earlier levels, but an XOR may also depend on its
     /// own level.
     fn levels(&self, target: KeyHandle) -> Vec<Vec<usize>> {
-        let inputs = |entry: usize| match self.entries[entry].origin {
-            Origin::Derived(password, _) => vec![password],
-            Origin::Xor(a, b) => vec![a, b],
-            _ => Vec::new(),
-        };
-        let mut needed = vec![false; target.0 + 1];
-        needed[target.0] = true;
-        for entry in (0..needed.len()).rev() {
-            if needed[entry] {
-                inputs(entry).iter().for_each(|input| needed[*input] = true);
-            }
-        }
-        let mut level_of = vec![0; needed.len()];
+        let mut level_of = vec![0; target.0 + 1];
         let mut levels: Vec<Vec<usize>> = Vec::new();
-        for entry in (0..needed.len()).filter(|entry| needed[*entry]) {
-            let input_level = inputs(entry).into_iter().map(|input| level_of[input]).max();
-            let is_derived = matches!(self.entries[entry].origin, Origin::Derived(..));
+        for entry in self.needed_entries(target) {
+            let origin = &self.entries[entry].origin;
+            let input_level = origin
+                .inputs()
+                .into_iter()
+                .map(|input| level_of[input])
+                .max();
+            let is_derived = matches!(origin, Origin::Derived(..));
             let level = input_level.unwrap_or(0) + usize::from(is_derived);
+
             level_of[entry] = level;
             levels.resize_with(levels.len().max(level + 1), Vec::new);
             levels[level].push(entry);
         }
+
         levels
+    }
+
+    /// The graph indices of the key `target` and of its dependencies, in order.
+    fn needed_entries(&self, target: KeyHandle) -> Vec<usize> {
+        let mut needed = vec![false; target.0 + 1];
+        needed[target.0] = true;
+        for entry in (0..needed.len()).rev() {
+            if needed[entry] {
+                for input in self.entries[entry].origin.inputs() {
+                    needed[input] = true;
+                }
+            }
+        }
+
+        (0..needed.len()).filter(|entry| needed[*entry]).collect()
+    }
+
+    /// Runs the derivations of one level in parallel.
+    fn compute_derivations(
+        &self,
+        level: &[usize],
+        derived: &DerivedKeys,
+        computed: &mut Computed,
+    ) -> Result<(), KeyError> {
+        let mut entries = Vec::new();
+        let mut jobs = Vec::new();
+        for &entry in level {
+            if let Origin::Derived(password, kdf) = &self.entries[entry].origin {
+                jobs.push(self.job(*password, kdf, computed)?);
+                entries.push(entry);
+            }
+        }
+
+        for (entry, key) in entries.into_iter().zip(derived.derive(&jobs)?) {
+            computed.set(entry, key);
+        }
+        Ok(())
     }
 
     fn job(&self, password: usize, kdf: &Kdf, computed: &Computed) -> Result<Job, KeyError> {
@@ -334,12 +367,27 @@ impl DerivationGraph {
         if password.len() < MINIMUM_LENGTH {
             return Err(KeyError::Password(password.len()));
         }
+
         Ok((kdf.clone(), password.clone()))
+    }
+
+    /// Computes the keys of one level that need no derivation of their own.
+    fn compute_other_keys(&self, level: &[usize], computed: &mut Computed) -> Result<(), KeyError> {
+        for &entry in level {
+            let key = match &self.entries[entry].origin {
+                Origin::Given(key, _) | Origin::Concealed(key) => key.clone(),
+                Origin::Xor(a, b) => xor(computed.key(*a)?, computed.key(*b)?)?,
+                Origin::Passphrase(..) | Origin::Derived(..) => continue,
+            };
+            computed.set(entry, key);
+        }
+        Ok(())
     }
 
     /// Describes a key's derivation for the user.
     pub(crate) fn explain(&self, key: KeyHandle) -> String {
-        self.explain_entry(key.0, &mut { MAXIMUM_EXPLAINED_ENTRIES })
+        let mut budget = MAXIMUM_EXPLAINED_ENTRIES;
+        self.explain_entry(key.0, &mut budget)
     }
 
     fn explain_entry(&self, entry: usize, budget: &mut u32) -> String {
@@ -347,6 +395,7 @@ impl DerivationGraph {
             return "…".to_owned();
         };
         *budget = remaining;
+
         match &self.entries[entry].origin {
             Origin::Given(_, name) | Origin::Passphrase(_, name) => name.clone(),
             Origin::Concealed(_) => "bytes that the component chose".to_owned(),
@@ -368,46 +417,22 @@ impl DerivationGraph {
         let mut work = 0_u64;
         let mut size = size_of_val(&self.entries[..]);
         for entry in &self.entries {
-            summaries.push(match &entry.origin {
-                Origin::Given(secret, _)
-                | Origin::Passphrase(secret, _)
-                | Origin::Concealed(secret) => Summary {
-                    digest: *Digest::of(secret.expose()).as_bytes(),
-                    length: secret.len(),
-                    has_chosen_bytes: matches!(entry.origin, Origin::Concealed(_)),
-                    meets_minimums: secret.len() >= MINIMUM_LENGTH,
-                    unequal_lengths: None,
+            let summary = match &entry.origin {
+                Origin::Given(secret, _) | Origin::Passphrase(secret, _) => Summary::of(secret),
+                Origin::Concealed(secret) => Summary {
+                    has_chosen_bytes: true,
+                    ..Summary::of(secret)
                 },
                 Origin::Derived(input, kdf) => {
-                    let input = summaries[*input];
-                    let text = format!("{:?} {kdf:?}", input.digest);
-                    let weakness = Weakness::of(kdf, true).or(Weakness::of_rounding(kdf));
                     work = work.saturating_add(kdf.work());
                     size += kdf.size();
-                    Summary {
-                        digest: *Digest::of(text.as_bytes()).as_bytes(),
-                        length: kdf.length as usize,
-                        meets_minimums: input.meets_minimums && weakness.is_none(),
-                        ..input
-                    }
+                    summaries[*input].derive(kdf)
                 }
-                Origin::Xor(a, b) => {
-                    let a = summaries[*a];
-                    let b = summaries[*b];
-                    Summary {
-                        // The order of the operands changes neither the key nor its digest.
-                        digest: std::array::from_fn(|index| a.digest[index] ^ b.digest[index]),
-                        length: a.length,
-                        has_chosen_bytes: a.has_chosen_bytes || b.has_chosen_bytes,
-                        meets_minimums: a.meets_minimums && b.meets_minimums,
-                        unequal_lengths: a
-                            .unequal_lengths
-                            .or(b.unequal_lengths)
-                            .or((a.length != b.length).then_some((a.length, b.length))),
-                    }
-                }
-            });
+                Origin::Xor(a, b) => summaries[*a].xor(summaries[*b]),
+            };
+            summaries.push(summary);
         }
+
         let summary = summaries[key.0];
         Outline {
             digest: Digest::of(&summary.digest),
@@ -431,6 +456,16 @@ impl Computed {
     fn key(&self, entry: usize) -> Result<&Secret, KeyError> {
         self.0[entry].as_ref().ok_or(KeyError::Passphrase)
     }
+
+    fn set(&mut self, entry: usize, key: Secret) {
+        self.0[entry] = Some(key);
+    }
+}
+
+fn trim_zeros(secret: &Secret) -> Secret {
+    let bytes = secret.expose();
+    let zeros = bytes.iter().rev().take_while(|byte| **byte == 0).count();
+    Secret::new(bytes[..bytes.len() - zeros].to_vec())
 }
 
 fn xor(a: &Secret, b: &Secret) -> Result<Secret, KeyError> {
@@ -495,6 +530,43 @@ struct Summary {
     has_chosen_bytes: bool,
     meets_minimums: bool,
     unequal_lengths: Option<(usize, usize)>,
+}
+
+impl Summary {
+    fn of(secret: &Secret) -> Self {
+        Self {
+            digest: *Digest::of(secret.expose()).as_bytes(),
+            length: secret.len(),
+            has_chosen_bytes: false,
+            meets_minimums: secret.len() >= MINIMUM_LENGTH,
+            unequal_lengths: None,
+        }
+    }
+
+    fn derive(self, kdf: &Kdf) -> Self {
+        let text = format!("{:?} {kdf:?}", self.digest);
+        let weakness = Weakness::of(kdf, true).or(Weakness::of_rounding(kdf));
+
+        Self {
+            digest: *Digest::of(text.as_bytes()).as_bytes(),
+            length: kdf.length as usize,
+            meets_minimums: self.meets_minimums && weakness.is_none(),
+            ..self
+        }
+    }
+
+    fn xor(self, other: Self) -> Self {
+        let mismatch = (self.length != other.length).then_some((self.length, other.length));
+
+        Self {
+            // The order of the operands changes neither the key nor its digest.
+            digest: std::array::from_fn(|index| self.digest[index] ^ other.digest[index]),
+            length: self.length,
+            has_chosen_bytes: self.has_chosen_bytes || other.has_chosen_bytes,
+            meets_minimums: self.meets_minimums && other.meets_minimums,
+            unequal_lengths: self.unequal_lengths.or(other.unequal_lengths).or(mismatch),
+        }
+    }
 }
 
 #[cfg(test)]

@@ -39,10 +39,12 @@ impl KeyCache {
         if node.provider.reads_recovery_entry() {
             return provide().map(Arc::new);
         }
+
         let fingerprint = &fingerprints[&node.address];
         let response = self
             .responses
             .get_or_try_insert(fingerprint, || provide().map(Arc::new))?;
+
         if !response.key.is_small() {
             self.responses.remove(fingerprint);
         }

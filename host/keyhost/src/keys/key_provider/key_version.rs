@@ -45,6 +45,7 @@ impl KeyVersion {
             Some(Value::Number(version)) => Some(version.to_string()),
             _ => entry["ciphertext"].as_str().and_then(transit_version),
         };
+
         let is_showable = |text: &str| {
             (1..=MAXIMUM_LENGTH).contains(&text.len())
                 && text.bytes().all(|byte| byte.is_ascii_graphic())
@@ -71,7 +72,8 @@ fn transit_version(ciphertext: &str) -> Option<String> {
         .decode(ciphertext)
         .unwrap_or_else(|_| ciphertext.into());
     let rest = str::from_utf8(&decoded).ok()?.strip_prefix("vault:v")?;
-    Some(rest.split_once(':')?.0.to_owned())
+    let (version, _) = rest.split_once(':')?;
+    Some(version.to_owned())
 }
 
 /// Why a stored version was not compared with the current one.
@@ -125,21 +127,27 @@ pub(crate) fn silent_provider(
     address: &Address,
 ) -> Result<Arc<NativeProvider>, Unchecked> {
     let configured = || providers.blocks.configured_native(address);
-    if let Some(provider) = configured().filter(|it| it.has_answered.load(Ordering::Relaxed)) {
+    if let Some(provider) = configured()
+        && provider.has_answered.load(Ordering::Relaxed)
+    {
         return Ok(provider);
     }
+
     if providers.config.runs_command(address) {
         return Err(Unchecked::MayPrompt);
     }
+
     providers.node(address)?;
-    let provider = configured().filter(|provider| !provider.inner.may_prompt());
-    provider.ok_or(Unchecked::MayPrompt)
+    configured()
+        .filter(|provider| !provider.inner.may_prompt())
+        .ok_or(Unchecked::MayPrompt)
 }
 
 fn ask(provider: Arc<NativeProvider>) -> Result<String, Unchecked> {
     if provider.has_answered.load(Ordering::Relaxed) {
         return version_of_new_key(&provider);
     }
+
     // A request cannot be cancelled, so it gets a thread that can be left behind.
     let (sender, receiver) = mpsc::channel();
     let request = move || {
@@ -151,6 +159,7 @@ fn ask(provider: Arc<NativeProvider>) -> Result<String, Unchecked> {
     thread::Builder::new()
         .spawn(request)
         .map_err(|error| Unchecked::failed(&error))?;
+
     receiver
         .recv_timeout(DEADLINE)
         .unwrap_or(Err(Unchecked::TimedOut))

@@ -111,6 +111,7 @@ fn describe_found(wanted: &str, found: &[String]) -> Message {
     if found.is_empty() {
         return message!("no metadata is stored");
     }
+
     let is_team = |key: &str| key.starts_with("key_provider.team.");
     let help = if !is_team(wanted) && found.iter().any(|key| is_team(key)) {
         "the data has a team key; if this configuration should too, update your checkout, or repeat a `keyhost team convert` that was never committed"
@@ -126,8 +127,10 @@ pub(crate) fn listed(keys: &[String]) -> String {
         0 => String::new(),
         more => format!(" and {more} more"),
     };
-    let shown = keys.iter().take(MAXIMUM_LISTED_KEYS);
-    let shown: Vec<_> = shown
+
+    let shown: Vec<_> = keys
+        .iter()
+        .take(MAXIMUM_LISTED_KEYS)
         .map(|key| keyhost_secrets::shown_text::sanitize(key))
         .collect();
     shown.join(", ") + &more
@@ -146,12 +149,13 @@ pub(crate) fn for_component(
     limits: &Limits,
 ) -> Result<String, MetadataError> {
     check(key, text, limits)?;
-    let fields: Result<BTreeMap<String, &RawValue>, _> = serde_json::from_str(text);
-    let text = fields.and_then(|fields| serde_json::to_string(&fields));
-    text.map_err(|error| MetadataError::Malformed {
-        key: key.to_owned(),
-        reason: error.to_string(),
-    })
+
+    serde_json::from_str::<BTreeMap<String, &RawValue>>(text)
+        .and_then(|fields| serde_json::to_string(&fields))
+        .map_err(|error| MetadataError::Malformed {
+            key: key.to_owned(),
+            reason: error.to_string(),
+        })
 }
 
 /// As [`check`], for new metadata that a provider returns. Also refuses the reserved [`WRAPPER`]
@@ -184,8 +188,10 @@ fn with_native_limits(
     if text == "null" {
         return Ok(());
     }
+
     let mut limits = Limits::default();
     limits.set(Limit::Metadata, MAXIMUM_NATIVE_SIZE as u64);
+
     // Reword limit errors, which would point to a `limits` block that a native provider cannot
     // have.
     check(&limits).map_err(|error| match error {
@@ -222,27 +228,34 @@ fn parse(key: &str, text: &str, limits: &Limits) -> Result<Value, MetadataError>
         key: key.to_owned(),
         reason,
     };
+
     check_limit(Limit::Metadata, text.len() as u64)?;
-    let value: Value = serde_json::from_str(text).map_err(|error| {
-        // The parser's error message may quote the input, so only its category and position are
-        // reported.
-        let text = error.to_string();
-        let reason = if text.starts_with("recursion limit") {
-            "nested too deeply"
-        } else if text.starts_with("number out of range") {
-            "a number out of range"
-        } else {
-            "not valid JSON"
-        };
-        let line = error.line();
-        let column = error.column();
-        malformed(format!("{reason} at line {line} column {column}"))
-    })?;
+    let value: Value =
+        serde_json::from_str(text).map_err(|error| malformed(describe_syntax_error(&error)))?;
+
     if !value.is_object() {
         return Err(malformed("not a JSON object".to_owned()));
     }
     check_limit(Limit::MetadataDepth, depth(&value))?;
     Ok(value)
+}
+
+/// The parser's error message may quote the input, so only its category and position are reported.
+fn describe_syntax_error(error: &serde_json::Error) -> String {
+    let text = error.to_string();
+    let reason = if text.starts_with("recursion limit") {
+        "nested too deeply"
+    } else if text.starts_with("number out of range") {
+        "a number out of range"
+    } else {
+        "not valid JSON"
+    };
+
+    format!(
+        "{reason} at line {} column {}",
+        error.line(),
+        error.column()
+    )
 }
 
 /// The nesting depth, which is 1 for `{}`. The parser's own depth limit bounds the recursion.

@@ -22,14 +22,14 @@ pub(crate) fn prefetch(
 ) -> Option<()> {
     let chain = pure_chain(providers, address)?;
     let request = Request::Stored(guess);
-    let evaluation = chain.evaluate(request, Strength::Any, |node, inputs, graph| {
-        node.provider.provide(request, inputs, graph).map(Arc::new)
-    });
-    evaluation
-        .ok()?
-        .compute(&providers.keys.derived)
-        .ok()
-        .map(drop)
+    let evaluation = chain
+        .evaluate(request, Strength::Any, |node, inputs, graph| {
+            node.provider.provide(request, inputs, graph).map(Arc::new)
+        })
+        .ok()?;
+
+    evaluation.compute(&providers.keys.derived).ok()?;
+    Some(())
 }
 
 /// The part of `stored` that [`prefetch`] would use, if any.
@@ -46,7 +46,7 @@ pub(crate) fn prefetchable(
 /// The provider's chain, if it consists only of bundled derivation components. Any other provider
 /// may prompt or send a request, and a native one may do so as soon as it is configured.
 fn pure_chain<'a>(providers: &'a KeyProviders<'_>, address: &Address) -> Option<Chain<'a>> {
-    let chain = Chain::new(providers.config, address, |address| {
+    Chain::new(providers.config, address, |address| {
         match providers.blocks.provider_type(address)? {
             Implementation::Component(_)
                 if providers.config.component(address)?.official.is_some() =>
@@ -55,8 +55,8 @@ fn pure_chain<'a>(providers: &'a KeyProviders<'_>, address: &Address) -> Option<
             }
             _ => Err(ConfigError::new(format!("{address} may have side effects")).into()),
         }
-    });
-    chain.ok()
+    })
+    .ok()
 }
 
 #[cfg(test)]

@@ -12,6 +12,9 @@ use super::graph::{DerivationGraph, Input, KeyHandle};
 use super::metadata::StoredMetadata;
 use crate::error::Result;
 
+/// The size above which a recipe is not cached, in bytes.
+const MAXIMUM_CACHED_SIZE: usize = 16 << 10;
+
 /// Which key is requested.
 #[derive(Clone, Copy)]
 pub(crate) enum Request<'a> {
@@ -113,6 +116,9 @@ impl ProvidedKey {
     /// Whether this key is small enough to cache. A hostile component's recipe can take many
     /// megabytes.
     pub(crate) fn is_small(&self) -> bool {
-        !matches!(self, Self::Recipe { recipe, .. } if recipe.size() > 16 << 10)
+        match self {
+            Self::Bytes { .. } => true,
+            Self::Recipe { recipe, .. } => recipe.size() <= MAXIMUM_CACHED_SIZE,
+        }
     }
 }

@@ -49,7 +49,8 @@ impl fmt::Debug for Registry {
     }
 }
 
-type Configure = dyn Fn(Settings, &Arc<dyn Prompter>) -> Result<Box<dyn KeyProvider>> + Send + Sync;
+pub(super) type Configure =
+    dyn Fn(Settings, &Arc<dyn Prompter>) -> Result<Box<dyn KeyProvider>> + Send + Sync;
 
 /// The attributes and the constructor of a native key provider or a KMS component.
 #[derive(Clone)]

@@ -6,7 +6,7 @@ use keyhost_config::Config;
 use keyhost_config::decode::Decoded;
 use keyhost_config::reference::Address;
 use keyhost_config::target::{NamedMethod, TargetName};
-use keyhost_native::{KeyProvider, Prompter, Settings};
+use keyhost_native::{Prompter, Settings};
 use keyhost_policy::descriptor::Descriptor;
 use keyhost_policy::kind::PluginKind;
 use serde_json::{Map, Value};
@@ -15,7 +15,7 @@ use super::chain::Node;
 use super::provider::Provider;
 use super::provider::component::{CheckedBlocks, ComponentProvider};
 use super::provider::native::NativeProvider;
-use super::registry::{ProviderType, Registry};
+use super::registry::{Configure, ProviderType, Registry};
 use crate::built_in;
 use crate::error::{Error, Result};
 use crate::keys::cache::Cache;
@@ -61,22 +61,30 @@ impl<'a> ProviderBlocks<'a> {
         if let Some(registered) = self.registered(address) {
             return Ok(Implementation::Native(registered.clone()));
         }
+
         let loaded = self.load(address)?;
         if !loaded.component.is_kms() {
             return Ok(Implementation::Component(loaded));
         }
+
         // The host handles all secrets for a KMS component, so the provider counts as native.
-        let validate = || built_in::kms_type(self.config, address, &loaded);
-        let provider = self.kms_types.get_or_try_insert(address, validate)?;
+        let provider = self.kms_types.get_or_try_insert(address, || {
+            built_in::kms_type(self.config, address, &loaded)
+        })?;
         Ok(Implementation::Native(provider))
     }
 
     /// The registered type of a block, unless the operator's own component replaces it.
     pub(crate) fn registered(&self, address: &Address) -> Option<&ProviderType> {
-        let mut components = self.config.components();
-        let is_replaced = components
+        let is_replaced = self
+            .config
+            .components()
             .any(|component| component.name == address.kind() && component.official.is_none());
-        self.registry.get(address.kind()).filter(|_| !is_replaced)
+        if is_replaced {
+            return None;
+        }
+
+        self.registry.get(address.kind())
     }
 
     /// Whether a block has the built-in type `age`.
@@ -86,8 +94,11 @@ impl<'a> ProviderBlocks<'a> {
 
     /// Whether a block derives its key locally, without any request.
     pub(crate) fn is_offline(&self, address: &Address) -> bool {
-        let component = || self.config.component(address);
-        self.derives_keys(address) && component().is_ok_and(|it| it.grants.network.is_empty())
+        self.derives_keys(address)
+            && self
+                .config
+                .component(address)
+                .is_ok_and(|component| component.grants.network.is_empty())
     }
 
     /// Whether a block is a derivation component, whose secrets are inputs of its key. The secrets
@@ -107,8 +118,10 @@ impl<'a> ProviderBlocks<'a> {
 
     /// The team key in a provider's chain, if any. Follows references without evaluating any block.
     pub(crate) fn team_behind(&self, address: &Address) -> Option<Address> {
-        let mut chain = self.config.providers_behind(address).into_iter();
-        chain.find(|address| self.is_team(address))
+        self.config
+            .providers_behind(address)
+            .into_iter()
+            .find(|address| self.is_team(address))
     }
 
     /// The team key from which a method's keys come.
@@ -149,33 +162,54 @@ impl<'a> ProviderBlocks<'a> {
         team: impl FnOnce() -> Result<Arc<dyn Provider + 'p>>,
     ) -> Result<Node<'p>> {
         let metadata_key = self.config.metadata_key(address)?.to_owned();
-        let (provider, descriptor, decoded) = match self.provider_type(address)? {
-            Implementation::Native(native) => {
-                let provider: Arc<dyn Provider> = match &native.configure {
-                    None => team()?,
-                    Some(configure) => self.natives.get_or_try_insert(address, || {
-                        let inner = configure(self.settings(address, &native)?, prompter);
-                        self.native(address, &metadata_key, inner)
-                    })?,
-                };
-                // The node gets no decoded attributes, because a native provider's secrets are
-                // credentials, not inputs of the key.
-                (provider, native.descriptor, Decoded::default())
-            }
+        let native = match self.provider_type(address)? {
             Implementation::Component(loaded) => {
-                let descriptor = Arc::new(loaded.descriptor.clone());
-                let decoded = self.config.decode(address, &descriptor)?;
-                let provider = Arc::new(ComponentProvider {
-                    address: address.clone(),
-                    metadata_key: metadata_key.clone(),
-                    loaded,
-                    is_bundled: self.config.component(address)?.official.is_some(),
-                    attributes: decoded.attributes.clone(),
-                    checked_blocks: Arc::clone(&self.checked),
-                });
-                (provider as Arc<dyn Provider>, descriptor, decoded)
+                return self.component_node(address, metadata_key, loaded);
             }
+            Implementation::Native(native) => native,
         };
+
+        let provider: Arc<dyn Provider> = match &native.configure {
+            None => team()?,
+            Some(configure) => self.natives.get_or_try_insert(address, || {
+                let settings = self.settings(address, &native)?;
+                self.configure_native(
+                    address,
+                    &metadata_key,
+                    configure.as_ref(),
+                    settings,
+                    prompter,
+                )
+            })?,
+        };
+
+        Ok(Node {
+            address: address.clone(),
+            metadata_key,
+            provider,
+            descriptor: native.descriptor,
+            // A native provider's secrets are credentials, not inputs of the key.
+            decoded: Decoded::default(),
+        })
+    }
+
+    fn component_node<'p>(
+        &self,
+        address: &Address,
+        metadata_key: String,
+        loaded: Arc<Loaded>,
+    ) -> Result<Node<'p>> {
+        let descriptor = Arc::new(loaded.descriptor.clone());
+        let decoded = self.config.decode(address, &descriptor)?;
+
+        let provider = Arc::new(ComponentProvider {
+            address: address.clone(),
+            metadata_key: metadata_key.clone(),
+            loaded,
+            is_bundled: self.config.component(address)?.official.is_some(),
+            attributes: decoded.attributes.clone(),
+            checked_blocks: Arc::clone(&self.checked),
+        });
         Ok(Node {
             address: address.clone(),
             metadata_key,
@@ -183,6 +217,31 @@ impl<'a> ProviderBlocks<'a> {
             descriptor,
             decoded,
         })
+    }
+
+    fn configure_native(
+        &self,
+        address: &Address,
+        metadata_key: &str,
+        configure: &Configure,
+        settings: Settings,
+        prompter: &Arc<dyn Prompter>,
+    ) -> Result<Arc<NativeProvider>> {
+        let inner = configure(settings, prompter).map_err(|cause| Error::Native {
+            address: address.clone(),
+            cause,
+        })?;
+
+        for warning in inner.warnings() {
+            self.components.log.warn(&address.to_string(), &warning);
+        }
+
+        Ok(Arc::new(NativeProvider {
+            address: address.clone(),
+            metadata_key: metadata_key.to_owned(),
+            inner,
+            has_answered: false.into(),
+        }))
     }
 
     /// The provider of a native block, if [`ProviderBlocks::node`] has configured it.
@@ -200,9 +259,8 @@ impl<'a> ProviderBlocks<'a> {
 
     /// Evaluates the attributes of a block that are not secret.
     pub(crate) fn plain_attributes(&self, address: &Address) -> Result<Map<String, Value>> {
-        Ok(self
-            .config
-            .decode_plain(address, &self.descriptor(address)?)?)
+        let descriptor = self.descriptor(address)?;
+        Ok(self.config.decode_plain(address, &descriptor)?)
     }
 
     /// Evaluates the block of a native provider.
@@ -212,31 +270,11 @@ impl<'a> ProviderBlocks<'a> {
             let message = format!("{address} is native, and cannot take another provider's key");
             return Err(self.config.attribute_error(address, name, message).into());
         }
+
         Ok(Settings {
             attributes: decoded.attributes,
             secrets: decoded.secrets,
             directory: self.config.directory().to_owned(),
         })
-    }
-
-    fn native(
-        &self,
-        address: &Address,
-        metadata_key: &str,
-        inner: keyhost_native::Result<Box<dyn KeyProvider>>,
-    ) -> Result<Arc<NativeProvider>> {
-        let inner = inner.map_err(|cause| Error::Native {
-            address: address.clone(),
-            cause,
-        })?;
-        for warning in inner.warnings() {
-            self.components.log.warn(&address.to_string(), &warning);
-        }
-        Ok(Arc::new(NativeProvider {
-            address: address.clone(),
-            metadata_key: metadata_key.to_owned(),
-            inner,
-            has_answered: false.into(),
-        }))
     }
 }

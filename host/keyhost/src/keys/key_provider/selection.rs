@@ -54,7 +54,10 @@ const AWS_ACCOUNT: [&str; 3] = ["access_key", "assume_role", "assume_role_with_w
 
 /// Whether an environment variable may select any provider's key.
 pub(crate) fn is_setting(name: &str) -> bool {
-    name.starts_with("AWS_") || OPENBAO.iter().any(|it| it.variables.contains(&name))
+    name.starts_with("AWS_")
+        || OPENBAO
+            .iter()
+            .any(|setting| setting.variables.contains(&name))
 }
 
 /// The inputs that select some keys.
@@ -70,9 +73,13 @@ pub(crate) struct Selection<'a> {
 /// depend on its members.
 pub(crate) fn of<'a>(providers: &KeyProviders<'a>, addresses: &[Address]) -> Selection<'a> {
     let config = providers.config;
+    let all: BTreeSet<_> = addresses
+        .iter()
+        .flat_map(|address| config.providers_behind(address))
+        .collect();
+
     let mut selection = Selection::default();
-    let chains = addresses.iter().flat_map(|it| config.providers_behind(it));
-    for address in BTreeSet::from_iter(chains) {
+    for address in all {
         let (attributes, mut settings) = selectors(providers, &address);
         if is_alias(providers, &address) {
             if AWS_ACCOUNT
@@ -84,32 +91,47 @@ pub(crate) fn of<'a>(providers: &KeyProviders<'a>, addresses: &[Address]) -> Sel
                 selection.aliases.push(address.clone());
             }
         }
+
         let selects = |name: &str| attributes.is_empty() || attributes.contains(&name);
         selection
             .variables
             .extend(config.variables_of(&address, selects));
-        let is_replaced =
-            |it: &Setting| it.attributes.iter().any(|it| sets(providers, &address, it));
-        let settings = settings.iter().filter(|it| !is_replaced(it));
-        selection
-            .settings
-            .extend(settings.map(|it| (address.clone(), it)));
+
+        for setting in settings {
+            let is_replaced = setting
+                .attributes
+                .iter()
+                .any(|name| sets(providers, &address, name));
+            if !is_replaced {
+                selection.settings.push((address.clone(), setting));
+            }
+        }
     }
+
     selection
 }
 
 /// Names the providers of a key, with the key file or the service of each that has one.
 pub(crate) fn describe(providers: &KeyProviders<'_>, address: &Address) -> String {
-    let chain = providers.config.providers_behind(address).into_iter();
-    let describe = |address: Address| {
-        let node = (!providers.blocks.derives_keys(&address)).then(|| providers.node(&address));
-        let service = node.and_then(Result::ok).map(|it| it.provider.service());
-        match service.filter(|it| !it.is_empty() && address.kind() != "external") {
+    let descriptions: Vec<_> = providers
+        .config
+        .providers_behind(address)
+        .iter()
+        .map(|address| match shown_service(providers, address) {
             Some(service) => format!("{address} ({service})"),
             None => address.to_string(),
-        }
-    };
-    Vec::from_iter(chain.map(describe)).join(" and ")
+        })
+        .collect();
+    descriptions.join(" and ")
+}
+
+fn shown_service(providers: &KeyProviders<'_>, address: &Address) -> Option<String> {
+    if providers.blocks.derives_keys(address) {
+        return None;
+    }
+
+    let service = providers.node(address).ok()?.provider.service();
+    (!service.is_empty() && address.kind() != "external").then_some(service)
 }
 
 /// The attributes that name a block's key, as opposed to its credentials, and the settings that
@@ -118,9 +140,15 @@ fn selectors(
     providers: &KeyProviders<'_>,
     address: &Address,
 ) -> (&'static [&'static str], &'static [Setting]) {
-    let component = providers.config.component(address);
+    let is_replaced = providers
+        .config
+        .component(address)
+        .is_ok_and(|component| component.official.is_none());
+    if is_replaced {
+        return (&[], &[]);
+    }
+
     match address.kind() {
-        _ if component.is_ok_and(|it| it.official.is_none()) => (&[], &[]),
         "age" => (&["recipients", "recipients_file"], &[]),
         "aws_kms" if !is_alias(providers, address) => (&["kms_key_id", "encryption_context"], &[]),
         "azure_vault" => (&["vault_uri", "vault_key_name"], &[]),
@@ -161,8 +189,9 @@ pub(crate) fn plain_variables<'a>(
     providers: &KeyProviders<'a>,
     addresses: &[Address],
 ) -> Vec<&'a str> {
-    let names = of(providers, addresses).variables.into_iter();
-    names
+    of(providers, addresses)
+        .variables
+        .into_iter()
         .filter(|name| !is_secret(providers.config, name))
         .collect()
 }
@@ -175,10 +204,12 @@ pub(crate) fn variable_advice(
     attribute: &str,
 ) -> Option<String> {
     let config = providers.config;
-    let mut names = plain_variables(providers, slice::from_ref(address)).into_iter();
-    let name = names.find(|name| {
-        config.attribute_uses(address, attribute, name) && !config.is_set_by_location(name)
-    })?;
+    let name = plain_variables(providers, slice::from_ref(address))
+        .into_iter()
+        .find(|name| {
+            config.attribute_uses(address, attribute, name) && !config.is_set_by_location(name)
+        })?;
+
     Some(format!(
         "var.{name} selects the provider's `{attribute}`; for another environment's data, set `--var {name}=VALUE` or `KEYHOST_VAR_{name}`"
     ))
@@ -196,23 +227,30 @@ impl KeyProviders<'_> {
     pub fn selection_advice(&self) -> Vec<Message> {
         let address = writer(self, &TargetName::State);
         let selection = of(self, address.as_slice());
-        let names = plain_variables(self, address.as_slice()).into_iter();
-        let defaults = names.filter(|name| self.config.has_key_default(name)).map(|name| {
-            message!(
-                "var.{name} selects the key, and its default applies whenever a command omits it",
-                help = "remove the default, or give each environment its key by directory or by `terraform.workspace`"
-            )
-        });
-        let aliases = selection.aliases.iter().filter_map(|address| {
+        let mut advice = Vec::new();
+
+        for name in plain_variables(self, address.as_slice()) {
+            if self.config.has_key_default(name) {
+                advice.push(message!(
+                    "var.{name} selects the key, and its default applies whenever a command omits it",
+                    help = "remove the default, or give each environment its key by directory or by `terraform.workspace`"
+                ));
+            }
+        }
+
+        for address in &selection.aliases {
             // The provider learns the ARN when it creates a key.
-            self.new_key(address).ok()?;
-            Some(message!(
-                "{address} gets {}",
-                self.explain(address, &Purpose::Encrypt).ok()?.0,
-                help = "set `kms_key_id` to the key's ARN, because an alias names another key in each account and region"
-            ))
-        });
-        defaults.chain(aliases).collect()
+            if self.new_key(address).is_ok()
+                && let Ok((explanation, _)) = self.explain(address, &Purpose::Encrypt)
+            {
+                advice.push(message!(
+                    "{address} gets {explanation}",
+                    help = "set `kms_key_id` to the key's ARN, because an alias names another key in each account and region"
+                ));
+            }
+        }
+
+        advice
     }
 }
 
@@ -232,7 +270,7 @@ pub(crate) fn plain_value(
 fn sets(providers: &KeyProviders<'_>, address: &Address, name: &str) -> bool {
     // The empty namespace is the root. Any other empty attribute counts as unset.
     match name {
-        "namespace" => plain_value(providers, address, name).is_some_and(|it| it.is_string()),
+        "namespace" => plain_value(providers, address, name).is_some_and(|value| value.is_string()),
         _ => providers.config.has_value(address, name),
     }
 }

@@ -26,14 +26,17 @@ pub(crate) fn confirm_all(providers: &KeyProviders<'_>) -> Result<()> {
     if providers.config.key_secrets()?.is_empty() || providers.is_remote() {
         return Ok(());
     }
-    let mut decrypt_only = BTreeSet::new();
+
     let mut names: Vec<_> = providers.config.targets().collect();
     names.sort_by_key(|name| *name != TargetName::State);
-    // Invalid targets and blocks are skipped here. They are reported when their key is needed.
-    for target in names
-        .iter()
-        .filter_map(|name| providers.config.target(name).ok())
-    {
+
+    let mut decrypt_only = BTreeSet::new();
+    for name in &names {
+        // Invalid targets and blocks are skipped here. They are reported when their key is needed.
+        let Ok(target) = providers.config.target(name) else {
+            continue;
+        };
+
         for (position, named) in target.methods.iter().enumerate() {
             let Some(address) = named.method.key_provider() else {
                 continue;
@@ -45,6 +48,7 @@ pub(crate) fn confirm_all(providers: &KeyProviders<'_>) -> Result<()> {
             }
         }
     }
+
     let others = providers.config.key_secrets_of(|address| {
         !decrypt_only.contains(address) && providers.blocks.derives_keys(address)
     })?;
@@ -59,14 +63,15 @@ pub(crate) fn given_secrets(
 ) -> Result<Vec<KeySecret>> {
     // Return early to avoid evaluating the chain. `key_secrets` lists only the secrets that are
     // known so far, but an overridden secret is known without reading its source.
-    if !providers
+    let is_any_given = providers
         .config
         .key_secrets()?
         .iter()
-        .any(|secret| secret.is_given)
-    {
+        .any(|secret| secret.is_given);
+    if !is_any_given {
         return Ok(Vec::new());
     }
+
     let mut secrets = secrets_of(providers, &providers.chain(address)?)?;
     secrets.retain(|secret| secret.is_given);
     Ok(secrets)
@@ -84,6 +89,7 @@ pub(crate) fn confirm_chain(
     chain: &Chain<'_>,
 ) -> Result<()> {
     let secrets = secrets_of(providers, chain)?;
+
     // A verifier is a cached check value that recognizes a confirmed secret. Checking it derives a
     // key from the chain, so use one only if the chain needs no network request.
     let verifier = chain
@@ -98,16 +104,16 @@ fn confirm_secrets(
     secrets: &[KeySecret],
     provider: Option<&Address>,
 ) -> Result<()> {
-    secrets
-        .iter()
-        .try_for_each(|secret| confirm_secret(providers, secret, provider))?;
+    for secret in secrets {
+        confirm_secret(providers, secret, provider)?;
+    }
+
     // A method's own secrets, such as its `aad`, are not inputs of the provider's key, so no
     // verifier can recognize them.
-    providers
-        .config
-        .method_secrets()?
-        .iter()
-        .try_for_each(|secret| confirm_secret(providers, secret, None))
+    for secret in &providers.config.method_secrets()? {
+        confirm_secret(providers, secret, None)?;
+    }
+    Ok(())
 }
 
 /// Reads a secret's `file` or `command` again and compares the values, at most once per variable.
@@ -122,11 +128,16 @@ fn confirm_secret(
         if !secret.is_asked {
             return providers.config.confirm(secret);
         }
+
         let verifier = Verifier::read(providers, secret, provider);
         let is_unattended = secret.is_given && !providers.user.callbacks.can_prompt();
-        if !(is_unattended || verifier.is_some_and(|verifier| verifier.matches(providers))) {
-            providers.config.confirm(secret)?;
-            provider.and_then(|provider| Verifier::write(providers, secret, provider));
+        if is_unattended || verifier.is_some_and(|verifier| verifier.matches(providers)) {
+            return Ok(());
+        }
+
+        providers.config.confirm(secret)?;
+        if let Some(provider) = provider {
+            Verifier::write(providers, secret, provider);
         }
         Ok(())
     })?)
@@ -156,10 +167,12 @@ impl Verifier {
         let cache = &providers.blocks.components.cache;
         let name = cache_key(providers.config, secret);
         let bytes = cache.note(name).filter(|bytes| !bytes.is_empty())?;
+
         let derivation = provider.and_then(|provider| derivation(providers, provider));
-        let verifier = serde_json::from_slice::<Self>(&bytes).ok();
-        let verifier =
-            verifier.filter(|verifier| Some(&verifier.derivation) == derivation.as_ref());
+        let verifier = serde_json::from_slice::<Self>(&bytes)
+            .ok()
+            .filter(|verifier| Some(&verifier.derivation) == derivation.as_ref());
+
         if verifier.is_none() {
             cache.set_note(name, &[]);
         }
@@ -167,10 +180,12 @@ impl Verifier {
     }
 
     fn matches(&self, providers: &KeyProviders<'_>) -> bool {
-        let address = self.provider.parse::<Address>().ok();
-        let found =
-            address.and_then(|address| providers.decryption_key(&address, &self.metadata).ok());
-        found.is_some_and(|found| check(&found.key) == self.check)
+        let Ok(address) = self.provider.parse::<Address>() else {
+            return false;
+        };
+        providers
+            .decryption_key(&address, &self.metadata)
+            .is_ok_and(|found| check(&found.key) == self.check)
     }
 
     /// Stores a verifier for a confirmed secret. A failure is harmless: the next command confirms
@@ -183,6 +198,7 @@ impl Verifier {
             check: check(&output.keys.encryption_key),
             metadata: output.metadata,
         };
+
         let bytes = serde_json::to_vec(&verifier).ok()?;
         providers
             .blocks
@@ -194,7 +210,8 @@ impl Verifier {
 }
 
 fn derivation(providers: &KeyProviders<'_>, provider: &Address) -> Option<String> {
-    Some(providers.explain(provider, &Purpose::Encrypt).ok()?.0)
+    let (new, _) = providers.explain(provider, &Purpose::Encrypt).ok()?;
+    Some(new)
 }
 
 fn cache_key(config: &Config, secret: &KeySecret) -> Digest {

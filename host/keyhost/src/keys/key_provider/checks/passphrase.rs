@@ -60,6 +60,7 @@ pub(crate) fn refuse_references(config: &Config, chain: &Chain<'_>) -> Result<()
                 .into());
         }
     }
+
     Ok(())
 }
 
@@ -70,13 +71,11 @@ fn passphrases<'a>(chain: &'a Chain<'_>) -> impl Iterator<Item = (&'a Address, &
             .secrets
             .iter()
             .filter_map(move |(name, value)| {
-                let is_passphrase =
-                    node.descriptor.attribute(name)?.kind == AttributeType::Passphrase;
-                is_passphrase.then_some((
-                    &node.address,
-                    name.as_str(),
-                    str::from_utf8(value.expose()).ok()?,
-                ))
+                if node.descriptor.attribute(name)?.kind != AttributeType::Passphrase {
+                    return None;
+                }
+                let text = str::from_utf8(value.expose()).ok()?;
+                Some((&node.address, name.as_str(), text))
             })
     })
 }
@@ -104,6 +103,7 @@ fn stray_bytes(value: &str) -> Option<&'static str> {
             "contains a no-break space or another invisible character",
         ),
     ];
+
     problems
         .into_iter()
         .find_map(|(applies, problem)| applies.then_some(problem))

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use keyhost_config::decode::KeySource;
 use keyhost_config::reference::Address;
 use keyhost_native::Error::{AccessDenied, Failed};
-use keyhost_secrets::message::{Explain, message};
+use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::secret::Secret;
 
 use crate::error::{Error, Result};
@@ -14,6 +14,8 @@ use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::chain::{Chain, Evaluation, Strength};
 use crate::keys::key_provider::graph::weakness::KeyError;
 use crate::keys::key_provider::provider::{ProvidedKey, Request};
+
+const DIFFERENT_KEY: &str = "the provider returned a different key";
 
 /// The outcome of a round trip in which no provider misbehaved.
 pub(crate) enum Recovery {
@@ -35,58 +37,17 @@ pub(crate) fn check(
 ) -> Result<Recovery> {
     let mut chain = providers.chain(address)?;
     let one_way = mirror_literal_keys(&mut chain);
-    let request = Request::Stored(&new.metadata);
-    let fingerprints = chain.fingerprints(&new.metadata);
-    let denied = Mutex::new(None);
-    let stored = chain.evaluate(request, Strength::Any, |node, inputs, graph| {
-        let provide = || node.provider.provide(request, inputs, graph);
-        // After a provider has denied access, or `mirror_literal_keys` has changed a key, the
-        // inputs are assumed rather than recovered, so the response must not be cached.
-        let response = match !inputs.is_empty() && (one_way.is_some() || lock(&denied).is_some()) {
-            true => provide().map(Arc::new),
-            false => providers.keys.response(node, &fingerprints, provide),
-        };
-        match (response, new.responses.get(&node.address)) {
-            // This user has no permission to decrypt. Continue with the provider's response for the
-            // new key, so that the rest of the chain is still checked.
-            (
-                Err(
-                    error @ Error::Native {
-                        cause: AccessDenied(_),
-                        ..
-                    },
-                ),
-                Some(original),
-            ) => {
-                *lock(&denied) = Some(error);
-                Ok(Arc::clone(original))
-            }
-            (Ok(response), Some(original)) if differ(&response.key, &original.key) => {
-                Err(Error::Native {
-                    address: node.address.clone(),
-                    cause: Failed("the provider returned a different key".to_owned()),
-                })
-            }
-            (response, _) => response,
-        }
-    });
-    let cause = match stored.and_then(|stored| stored.compute(&providers.keys.derived)) {
-        Ok(recovered) if recovered == *key => {
-            let denied = lock(&denied).take().map(Recovery::Denied);
-            return Ok(one_way.or(denied).unwrap_or(Recovery::Verified));
-        }
-        Err(cause @ Error::Native { .. }) => return Err(Error::Unrecoverable(Box::new(cause))),
-        Ok(_) => message!("the provider returned a different key"),
-        Err(cause) => cause.explain(),
-    };
-    Err(Error::Contract {
-        address: address.clone(),
-        breach: message!(
-            "the new key cannot be re-derived from its metadata",
-            cause = cause
-        )
-        .to_string(),
-    })
+
+    let (stored, denied) = replay(providers, &chain, new, one_way.is_some())
+        .map_err(|cause| not_recovered(address, cause))?;
+    let recovered = stored
+        .compute(&providers.keys.derived)
+        .map_err(|cause| not_recovered(address, cause))?;
+    if recovered != *key {
+        return Err(breach(address, message!("{DIFFERENT_KEY}")));
+    }
+
+    Ok(one_way.or(denied).unwrap_or(Recovery::Verified))
 }
 
 /// Sets the decryption key of every literal key pair to its encryption key. Returns
@@ -109,9 +70,83 @@ fn mirror_literal_keys(chain: &mut Chain<'_>) -> Option<Recovery> {
     outcome
 }
 
+/// Evaluates the chain with the metadata of `new`. Also returns [`Recovery::Denied`] if a provider
+/// denied this user access.
+fn replay(
+    providers: &KeyProviders<'_>,
+    chain: &Chain<'_>,
+    new: &Evaluation,
+    is_mirrored: bool,
+) -> Result<(Evaluation, Option<Recovery>)> {
+    let request = Request::Stored(&new.metadata);
+    let fingerprints = chain.fingerprints(&new.metadata);
+    let denied = Mutex::new(None);
+
+    let stored = chain.evaluate(request, Strength::Any, |node, inputs, graph| {
+        // After a provider has denied access, or `mirror_literal_keys` has changed a key, the
+        // inputs are assumed rather than recovered, so the response must not be cached.
+        let has_assumed_inputs = !inputs.is_empty() && (is_mirrored || lock(&denied).is_some());
+        let provide = || node.provider.provide(request, inputs, graph);
+        let response = if has_assumed_inputs {
+            provide().map(Arc::new)
+        } else {
+            providers.keys.response(node, &fingerprints, provide)
+        };
+
+        let Some(original) = new.responses.get(&node.address) else {
+            return response;
+        };
+        match response {
+            // This user has no permission to decrypt. Continue with the provider's response for the
+            // new key, so that the rest of the chain is still checked.
+            Err(error) if is_access_denied(&error) => {
+                *lock(&denied) = Some(error);
+                Ok(Arc::clone(original))
+            }
+            Ok(response) if differ(&response.key, &original.key) => Err(Error::Native {
+                address: node.address.clone(),
+                cause: Failed(DIFFERENT_KEY.to_owned()),
+            }),
+            response => response,
+        }
+    })?;
+
+    let denied = lock(&denied).take().map(Recovery::Denied);
+    Ok((stored, denied))
+}
+
+fn is_access_denied(error: &Error) -> bool {
+    matches!(
+        error,
+        Error::Native {
+            cause: AccessDenied(_),
+            ..
+        }
+    )
+}
+
 /// Whether both keys are given as bytes, and differ. Keys that are given as derivation steps are
 /// not compared, because that would require deriving them.
 fn differ(a: &ProvidedKey, b: &ProvidedKey) -> bool {
     use ProvidedKey::Bytes;
     matches!((a, b), (Bytes { key: a, .. }, Bytes { key: b, .. }) if a != b)
+}
+
+/// A native provider depends on a service, which may fail. Any other failure breaks the contract.
+fn not_recovered(address: &Address, cause: Error) -> Error {
+    match cause {
+        Error::Native { .. } => Error::Unrecoverable(Box::new(cause)),
+        _ => breach(address, cause.explain()),
+    }
+}
+
+fn breach(address: &Address, cause: Message) -> Error {
+    Error::Contract {
+        address: address.clone(),
+        breach: message!(
+            "the new key cannot be re-derived from its metadata",
+            cause = cause
+        )
+        .to_string(),
+    }
 }

@@ -12,7 +12,7 @@ use keyhost_sandbox::plugins::error::CallError;
 use keyhost_sandbox::plugins::key_provider::KeyResponse;
 use keyhost_sandbox::recipe::RevealKey;
 use keyhost_secrets::crypto::encoding;
-use keyhost_secrets::secret::Secret;
+use keyhost_secrets::secret::{KeyPair, Secret};
 use serde_json::{Map, Value};
 
 use super::derived::DerivedKeys;
@@ -59,7 +59,11 @@ impl Block {
 
     /// A callback that computes keys during a call, if the component has the `secrets` grant.
     fn reveal_callback(&self, component: &Component, graph: &DerivationGraph) -> Option<RevealKey> {
-        let graph = component.grants().secrets.then(|| graph.clone())?;
+        if !component.grants().secrets {
+            return None;
+        }
+
+        let graph = graph.clone();
         let inputs: Vec<_> = self.keys.iter().map(|(_, key)| *key).collect();
         let derived = DerivedKeys::default();
         Some(Arc::new(move |recipe, key| {
@@ -90,36 +94,44 @@ impl InputReader<'_> {
         graph: &mut DerivationGraph,
         resolve: impl Fn(&Address, &mut DerivationGraph) -> Result<KeyHandle>,
     ) -> Result<Vec<Input>> {
-        let describe = |name: &str| {
-            if self.is_nested {
-                format!("`{name}` of {}", self.address)
-            } else {
-                format!("`{name}`")
-            }
-        };
-        let inputs = read_secrets(graph, self.descriptor, &decoded.secrets, describe);
-        let mut inputs = inputs.map_err(|(name, problem)| {
+        let mut inputs = read_secrets(graph, self.descriptor, &decoded.secrets, |name| {
+            self.describe(name)
+        })
+        .map_err(|(name, problem)| {
             let message = format!("the attribute \"{name}\" {problem}");
             self.config.attribute_error(self.address, &name, message)
         })?;
+
         for (name, source) in &decoded.keys {
             let key = match source {
                 KeySource::Provider(address) => resolve(address, graph)?,
                 KeySource::Literal(pair) => {
-                    let key = match self.request {
-                        Request::New => Some(&pair.encryption_key),
-                        Request::Stored(_) => pair.decryption_key.as_ref(),
-                    };
-                    let key = key.ok_or_else(|| Error::Key {
-                        address: self.address.clone(),
-                        cause: KeyError::NoDecryptionKey,
-                    })?;
-                    graph.add_key(key.clone(), describe(name))
+                    graph.add_key(self.literal_key(pair)?, self.describe(name))
                 }
             };
             inputs.push((name.clone(), key));
         }
+
         Ok(inputs)
+    }
+
+    /// The half of a literal key pair that the request needs.
+    fn literal_key(&self, pair: &KeyPair) -> Result<Secret> {
+        match self.request {
+            Request::New => Ok(pair.encryption_key.clone()),
+            Request::Stored(_) => pair.decryption_key.clone().ok_or_else(|| Error::Key {
+                address: self.address.clone(),
+                cause: KeyError::NoDecryptionKey,
+            }),
+        }
+    }
+
+    fn describe(&self, name: &str) -> String {
+        if self.is_nested {
+            format!("`{name}` of {}", self.address)
+        } else {
+            format!("`{name}`")
+        }
     }
 }
 
@@ -137,12 +149,11 @@ pub(crate) fn read_secrets(
         let Some(attribute) = descriptor.attribute(name) else {
             continue;
         };
-        let key = read_secret(graph, attribute.kind, text, describe(name));
-        keys.push((
-            name.clone(),
-            key.map_err(|problem| (name.clone(), problem))?,
-        ));
+        let key = read_secret(graph, attribute.kind, text, describe(name))
+            .map_err(|problem| (name.clone(), problem))?;
+        keys.push((name.clone(), key));
     }
+
     Ok(keys)
 }
 
@@ -161,6 +172,7 @@ fn read_secret(
         }
         return Ok(graph.add_passphrase(text.clone(), name));
     }
+
     let key = encoding::decode_hex(text).map_err(|error| format!("is not hexadecimal: {error}"))?;
     match key.len() {
         0 => Err("is empty".to_owned()),

@@ -21,9 +21,12 @@ pub struct DerivedKeys(Cache<Job, Secret>);
 impl DerivedKeys {
     /// Runs the jobs in parallel, and returns their keys in order.
     pub(super) fn derive(&self, jobs: &[Job]) -> Result<Vec<Secret>, CryptoError> {
-        let keys = threads::map_on_cores(jobs, |job @ (kdf, input)| match kdf.size() {
-            ..=MAXIMUM_CACHED_SIZE => self.0.get_or_try_insert(job, || kdf.derive(input)),
-            _ => kdf.derive(input),
+        let keys = threads::map_on_cores(jobs, |job| {
+            let (kdf, input) = job;
+            if kdf.size() > MAXIMUM_CACHED_SIZE {
+                return kdf.derive(input);
+            }
+            self.0.get_or_try_insert(job, || kdf.derive(input))
         });
         keys.into_iter().collect()
     }

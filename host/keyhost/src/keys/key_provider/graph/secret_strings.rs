@@ -48,6 +48,7 @@ impl SecretStrings {
     pub(crate) fn compute(&self, text: Text) -> Result<Secret, KeyError> {
         let encode_bytes =
             |bytes: Vec<u8>, encoding: Encoding| encode(&Secret::new(bytes), encoding);
+
         Ok(match &self.made.texts[text.index()] {
             TextStep::Concealed(number) => self.made.concealed[*number].clone(),
             TextStep::Random { length, encoding } => {
@@ -65,6 +66,7 @@ impl SecretStrings {
                 if found < needed {
                     return Err(KeyError::Hmac { needed, found });
                 }
+
                 encode_bytes(mac::hmac(&key, message, *hash)?, *encoding)
             }
             TextStep::Hkdf {
@@ -74,10 +76,8 @@ impl SecretStrings {
                 encoding,
             } => {
                 let info = [b"keyhost ", self.kind.as_bytes(), b" 1\0", info].concat();
-                encode(
-                    &mac::hkdf(&self.key(*key)?, &info, *length as usize)?,
-                    *encoding,
-                )
+                let subkey = mac::hkdf(&self.key(*key)?, &info, *length as usize)?;
+                encode(&subkey, *encoding)
             }
         })
     }
@@ -85,11 +85,17 @@ impl SecretStrings {
     /// Computes a key. Without `choose_keys`, it must be strong and depend on every input.
     fn key(&self, key: Key) -> Result<Secret, KeyError> {
         let key = self.keys[key.index()];
-        let weakness = self.graph.weakness(key);
-        match weakness.or_else(|| self.graph.missing_input_weakness(key, &self.inputs)) {
-            Some(weakness) if !self.chooses_keys => Err(KeyError::Weak(weakness)),
-            _ => self.graph.compute_key(key, &DerivedKeys::default()),
+        let weakness = self
+            .graph
+            .weakness(key)
+            .or_else(|| self.graph.missing_input_weakness(key, &self.inputs));
+        if let Some(weakness) = weakness
+            && !self.chooses_keys
+        {
+            return Err(KeyError::Weak(weakness));
         }
+
+        self.graph.compute_key(key, &DerivedKeys::default())
     }
 }
 

@@ -26,6 +26,7 @@ impl Sources {
         if self.used.len() == 1 && self.used == other.used {
             return self.clone();
         }
+
         let ours = self.effective.difference(&other.used);
         let theirs = other.effective.difference(&self.used);
         Self {

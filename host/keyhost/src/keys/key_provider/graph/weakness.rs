@@ -69,10 +69,15 @@ pub enum Weakness {
 impl Weakness {
     /// The weakness of a derivation's parameters, regardless of its input.
     pub(crate) fn of(kdf: &Kdf, salt_is_random: bool) -> Option<Self> {
+        if let Some(weakness) = Self::of_cost(kdf) {
+            return Some(weakness);
+        }
+        if !salt_is_random || kdf.salt.len() < MINIMUM_LENGTH {
+            return Some(Self::Salt);
+        }
+
         let length = kdf.length as usize;
-        Self::of_cost(kdf)
-            .or((!salt_is_random || kdf.salt.len() < MINIMUM_LENGTH).then_some(Self::Salt))
-            .or((length < MINIMUM_LENGTH).then_some(Self::Length(length)))
+        (length < MINIMUM_LENGTH).then_some(Self::Length(length))
     }
 
     /// The weakness of a derivation whose iteration count or memory is below the minimum.
@@ -105,6 +110,7 @@ impl Weakness {
         else {
             return None;
         };
+
         let step = lanes.max(1).saturating_mul(4);
         let used = memory_kib - memory_kib % step;
         let needed = minimum_memory_kib(iterations).next_multiple_of(step);

@@ -16,6 +16,7 @@ use crate::keys::key_provider::graph::{DerivationGraph, Input};
 use crate::keys::key_provider::metadata::{self, MetadataError};
 use crate::keys::loaded::Loaded;
 
+/// A `key_provider` block whose type is a derivation component.
 pub(crate) struct ComponentProvider {
     pub(crate) address: Address,
     pub(crate) metadata_key: String,
@@ -36,36 +37,23 @@ impl Provider for ComponentProvider {
         inputs: &[Input],
         graph: &DerivationGraph,
     ) -> Result<Response> {
-        let component = &self.loaded.component;
-        let name = &self.metadata_key;
-        let stored = match request {
-            Request::New => None,
-            Request::Stored(all) => all.get(name),
-        };
-        let stored = stored.map(|text| metadata::for_component(name, text, component.limits()));
-        let stored = stored.transpose().map_err(|cause| self.invalid(cause))?;
+        let stored = self.stored_metadata(request)?;
+
         let block = Block {
             attributes: self.attributes.clone(),
             keys: inputs.to_vec(),
         };
-        let check = || component.check(&block.given(component, graph));
-        let id = (self.address.clone(), self.attributes.clone());
-        let checked = self.checked_blocks.get_or_try_insert(&id, check);
-        checked.map_err(|cause| self.failed(cause))?;
+        self.check_block(&block, graph)?;
 
         let is_new = matches!(request, Request::New);
-        let response = block.provide(component, graph, is_new, stored.as_deref());
-        let response = response.map_err(|cause| self.failed(cause))?;
-        let metadata = match (request, response.metadata) {
-            (_, None) => None,
-            (Request::New, Some(text)) => Some(self.check_new(text)?),
-            // The component returned metadata, so it needs metadata to derive its key. If none was
-            // stored, the key cannot be the right one.
-            (Request::Stored(all), Some(_)) => {
-                let text = metadata::require(name, all).map_err(|cause| self.invalid(cause))?;
-                Some(text.to_owned())
-            }
-        };
+        let response = block
+            .provide(&self.loaded.component, graph, is_new, stored.as_deref())
+            .map_err(|cause| self.failed(cause))?;
+
+        let metadata = response
+            .metadata
+            .map(|returned| self.metadata_to_keep(request, returned))
+            .transpose()?;
         let key = ProvidedKey::Recipe {
             recipe: response.recipe,
             key: response.key,
@@ -80,6 +68,7 @@ impl Provider for ComponentProvider {
         if self.loaded.component.grants().network.is_empty() {
             return "derivation".to_owned();
         }
+
         let mut attributes = Value::Object(self.attributes.clone());
         attributes.sort_all_objects();
         format!("sha256:{}", Digest::of(attributes.to_string().as_bytes()))
@@ -87,15 +76,52 @@ impl Provider for ComponentProvider {
 
     fn trust(&self) -> Trust {
         let grants = self.loaded.component.grants();
-        match (grants.choose_keys, grants.secrets || self.is_bundled) {
-            (true, _) => Trust::AllKeys,
-            (false, true) => Trust::DecryptionKeys,
-            (false, false) => Trust::None,
+        if grants.choose_keys {
+            Trust::AllKeys
+        } else if grants.secrets || self.is_bundled {
+            Trust::DecryptionKeys
+        } else {
+            Trust::None
         }
     }
 }
 
 impl ComponentProvider {
+    /// This provider's part of the stored metadata, validated for the component.
+    fn stored_metadata(&self, request: Request<'_>) -> Result<Option<String>> {
+        let Request::Stored(all) = request else {
+            return Ok(None);
+        };
+
+        let name = &self.metadata_key;
+        all.get(name)
+            .map(|text| metadata::for_component(name, text, self.loaded.component.limits()))
+            .transpose()
+            .map_err(|cause| self.invalid(cause))
+    }
+
+    /// Asks the component whether the block is valid, unless it has already accepted it.
+    fn check_block(&self, block: &Block, graph: &DerivationGraph) -> Result<()> {
+        let component = &self.loaded.component;
+        let id = (self.address.clone(), self.attributes.clone());
+
+        self.checked_blocks
+            .get_or_try_insert(&id, || component.check(&block.given(component, graph)))
+            .map_err(|cause| self.failed(cause))
+    }
+
+    /// The metadata that belongs to the key. Only a new key gets what the component `returned`.
+    fn metadata_to_keep(&self, request: Request<'_>, returned: String) -> Result<String> {
+        match request {
+            Request::New => self.check_new(returned),
+            // The component returned metadata, so it needs metadata to derive its key. If none was
+            // stored, the key cannot be the right one.
+            Request::Stored(all) => metadata::require(&self.metadata_key, all)
+                .map(str::to_owned)
+                .map_err(|cause| self.invalid(cause)),
+        }
+    }
+
     fn check_new(&self, text: String) -> Result<String> {
         match metadata::check_new(&self.metadata_key, &text, self.loaded.component.limits()) {
             Ok(()) => Ok(text),
@@ -115,7 +141,9 @@ impl ComponentProvider {
     }
 
     fn invalid(&self, cause: MetadataError) -> Error {
-        let address = self.address.clone();
-        Error::Metadata { address, cause }
+        Error::Metadata {
+            address: self.address.clone(),
+            cause,
+        }
     }
 }

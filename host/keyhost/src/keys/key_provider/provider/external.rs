@@ -52,11 +52,14 @@ pub(crate) fn configure(settings: Settings) -> Result<Box<dyn KeyProvider>> {
     let command = settings
         .attributes
         .get("command")
-        .map(Vec::<String>::deserialize);
-    let mut words = command.into_iter().flatten().flatten();
-    let program = words.next().filter(|program| !program.is_empty());
-    let program = program
+        .and_then(|command| Vec::<String>::deserialize(command).ok())
+        .unwrap_or_default();
+    let mut words = command.into_iter();
+    let program = words
+        .next()
+        .filter(|program| !program.is_empty())
         .ok_or_else(|| Error::Configuration("`command` must start with a program".to_owned()))?;
+
     let depth = env::var(DEPTH_VARIABLE).map_or(0, |depth| depth.parse().unwrap_or(0));
     if depth >= MAXIMUM_DEPTH {
         return Err(Error::Configuration(
@@ -67,6 +70,7 @@ pub(crate) fn configure(settings: Settings) -> Result<Box<dyn KeyProvider>> {
             .to_string(),
         ));
     }
+
     Ok(Box::new(External {
         program: program.into(),
         arguments: words.collect(),
@@ -84,7 +88,7 @@ struct External {
 
 impl KeyProvider for External {
     fn new_key(&self) -> Result<NewKey> {
-        let response = self.request("null", |it| it.encryption_key.is_some())?;
+        let response = self.request("null", |response| response.encryption_key.is_some())?;
         Ok(NewKey {
             key: response
                 .encryption_key
@@ -94,7 +98,7 @@ impl KeyProvider for External {
     }
 
     fn stored_key(&self, metadata: &str) -> Result<Secret> {
-        let response = self.request(metadata, |it| it.decryption_key.is_some())?;
+        let response = self.request(metadata, |response| response.decryption_key.is_some())?;
         response
             .decryption_key
             .ok_or_else(|| self.missing("decryption_key"))
@@ -115,23 +119,27 @@ impl External {
     fn request(&self, external_data: &str, has_key: fn(&Response) -> bool) -> Result<Response> {
         // Scripts may rely on OpenTofu's formatting, so reproduce it: one line, no spaces, sorted
         // fields.
-        let data = serde_json::from_str::<serde_json::Value>(external_data);
-        let mut data = data.map_err(|error| Error::Metadata(error.to_string()))?;
+        let mut data: serde_json::Value = serde_json::from_str(external_data)
+            .map_err(|error| Error::Metadata(error.to_string()))?;
         data.sort_all_objects();
-        let wrapped = || self.run(&format!("{{\"external_data\":{data}}}"));
+
         // Without metadata, send a bare `null`, as OpenTofu does since 1.12. Older programs can
         // fail on that or omit a key, so retry with `{"external_data":null}`, as 1.11 sends it.
-        let response = match data.is_null().then(|| self.run("null")) {
-            None
-            | Some(Err(
-                ProgramError::Failed(..)
-                | ProgramError::FailedWithoutTerminal(..)
-                | ProgramError::Invalid(..),
-            )) => wrapped(),
-            Some(Ok(response)) if !has_key(&response) => wrapped(),
-            Some(response) => response,
-        };
-        response.map_err(|error| Error::Failed(error.to_string()))
+        if data.is_null() {
+            match self.run("null") {
+                Ok(response) if has_key(&response) => return Ok(response),
+                Ok(_)
+                | Err(
+                    ProgramError::Failed(..)
+                    | ProgramError::FailedWithoutTerminal(..)
+                    | ProgramError::Invalid(..),
+                ) => {}
+                Err(error) => return Err(Error::Failed(error.to_string())),
+            }
+        }
+
+        self.run(&format!("{{\"external_data\":{data}}}"))
+            .map_err(|error| Error::Failed(error.to_string()))
     }
 
     fn run(&self, request: &str) -> std::result::Result<Response, ProgramError> {
@@ -140,6 +148,7 @@ impl External {
             .args(&self.arguments)
             .current_dir(&self.directory)
             .env(DEPTH_VARIABLE, (self.depth + 1).to_string());
+
         PROTOCOL.call(
             &mut command,
             request.as_bytes(),
@@ -198,11 +207,13 @@ fn parse_body(body: &[u8]) -> std::result::Result<Response, &'static str> {
     let body = Body::deserialize(&mut serde_json::Deserializer::from_slice(body)).map_err(|_| {
         "expected a JSON object with only `keys.encryption_key`, `keys.decryption_key` and `meta.external_data` after the header"
     })?;
+
     let external_data = match body.meta.and_then(|meta| meta.external_data) {
         None => "null",
         Some(data) if data.get().starts_with('{') => data.get(),
         Some(_) => return Err("`meta.external_data` is not a JSON object"),
     };
+
     let keys = body.keys.unwrap_or_default();
     Ok(Response {
         encryption_key: parse_key(keys.encryption_key)?,
@@ -217,6 +228,7 @@ fn parse_key(json: Option<&RawValue>) -> std::result::Result<Option<Secret>, &'s
     let Some(json) = json.map(RawValue::get) else {
         return Ok(None);
     };
+
     let bytes = match serde_json::from_str::<Zeroizing<String>>(json) {
         Ok(mut text) => {
             text.retain(|character| !matches!(character, '\r' | '\n'));
@@ -224,6 +236,7 @@ fn parse_key(json: Option<&RawValue>) -> std::result::Result<Option<Secret>, &'s
         }
         Err(_) => serde_json::from_str(json).ok(),
     };
+
     let key = Secret::new(bytes.ok_or("a key is not standard base64 with padding")?);
     Ok((!key.is_empty()).then_some(key))
 }

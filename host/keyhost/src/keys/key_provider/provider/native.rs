@@ -29,16 +29,22 @@ impl Provider for NativeProvider {
             address: self.address.clone(),
             cause,
         };
-        let Request::Stored(all) = request else {
-            let new = self.inner.new_key().map_err(failed)?;
-            metadata::check_new_native(&self.metadata_key, &new.metadata).map_err(invalid)?;
-            return Ok(self.response(new.key, Some(new.metadata)));
-        };
-        let text = metadata::require(&self.metadata_key, all).map_err(invalid)?;
-        metadata::check_native(&self.metadata_key, text).map_err(invalid)?;
-        let key = self.inner.stored_key(text).map_err(failed)?;
-        self.has_answered.store(true, Ordering::Relaxed);
-        Ok(self.response(key, Some(text.to_owned())))
+
+        match request {
+            Request::New => {
+                let new = self.inner.new_key().map_err(failed)?;
+                metadata::check_new_native(&self.metadata_key, &new.metadata).map_err(invalid)?;
+                Ok(self.response(new.key, Some(new.metadata)))
+            }
+            Request::Stored(all) => {
+                let text = metadata::require(&self.metadata_key, all).map_err(invalid)?;
+                metadata::check_native(&self.metadata_key, text).map_err(invalid)?;
+
+                let key = self.inner.stored_key(text).map_err(failed)?;
+                self.has_answered.store(true, Ordering::Relaxed);
+                Ok(self.response(key, Some(text.to_owned())))
+            }
+        }
     }
 
     /// Uses a placeholder key, so that no service is contacted.
