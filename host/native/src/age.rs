@@ -87,6 +87,7 @@ impl Age {
                 .filter(|value| !value.is_empty())
                 .map(|value| settings.path(&value))
         };
+
         let recipients_file = path(attributes.recipients_file);
         Ok(Self {
             recipients: Recipients::new(&attributes.recipients, recipients_file.as_deref())?,
@@ -101,8 +102,9 @@ impl Age {
 
 impl KeyProvider for Age {
     fn new_key(&self) -> Result<NewKey> {
-        let key = random::bytes(KEY_LENGTH).map_err(|error| Error::Failed(error.to_string()))?;
-        let key = Secret::new(key);
+        let key = random::bytes(KEY_LENGTH)
+            .map(Secret::new)
+            .map_err(|error| Error::Failed(error.to_string()))?;
         let metadata = self.recipients.wrap_with(&key, &self.prompter)?;
         Ok(NewKey { key, metadata })
     }
@@ -116,8 +118,11 @@ impl KeyProvider for Age {
     }
 
     fn warnings(&self) -> Vec<String> {
-        let skipped = self.recipients.skipped().iter();
-        skipped.map(|reason| format!("skipping {reason}")).collect()
+        self.recipients
+            .skipped()
+            .iter()
+            .map(|reason| format!("skipping {reason}"))
+            .collect()
     }
 
     fn skipped_recipients(&self) -> Vec<String> {
@@ -125,8 +130,12 @@ impl KeyProvider for Age {
     }
 
     fn service(&self) -> String {
-        let keys = self.recipients.describe().into_iter();
-        let mut fingerprints: Vec<_> = keys.filter_map(|key| key.fingerprint).collect();
+        let mut fingerprints: Vec<_> = self
+            .recipients
+            .describe()
+            .into_iter()
+            .filter_map(|key| key.fingerprint)
+            .collect();
         fingerprints.sort();
         fingerprints.join(" ")
     }

@@ -181,8 +181,9 @@ impl Settings {
 
     /// Returns a secret attribute. An empty one, such as from an unset variable, counts as absent.
     pub fn secret(&self, name: &str) -> Option<Secret> {
-        let secret = self.secrets.iter().find(|(other, _)| other == name);
-        secret
+        self.secrets
+            .iter()
+            .find(|(other, _)| other == name)
             .map(|(_, secret)| secret.clone())
             .filter(|secret| !secret.is_empty())
     }

@@ -84,11 +84,13 @@ impl Identities {
             file.map(Source::File),
         ];
         let mut sources: Vec<_> = explicit.into_iter().flatten().collect();
+
         let is_default = sources.is_empty();
         if is_default && let Some(home) = home() {
             let files = DEFAULT_FILES.iter().map(|file| home.join(file));
             sources.extend(files.filter(|file| file.exists()).map(Source::File));
         }
+
         let advice = Some("ask a recipient to add your public key and run `keyhost rekey`");
         Self {
             is_default,
@@ -97,9 +99,9 @@ impl Identities {
     }
 
     fn new(sources: Vec<Source>, advice: Option<&'static str>) -> Self {
-        let sources = sources.into_iter().map(|source| (source, None));
+        let sources = sources.into_iter().map(|source| (source, None)).collect();
         Self {
-            sources: Mutex::new(sources.collect()),
+            sources: Mutex::new(sources),
             advice,
             is_default: false,
         }
@@ -124,6 +126,7 @@ impl Identities {
                     message!("cannot use {}: ", source.name(), then = reason).to_string(),
                 )
             };
+
             let file = source.load(prompter).map_err(unusable)?;
             if file.keys.is_empty() {
                 return Err(unusable(Message::new(file.skipped.join("; "))));
@@ -149,13 +152,13 @@ impl Identities {
         let key = self.find(&wrapped.ssh_tags(), true, prompter, |key| {
             decrypt(&wrapped, &*key.identity)
         })?;
+
         // An attacker could put a team member's age file into the metadata. keyhost must not return
         // the team's secret as a data key.
         if key.expose().starts_with(SECRET_PREFIX) {
-            Err(damaged("it holds a team secret instead of a data key"))
-        } else {
-            Ok(key)
+            return Err(damaged("it holds a team secret instead of a data key"));
         }
+        Ok(key)
     }
 
     /// Leaves out the advice on becoming a recipient.
@@ -180,13 +183,15 @@ impl Identities {
                 && path.with_added_extension("pub").is_file()
                 && !ssh_directory::matching(tags).contains(path)
         };
-        sources.iter().any(|(source, loaded)| match source {
+
+        let has_unread_source = sources.iter().any(|(source, loaded)| match source {
             Source::File(path) if matches!(path.try_exists(), Ok(false)) || is_other_key(path) => {
                 false
             }
             Source::File(path) if path.as_os_str() == "/dev/null" => false,
             _ => !loaded.as_ref().is_some_and(KeyFile::is_complete),
-        }) || self.lacks_private_key(tags)
+        });
+        has_unread_source || self.lacks_private_key(tags)
     }
 
     /// Returns the result for the first key that `attempt` accepts. `tags` identify the SSH keys
@@ -199,46 +204,34 @@ impl Identities {
         attempt: impl Fn(&PrivateKey) -> Attempt<T>,
     ) -> Result<T> {
         let mut sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
-        let found = self.is_default.then(|| ssh_directory::matching(tags));
-        for path in found.into_iter().flatten().filter(|path| path.exists()) {
-            if !sources
-                .iter()
-                .any(|(it, _)| matches!(it, Source::File(known) if *known == path))
-            {
-                sources.push((Source::File(path), None));
-            }
+        if self.is_default {
+            add_matching_ssh_keys(&mut sources, tags);
         }
+
         let mut search = Search::new(attempt, prompter);
         let mut deferred = Vec::new();
         for (source, loaded) in sources.iter_mut() {
             let name = source.name();
-            if loaded.is_none() {
-                match (!source.may_prompt()).then(|| source.read()) {
-                    Some(Ok(bytes)) if !KeyFile::is_encrypted(bytes.expose()) => {
-                        search.load(&name, || Ok(bytes), loaded);
-                    }
-                    Some(Err(reason)) => search.report(&name, Unusable::Other(reason)),
-                    _ => {
-                        deferred.push((source, loaded, true));
-                        continue;
-                    }
-                }
-            }
+            let is_locked = loaded.is_none()
+                && search.load_silently(&name, source, loaded) == Loading::NeedsPrompt;
+
             let keys = loaded.iter().flat_map(|file| &file.keys);
             if let Some(found) =
                 search.try_keys(&name, keys.filter(|key| key.prompt == Prompt::Never))
             {
                 return found;
             }
-            deferred.push((source, loaded, false));
+            deferred.push((source, loaded, is_locked));
         }
+
         for (source, loaded, is_locked) in deferred {
             let name = source.name();
-            match is_locked {
-                true if may_prompt => search.load(&name, || source.read(), loaded),
-                true => search.report(&name, Unusable::NeedsPrompt),
-                false => {}
+            if is_locked && may_prompt {
+                search.load(&name, || source.read(), loaded);
+            } else if is_locked {
+                search.report(&name, Unusable::NeedsPrompt);
             }
+
             let Some(file) = loaded else { continue };
             let is_untried = |key: &&PrivateKey| is_locked || key.prompt != Prompt::Never;
             if let Some(found) = search.try_keys(&name, file.keys.iter().filter(is_untried)) {
@@ -248,10 +241,23 @@ impl Identities {
                 search.report(&name, reason.clone().into());
             }
         }
+
         if self.is_default && may_prompt {
             search.explain_ssh_keys(tags);
         }
         Err(search.into_error(self.advice, self.is_default))
+    }
+}
+
+/// Adds the keys in `~/.ssh` that have one of `tags`, unless they are already among the sources.
+fn add_matching_ssh_keys(sources: &mut Vec<(Source, Option<KeyFile>)>, tags: &[String]) {
+    for path in ssh_directory::matching(tags) {
+        let is_known = sources
+            .iter()
+            .any(|(source, _)| matches!(source, Source::File(known) if *known == path));
+        if path.exists() && !is_known {
+            sources.push((Source::File(path), None));
+        }
     }
 }
 
@@ -270,6 +276,14 @@ fn read_key(reader: impl Read) -> Result<Secret> {
         .read_to_end(&mut key)
         .map_err(damaged)?;
     Ok(Secret::new(key))
+}
+
+/// The result of [`Search::load_silently`].
+#[derive(PartialEq, Eq)]
+enum Loading {
+    /// The source was loaded, or its failure was reported.
+    Finished,
+    NeedsPrompt,
 }
 
 /// One search for a matching key. It tries nothing more once the user has cancelled a prompt.
@@ -293,6 +307,25 @@ impl<'p, T, F: Fn(&PrivateKey) -> Attempt<T>> Search<'p, F> {
         }
     }
 
+    /// Like [`Search::load`], but leaves the source alone if loading it may prompt.
+    fn load_silently(
+        &mut self,
+        name: &str,
+        source: &Source,
+        loaded: &mut Option<KeyFile>,
+    ) -> Loading {
+        if source.may_prompt() {
+            return Loading::NeedsPrompt;
+        }
+
+        match source.read() {
+            Ok(bytes) if KeyFile::is_encrypted(bytes.expose()) => return Loading::NeedsPrompt,
+            Ok(bytes) => self.load(name, || Ok(bytes), loaded),
+            Err(reason) => self.report(name, Unusable::Other(reason)),
+        }
+        Loading::Finished
+    }
+
     /// Reads the source called `name` into `loaded`. For an encrypted file, this prompts for the
     /// passphrase.
     fn load(
@@ -304,6 +337,7 @@ impl<'p, T, F: Fn(&PrivateKey) -> Attempt<T>> Search<'p, F> {
         if self.is_cancelled {
             return;
         }
+
         let bytes = read().map_err(Unusable::Other);
         match bytes.and_then(|bytes| KeyFile::unlock(bytes.expose(), name, self.prompter)) {
             Ok(file) => *loaded = Some(file),
@@ -343,6 +377,7 @@ impl<'p, T, F: Fn(&PrivateKey) -> Attempt<T>> Search<'p, F> {
         self.is_cancelled |= reason == Unusable::Cancelled;
         self.problems
             .push(message!("cannot use {name}: ", then = reason));
+
         let needs_terminal = matches!(reason, Unusable::NeedsPrompt | Unusable::PinentryFailed(_));
         if needs_terminal && terminal::is_released() {
             self.problems.push(terminal::unavailable());
@@ -355,6 +390,7 @@ impl<'p, T, F: Fn(&PrivateKey) -> Attempt<T>> Search<'p, F> {
         if !self.problems.is_empty() {
             return;
         }
+
         if let Some(problem) = ssh_directory::missing_private_key(tags) {
             // The user is a recipient, so the advice on becoming one would mislead.
             self.unmatched.clear();
@@ -369,24 +405,32 @@ impl<'p, T, F: Fn(&PrivateKey) -> Attempt<T>> Search<'p, F> {
     fn into_error(mut self, advice: Option<&str>, is_default: bool) -> Error {
         if !self.unmatched.is_empty() && !self.is_cancelled {
             // A key that could not be read may be a recipient.
-            let advice = advice.filter(|_| self.problems.is_empty());
+            let advice = if self.problems.is_empty() {
+                advice
+            } else {
+                None
+            };
             let names = self.unmatched.join(", ");
             self.problems.insert(
                 0,
                 message!("none of your keys ({names}) is a recipient").or_help(advice),
             );
         }
+
+        let is_variable_hidden = is_default && env::var_os(EXEC_VARIABLE).is_some();
+        let has_problems = !self.problems.is_empty();
         let mut problems = self.problems.into_iter();
-        let removed = (is_default && env::var_os(EXEC_VARIABLE).is_some()).then(|| {
-format!("`keyhost exec` hides {VARIABLE} from its command; set {FILE_VARIABLE} or {COMMAND_VARIABLE} instead")
-});
-        let first = match (problems.next(), removed) {
-            (Some(problem), removed) => removed.into_iter().fold(problem, Message::help),
-            (None, removed) => message!("found no private key in ~/.ssh")
-                .help(removed.unwrap_or_else(|| {
-                    format!("set {VARIABLE}, {FILE_VARIABLE} or identity_file")
-                })),
-        };
+        let mut first = problems
+            .next()
+            .unwrap_or_else(|| message!("found no private key in ~/.ssh"));
+        if is_variable_hidden {
+            first = first.help(format!(
+                "`keyhost exec` hides {VARIABLE} from its command; set {FILE_VARIABLE} or {COMMAND_VARIABLE} instead"
+            ));
+        } else if !has_problems {
+            first = first.help(format!("set {VARIABLE}, {FILE_VARIABLE} or identity_file"));
+        }
+
         Error::AccessDenied(first.causes(problems).to_string())
     }
 }
@@ -426,8 +470,8 @@ impl Source {
     }
 
     fn load(&self, prompter: &Arc<dyn Prompter>) -> std::result::Result<KeyFile, Message> {
-        let file = KeyFile::unlock(self.read()?.expose(), &self.name(), prompter);
-        file.map_err(|reason| reason.explain())
+        KeyFile::unlock(self.read()?.expose(), &self.name(), prompter)
+            .map_err(|reason| reason.explain())
     }
 }
 
@@ -444,9 +488,14 @@ fn read(path: &Path) -> io::Result<Secret> {
     if !metadata.file_type().is_fifo() {
         return read();
     }
+
     let mut pipes = PIPES.lock().unwrap_or_else(PoisonError::into_inner);
     let id = (metadata.dev(), metadata.ino());
-    let bytes = pipes.get(&id).cloned().map_or_else(read, Ok)?;
+    if let Some(bytes) = pipes.get(&id) {
+        return Ok(bytes.clone());
+    }
+
+    let bytes = read()?;
     pipes.insert(id, bytes.clone());
     Ok(bytes)
 }

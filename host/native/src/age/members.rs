@@ -38,8 +38,9 @@ impl Key {
     /// # Errors
     /// [`Error::Configuration`] if the key is malformed or age cannot use it.
     pub fn parse(line: &str) -> Result<Self> {
-        let key = PublicKey::parse(line).map(Self);
-        key.map_err(|reason| Error::Configuration(reason.to_string()))
+        PublicKey::parse(line)
+            .map(Self)
+            .map_err(|reason| Error::Configuration(reason.to_string()))
     }
 
     /// Parses a file with one key per line. `name` is its name in errors.
@@ -48,16 +49,17 @@ impl Key {
     /// [`Error::Configuration`] if the file has no key, or has a key that [`Key::parse`] refuses.
     pub fn parse_file(bytes: &[u8], name: &str) -> Result<Vec<Self>> {
         let text = text::decode(bytes);
-        let keys = text::lines(&text).map(|(number, line)| {
-            Self::parse(line)
-                .map_err(|reason| Error::Configuration(format!("{name}:{number}: {reason}")))
-        });
-        match keys.collect::<Result<Vec<_>>>()? {
-            keys if keys.is_empty() => {
-                Err(Error::Configuration(format!("{name} has no public keys")))
-            }
-            keys => Ok(keys),
+        let keys = text::lines(&text)
+            .map(|(number, line)| {
+                Self::parse(line)
+                    .map_err(|reason| Error::Configuration(format!("{name}:{number}: {reason}")))
+            })
+            .collect::<Result<Vec<_>>>()?;
+
+        if keys.is_empty() {
+            return Err(Error::Configuration(format!("{name} has no public keys")));
         }
+        Ok(keys)
     }
 
     /// The keys of an `age` or `recovery` block.
@@ -114,8 +116,11 @@ impl Key {
         key: &Secret,
         prompter: &Arc<dyn Prompter>,
     ) -> Result<String> {
-        let keys = members.iter().chain(recovery).map(|key| key.0.clone());
-        let keys: Vec<_> = keys.collect();
+        let keys: Vec<_> = members
+            .iter()
+            .chain(recovery)
+            .map(|Self(key)| key.clone())
+            .collect();
         let file = encrypt(&keys, key.expose(), Format::AsciiArmor, prompter)?;
         let recipients = keys.into_iter().map(|key| key.description).collect();
         WrappedKey::serialize(&file, recipients, Some(members.len()))
@@ -154,16 +159,19 @@ impl PrivateKeys {
     /// Whether one of this user's private keys matches one of the members' age `files`, as far as
     /// that is known without a prompt.
     pub fn fit(&self, files: &[&[u8]]) -> bool {
-        let fits = |files: Files| {
-            self.0.find(&files.tags, false, &default_prompter(), |key| {
+        let Ok(files) = Files::parse(files) else {
+            return false;
+        };
+
+        self.0
+            .find(&files.tags, false, &default_prompter(), |key| {
                 match &key.prompt {
                     Prompt::Never => Ok(files.decrypt(key)?.map(drop)),
                     Prompt::ForTag(tag) if files.tags.contains(tag) => Ok(Ok(())),
                     _ => Err(DecryptError::NoMatchingKeys),
                 }
             })
-        };
-        Files::parse(files).and_then(fits).is_ok()
+            .is_ok()
     }
 
     /// Like [`PrivateKeys::fit`], but prompts where that is needed for an answer.
@@ -178,11 +186,14 @@ impl PrivateKeys {
             if matches!(&key.prompt, Prompt::ForTag(tag) if files.tags.contains(tag)) {
                 return Ok(Ok(()));
             }
+
             let attempt = files.decrypt(key).map(|secret| secret.map(drop));
-            has_failed
-                .set(has_failed.get() || !matches!(attempt, Err(DecryptError::NoMatchingKeys)));
+            if !matches!(attempt, Err(DecryptError::NoMatchingKeys)) {
+                has_failed.set(true);
+            }
             attempt
         });
+
         match found {
             Err(error) if has_failed.get() || self.0.has_unread_key(&files.tags) => Err(error),
             found => Ok(found.is_ok()),
@@ -191,7 +202,8 @@ impl PrivateKeys {
 
     /// Like [`PrivateKeys::fit`], but the public half of an SSH key is enough.
     pub fn belong_to_member(&self, files: &[&[u8]]) -> bool {
-        self.fit(files) || Files::parse(files).is_ok_and(|it| self.0.lacks_private_key(&it.tags))
+        self.fit(files)
+            || Files::parse(files).is_ok_and(|files| self.0.lacks_private_key(&files.tags))
     }
 }
 
@@ -213,10 +225,12 @@ impl Files {
             if file.stanzas().count() > MAXIMUM_STANZAS {
                 return Err(damaged("a member's secret has several recipients"));
             }
+
             // Decryption always fails here. The call only lets the collector record the stanzas.
             let _ = decrypt(&file, &collector);
             files.push(file);
         }
+
         let stanzas = collector.0.into_inner();
         let tags = files.iter().flat_map(WrappedKey::ssh_tags).collect();
         Ok(Self {
@@ -227,13 +241,22 @@ impl Files {
     }
 
     fn decrypt(&self, key: &PrivateKey) -> Attempt<Secret> {
-        let file_key = key.identity.unwrap_stanzas(&self.stanzas);
-        let file_key = KnownKey(file_key.ok_or(DecryptError::NoMatchingKeys)??);
-        let mut files = self.files.iter();
-        let plaintext = files.find_map(|file| decrypt(file, &file_key).ok());
-        Ok(plaintext.ok_or(DecryptError::InvalidMac)?.and_then(|text| {
-            let secret = text.expose().strip_prefix(SECRET_PREFIX).map(Secret::from);
-            secret.ok_or_else(|| damaged("a member's entry holds no team secret"))
+        let file_key = key
+            .identity
+            .unwrap_stanzas(&self.stanzas)
+            .ok_or(DecryptError::NoMatchingKeys)?
+            .map(KnownKey)?;
+        let plaintext = self
+            .files
+            .iter()
+            .find_map(|file| decrypt(file, &file_key).ok())
+            .ok_or(DecryptError::InvalidMac)?;
+
+        Ok(plaintext.and_then(|text| {
+            text.expose()
+                .strip_prefix(SECRET_PREFIX)
+                .map(Secret::from)
+                .ok_or_else(|| damaged("a member's entry holds no team secret"))
         }))
     }
 }

@@ -16,8 +16,10 @@ pub(super) struct PluginCallbacks<C> {
 
 impl<C> PluginCallbacks<C> {
     pub(super) fn new(prompter: &Arc<dyn Prompter>, default: C) -> Self {
-        let prompter = Arc::clone(prompter);
-        Self { prompter, default }
+        Self {
+            prompter: Arc::clone(prompter),
+            default,
+        }
     }
 }
 

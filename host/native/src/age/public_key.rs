@@ -53,6 +53,7 @@ impl PublicKey {
                 "expected a public key, found a private key",
             ));
         }
+
         let (first, rest) = split_field(line);
         if first.starts_with(AGE_PREFIX) {
             return Self::age(first, rest);
@@ -60,6 +61,7 @@ impl PublicKey {
         if is_ssh_key(line) {
             return Self::ssh(line);
         }
+
         if first == "@revoked" {
             return Err(Rejected::Unsupported("the key is marked as revoked"));
         }
@@ -69,6 +71,7 @@ impl PublicKey {
                 "the key belongs to a certificate authority",
             ));
         }
+
         // Only a host name or options may precede the key. A key after `//`, `-` or `removed:` was
         // probably commented out to revoke its access, so it is rejected.
         let is_host_or_options = !first.ends_with(':')
@@ -90,6 +93,7 @@ impl PublicKey {
                 "the age public key is truncated or mistyped",
             ));
         }
+
         let label = format!("{key:.ABBREVIATED_LENGTH$}{ELLIPSIS}");
         Self::new(key.to_owned(), label, key.as_bytes(), comment)
     }
@@ -97,25 +101,29 @@ impl PublicKey {
     fn ssh(line: &str) -> Result<Self, Rejected> {
         let (kind, rest) = split_field(line);
         refuse_second_key(rest)?;
+
         let (data, comment) = split_field(rest);
-        let key = format!("{kind} {data}").parse::<ssh::Recipient>();
-        let key = key.map_err(|error| match error {
-            ParseRecipientKeyError::RsaModulusTooLarge
-            | ParseRecipientKeyError::RsaModulusTooSmall => {
-                Rejected::Unsupported("RSA keys must have 2048 to 4096 bits")
-            }
-            ParseRecipientKeyError::Unsupported(_)
-                if !matches!(kind, "ssh-ed25519" | "ssh-rsa") =>
-            {
-                Rejected::Unsupported(unsupported_type(kind))
-            }
-            _ => Rejected::Invalid("the SSH public key is truncated or mistyped"),
-        })?;
+        let key =
+            format!("{kind} {data}")
+                .parse::<ssh::Recipient>()
+                .map_err(|error| match error {
+                    ParseRecipientKeyError::RsaModulusTooLarge
+                    | ParseRecipientKeyError::RsaModulusTooSmall => {
+                        Rejected::Unsupported("RSA keys must have 2048 to 4096 bits")
+                    }
+                    ParseRecipientKeyError::Unsupported(_)
+                        if !matches!(kind, "ssh-ed25519" | "ssh-rsa") =>
+                    {
+                        Rejected::Unsupported(unsupported_type(kind))
+                    }
+                    _ => Rejected::Invalid("the SSH public key is truncated or mistyped"),
+                })?;
         Self::new(key.to_string(), kind.to_owned(), wire_format(&key), comment)
     }
 
     fn new(encoded: String, key: String, hashed: &[u8], comment: &str) -> Result<Self, Rejected> {
         refuse_second_key(comment)?;
+
         let comment = comment.trim_start_matches('#').trim();
         let digest = STANDARD_NO_PAD.encode(Digest::of(hashed).as_bytes());
         let description = Recipient {
@@ -157,6 +165,7 @@ fn split_field(text: &str) -> (&str, &str) {
         escaped = character == '\\';
         character.is_whitespace() && !quoted
     });
+
     let (field, rest) = text.split_at(end.unwrap_or(text.len()));
     (field, rest.trim_start())
 }
@@ -181,6 +190,7 @@ fn refuse_second_key(text: &str) -> Result<(), Rejected> {
             word.find(AGE_PREFIX)
                 .is_some_and(|start| word.len() - start >= AGE_KEY_LENGTH)
         });
+
     if has_ssh_key || has_age_key {
         return Err(Rejected::Invalid("expected one public key per line"));
     }

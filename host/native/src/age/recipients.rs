@@ -37,19 +37,24 @@ impl Recipients {
             keys: Vec::new(),
             skipped: Vec::new(),
         };
+
         for (number, entry) in (1..).zip(inline) {
             let place = format!("recipient {number}");
             if text::lines(entry).next().is_none() {
                 return Err(Error::Configuration(format!("{place} is empty")));
             }
-            text::lines(entry).try_for_each(|(_, line)| list.add(line, &place))?;
+            for (_, line) in text::lines(entry) {
+                list.add(line, &place)?;
+            }
         }
+
         if let Some(path) = file {
             let name = shown_text::path(path);
             for (number, line) in text::lines(&text::decode(files::read(path)?.expose())) {
                 list.add(line, &format!("{name}:{number}"))?;
             }
         }
+
         if !list.keys.is_empty() {
             return Ok(list);
         }
@@ -124,7 +129,9 @@ pub(super) fn encrypt(
 ) -> Result<Vec<u8>> {
     let encrypt = || -> std::result::Result<_, Box<dyn std::error::Error>> {
         let recipients = resolve(keys, prompter)?;
-        let recipients = recipients.iter().map(|one| &**one as &dyn age::Recipient);
+        let recipients = recipients
+            .iter()
+            .map(|recipient| &**recipient as &dyn age::Recipient);
         let output = ArmoredWriter::wrap_output(Vec::new(), format)?;
         let mut writer = Encryptor::with_recipients(recipients)?.wrap_output(output)?;
         writer.write_all(plaintext)?;
@@ -146,14 +153,18 @@ fn resolve(
             None => native.push(key.encoded.clone()),
         }
     }
+
     // Only keys without a plugin go through `read_recipients`, because it would connect plugins
     // directly to the terminal and bypass `prompter`.
-    let recipients = read_recipients(native, vec![], vec![], None, &mut StdinGuard::new(true));
-    let mut recipients = recipients.map_err(one_line)?;
-    for name in BTreeSet::from_iter(plugins.iter().map(plugin::Recipient::plugin)) {
+    let mut recipients = read_recipients(native, vec![], vec![], None, &mut StdinGuard::new(true))
+        .map_err(one_line)?;
+
+    let names: BTreeSet<_> = plugins.iter().map(plugin::Recipient::plugin).collect();
+    for name in names {
         let callbacks = PluginCallbacks::new(prompter, UiCallbacks);
-        let plugin = plugin::RecipientPluginV1::new(name, &plugins, &[], callbacks);
-        recipients.push(Box::new(plugin.map_err(one_line)?));
+        let plugin =
+            plugin::RecipientPluginV1::new(name, &plugins, &[], callbacks).map_err(one_line)?;
+        recipients.push(Box::new(plugin));
     }
     Ok(recipients)
 }
@@ -164,5 +175,5 @@ fn plugin_recipient(key: &str) -> Option<plugin::Recipient> {
     let is_native = key.parse::<x25519::Recipient>().is_ok()
         || key.parse::<tag::Recipient>().is_ok()
         || key.parse::<tagpq::Recipient>().is_ok();
-    key.parse().ok().filter(|_| !is_native)
+    if is_native { None } else { key.parse().ok() }
 }

@@ -11,7 +11,9 @@ pub(super) fn decode(bytes: &[u8]) -> Zeroizing<String> {
         [0xfe, 0xff, ..] | [0, 1..=0x7f, ..] => u16::from_be_bytes,
         _ => return Zeroizing::new(String::from_utf8_lossy(bytes).into_owned()),
     };
-    let units = bytes.as_chunks().0.iter().copied().map(unit);
+    let (pairs, _) = bytes.as_chunks();
+    let units = pairs.iter().copied().map(unit);
+
     // Reserve enough capacity up front, because reallocation would leave copies of a private key in
     // memory.
     let mut text = Zeroizing::new(String::with_capacity(2 * bytes.len()));
@@ -32,7 +34,10 @@ pub(super) fn lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
 /// Formats an error from the `age` crate on one line, without Unicode isolation marks.
 pub(super) fn one_line(error: impl Display) -> String {
     let text = error.to_string().replace(['\u{2068}', '\u{2069}'], "");
-    let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
-    let text = lines.collect::<Vec<_>>().join(" ");
-    text.trim_end_matches('.').to_owned()
+    let lines: Vec<_> = text
+        .lines()
+        .map(str::trim)
+        .filter(|line| !line.is_empty())
+        .collect();
+    lines.join(" ").trim_end_matches('.').to_owned()
 }

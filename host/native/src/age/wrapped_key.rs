@@ -45,6 +45,7 @@ impl WrappedKey {
         ArmoredReader::new(metadata.encrypted_key.as_bytes())
             .read_to_end(&mut file)
             .map_err(damaged)?;
+
         // The list is only for reports, so damage to it must not prevent decryption.
         let recorded = metadata
             .recipients
@@ -69,6 +70,7 @@ impl WrappedKey {
             members,
             file,
         };
+
         let maximum = key.maximum_recipients();
         // A plugin may write two stanzas for a recipient, and the `age` crate adds a grease stanza.
         if key.stanzas().count() > 2 * maximum + 1 {
@@ -79,8 +81,11 @@ impl WrappedKey {
     }
 
     fn maximum_recipients(&self) -> usize {
-        self.members
-            .map_or(MAXIMUM_RECIPIENTS, |_| MAXIMUM_TEAM_RECIPIENTS)
+        if self.members.is_some() {
+            MAXIMUM_TEAM_RECIPIENTS
+        } else {
+            MAXIMUM_RECIPIENTS
+        }
     }
 
     /// The number of [recipients](Self::recipients) that are members of a team key. They come
@@ -119,6 +124,7 @@ impl WrappedKey {
             .filter(|known| !known.key.starts_with("ssh-"))
             .count();
         let is_recorded = !all.is_empty();
+
         for stanza in self.stanzas() {
             let stanza = String::from_utf8_lossy(stanza);
             let (kind, tag) = stanza.split_once(' ').unwrap_or((&stanza, ""));
@@ -127,6 +133,7 @@ impl WrappedKey {
                 fingerprint: None,
                 comment: None,
             };
+
             match kind {
                 "ssh-ed25519" | "ssh-rsa" => {
                     // The tag is the first 32 bits of the fingerprint, which determine its first
@@ -144,6 +151,7 @@ impl WrappedKey {
                 _ => all.push(found),
             }
         }
+
         all
     }
 
@@ -154,14 +162,17 @@ impl WrappedKey {
 
     /// The tags that identify the SSH recipients.
     pub(super) fn ssh_tags(&self) -> Vec<String> {
-        let stanzas = self.stanzas().filter(|it| it.starts_with(b"ssh-"));
-        let tags = stanzas.filter_map(|it| it.split(|byte| *byte == b' ').nth(1));
-        tags.map(|it| String::from_utf8_lossy(it).into()).collect()
+        self.stanzas()
+            .filter(|stanza| stanza.starts_with(b"ssh-"))
+            .filter_map(|stanza| stanza.split(|byte| *byte == b' ').nth(1))
+            .map(|tag| String::from_utf8_lossy(tag).into())
+            .collect()
     }
 
     pub(super) fn stanzas(&self) -> impl Iterator<Item = &[u8]> {
-        let lines = self.file[..self.header_length].split(|byte| *byte == b'\n');
-        lines.filter_map(|line| line.strip_prefix(b"-> "))
+        self.file[..self.header_length]
+            .split(|byte| *byte == b'\n')
+            .filter_map(|line| line.strip_prefix(b"-> "))
     }
 }
 
@@ -189,7 +200,8 @@ impl BufRead for WholeHeader<'_> {
     }
 
     fn read_until(&mut self, _: u8, buffer: &mut Vec<u8>) -> io::Result<usize> {
-        self.0.get_mut().0.read_to_end(buffer)
+        let (header, _) = self.0.get_mut();
+        header.read_to_end(buffer)
     }
 }
 

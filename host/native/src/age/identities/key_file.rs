@@ -84,12 +84,14 @@ impl KeyFile {
             }
             _ => return Ok(Self::parse(&text, name, prompter)),
         };
+
         let file = || Decryptor::new(ArmoredReader::new(encrypted)).map_err(one_line);
         if !file()?.is_scrypt() {
             return Err("it is encrypted to a public key, not with a passphrase"
                 .to_owned()
                 .into());
         }
+
         let plaintext = DECRYPTED.get(Digest::of(bytes), name, &**prompter, |passphrase| {
             let mut identity = age::scrypt::Identity::new(passphrase);
             identity.set_max_work_factor(MAXIMUM_WORK_FACTOR);
@@ -97,6 +99,7 @@ impl KeyFile {
                 Err(DecryptError::DecryptionFailed) => return Ok(None),
                 other => other.map_err(one_line)?,
             };
+
             let mut plaintext = Zeroizing::new(Vec::with_capacity(bytes.len()));
             reader.read_to_end(&mut plaintext).map_err(one_line)?;
             Ok(Some(plaintext))
@@ -125,12 +128,14 @@ impl KeyFile {
             } else {
                 age_key(line, prompter).map_err(|reason| format!("line {number} {reason}"))
             };
+
             match keys {
                 Ok(keys) => file.keys.extend(keys),
                 Err(reason) => file.skipped.push(reason),
             }
             file.skipped.truncate(MAXIMUM_REASONS);
         }
+
         if file.keys.is_empty() {
             let keys = flattened_keys(text).flat_map(|key| age_key(key, prompter));
             file.keys.extend(keys.flatten());
@@ -145,21 +150,19 @@ impl KeyFile {
 /// The keys in the output of `age-keygen`, if a CI system has turned its line breaks into spaces or
 /// a literal `\n`. The first comment then hides the key.
 fn flattened_keys(text: &str) -> impl Iterator<Item = &str> {
-    let lines = text
-        .lines()
-        .filter(|it| it.trim_start().starts_with("# created:"));
-    let words = lines
-        .flat_map(|it| it.split("\\n"))
-        .flat_map(str::split_whitespace);
-    words.filter(|word| word.starts_with("AGE-"))
+    text.lines()
+        .filter(|line| line.trim_start().starts_with("# created:"))
+        .flat_map(|line| line.split("\\n"))
+        .flat_map(str::split_whitespace)
+        .filter(|word| word.starts_with("AGE-"))
 }
 
 fn age_key(line: &str, prompter: &Arc<dyn Prompter>) -> Result<Vec<PrivateKey>, String> {
     if let Ok(file) = IdentityFile::from_buffer(line.as_bytes()) {
         let keys = file
             .with_callbacks(PluginCallbacks::new(prompter, PluginPrompts))
-            .into_identities();
-        let keys = keys.map_err(|error| format!("needs a plugin: {}", one_line(error)))?;
+            .into_identities()
+            .map_err(|error| format!("needs a plugin: {}", one_line(error)))?;
         let key = |identity| PrivateKey {
             identity,
             prompt: if line.starts_with("AGE-PLUGIN-") {
@@ -170,6 +173,7 @@ fn age_key(line: &str, prompter: &Arc<dyn Prompter>) -> Result<Vec<PrivateKey>, 
         };
         return Ok(keys.into_iter().map(key).collect());
     }
+
     let reason = if line.starts_with("AGE-SECRET-KEY-PQ-") {
         "is a post-quantum key; convert it with `age-plugin-pq -identity`"
     } else if line.starts_with("AGE-") {

@@ -68,7 +68,8 @@ impl<T: Clone> Decrypted<T> {
             let _one_prompt = TERMINAL.lock().unwrap_or_else(PoisonError::into_inner);
             fetch().map_err(Unusable::Other)
         };
-        self.cached(id, fetch, |_| true).map_err(|it| it.explain())
+        self.cached(id, fetch, |_| true)
+            .map_err(|reason| reason.explain())
     }
 
     /// Asks for the passphrase of the key called `name`, unless it was decrypted before. `decrypt`
@@ -81,7 +82,7 @@ impl<T: Clone> Decrypted<T> {
         decrypt: impl Fn(SecretString) -> Result<Option<T>, String>,
     ) -> Result<T, Unusable> {
         let is_final =
-            |it: &Unusable| matches!(it, Unusable::Cancelled | Unusable::WrongPassphrase);
+            |reason: &Unusable| matches!(reason, Unusable::Cancelled | Unusable::WrongPassphrase);
         self.cached(encrypted, || ask(name, prompter, decrypt), is_final)
     }
 
@@ -100,6 +101,7 @@ impl<T: Clone> Decrypted<T> {
         {
             return Err(reason.clone());
         }
+
         let key = fetch().inspect_err(|reason| {
             if is_remembered(reason) {
                 failures().insert(id, (Instant::now(), reason.clone()));
@@ -124,6 +126,7 @@ fn ask<T>(
             Reply::Refuse => return Err(Unusable::Cancelled),
             Reply::Default => passphrase(&description)?,
         };
+
         if let Some(key) = decrypt(passphrase)? {
             return Ok(key);
         }
@@ -147,6 +150,7 @@ fn read_passphrase(description: &str) -> Result<SecretString, Unusable> {
     } else {
         read_secret(description, "Passphrase", None)
     };
+
     let failure = match answer {
         Ok(passphrase) => return Ok(passphrase),
         Err(pinentry::Error::Cancelled) => return Err(Unusable::Cancelled),
@@ -158,22 +162,22 @@ fn read_passphrase(description: &str) -> Result<SecretString, Unusable> {
         Err(pinentry::Error::Io(error)) if error.kind() == ErrorKind::InvalidData => {
             if pinentry_starts() {
                 return Err(Unusable::Cancelled);
-            } else {
-                "it gave no valid response".to_owned()
             }
+            "it gave no valid response".to_owned()
         }
         Err(failure) => failure.to_string(),
     };
+
     if terminal::is_released() {
         return Err(Unusable::PinentryFailed(failure));
     }
-    rpassword::prompt_password(format!("pinentry failed: {failure}\n{description}: "))
-        .map(SecretString::from)
-        .map_err(|error| if is_cancellation(error.kind()) {
-            Unusable::Cancelled
-        } else {
-            format!("it needs a passphrase, but neither pinentry nor a terminal is available ({failure})").into()
-        })
+    match rpassword::prompt_password(format!("pinentry failed: {failure}\n{description}: ")) {
+        Ok(passphrase) => Ok(passphrase.into()),
+        Err(error) if is_cancellation(error.kind()) => Err(Unusable::Cancelled),
+        Err(_) => Err(Unusable::from(format!(
+            "it needs a passphrase, but neither pinentry nor a terminal is available ({failure})"
+        ))),
+    }
 }
 
 /// Asks through a graphical pinentry. Returns `None` if no pinentry is installed.
@@ -186,6 +190,20 @@ fn ask_in_window(description: &str) -> Option<pinentry::Result<SecretString>> {
         .with_unix_options(without_terminal())
         .interact();
     Some(answer)
+}
+
+/// Asks a question through a graphical pinentry. Returns `None` if that is missing or fails.
+fn confirm_in_window(message: &str, yes: &str, no: Option<&str>) -> Option<bool> {
+    let mut dialog = ConfirmationDialog::with_binary(pinentry_program())?;
+    dialog.with_ok(yes).with_timeout(PINENTRY_TIMEOUT);
+    if let Some(no) = no {
+        dialog.with_cancel(no);
+    }
+
+    dialog
+        .with_unix_options(without_terminal())
+        .confirm(message)
+        .ok()
 }
 
 /// Names a terminal that cannot exist, so that pinentry cannot fall back to text mode.
@@ -207,10 +225,10 @@ fn is_cancellation(kind: ErrorKind) -> bool {
 /// Distinguishes an interrupted pinentry from a broken one. Without input, a working pinentry
 /// prints its greeting and exits.
 fn pinentry_starts() -> bool {
-    let output = Command::new(pinentry_program())
+    Command::new(pinentry_program())
         .stdin(Stdio::null())
-        .output();
-    output.is_ok_and(|output| output.stdout.starts_with(b"OK"))
+        .output()
+        .is_ok_and(|output| output.stdout.starts_with(b"OK"))
 }
 
 /// The default prompts of identity plugins.
@@ -237,17 +255,7 @@ impl Callbacks for PluginPrompts {
         if !terminal::is_released() {
             return terminal::interact(|| UiCallbacks.confirm(message, yes, no));
         }
-        let dialog = ConfirmationDialog::with_binary(pinentry_program());
-        self.explain(dialog.and_then(|mut dialog| {
-            dialog.with_ok(yes).with_timeout(PINENTRY_TIMEOUT);
-            if let Some(no) = no {
-                dialog.with_cancel(no);
-            }
-            dialog
-                .with_unix_options(without_terminal())
-                .confirm(message)
-                .ok()
-        }))
+        self.explain(confirm_in_window(message, yes, no))
     }
 
     fn request_public_string(&self, description: &str) -> Option<String> {

@@ -33,23 +33,22 @@ pub(super) fn tag(key: &Recipient) -> String {
 
 /// The paths of the private keys, which need not exist, beside the `.pub` files with one of `tags`.
 pub(super) fn matching(tags: &[String]) -> Vec<PathBuf> {
-    let files = public_files().filter(|(_, text)| has_match(text, tags));
-    files.map(|(path, _)| path).collect()
+    public_files()
+        .filter(|(_, text)| has_match(text, tags))
+        .map(|(path, _)| path)
+        .collect()
 }
 
 /// Explains why a matching key cannot decrypt, if the user has only its public half.
 pub(super) fn missing_private_key(tags: &[String]) -> Option<Message> {
     let missing = matching(tags).into_iter().find(|path| !path.exists());
-    let cause = match missing {
-        _ if has_match(&agent_keys(), tags) => {
-            "your key is only in ssh-agent, which can sign but not decrypt".to_owned()
-        }
-        Some(path) => format!(
-            "{} has no private key beside it",
-            shown_text::path(&path.with_added_extension("pub"))
-        ),
-        None => return None,
+    let cause = if has_match(&agent_keys(), tags) {
+        "your key is only in ssh-agent, which can sign but not decrypt".to_owned()
+    } else {
+        let public = missing?.with_added_extension("pub");
+        format!("{} has no private key beside it", shown_text::path(&public))
     };
+
     Some(message!(
         "{cause}",
         help = "set {FILE_VARIABLE} to the private key, or {COMMAND_VARIABLE} to a command that prints it"
@@ -58,25 +57,35 @@ pub(super) fn missing_private_key(tags: &[String]) -> Option<Message> {
 
 /// Explains why a key in `~/.ssh` can never be a recipient, if there is such a key.
 pub(super) fn unsupported_key() -> Option<Message> {
-    public_files().find_map(|(path, text)| {
-        let (_, line) = text::lines(&text).next().filter(|_| path.exists())?;
-        let Err(Rejected::Unsupported(reason)) = PublicKey::parse(line) else {
-            return None;
-        };
-        Some(message!(
-            "cannot use {}: {reason}",
-            shown_text::path(&path),
-            help = "create a key with `ssh-keygen -t ed25519`, and have its public key added"
-        ))
-    })
+    public_files()
+        .filter(|(path, _)| path.exists())
+        .find_map(|(path, text)| {
+            let (_, line) = text::lines(&text).next()?;
+            let Err(Rejected::Unsupported(reason)) = PublicKey::parse(line) else {
+                return None;
+            };
+            Some(message!(
+                "cannot use {}: {reason}",
+                shown_text::path(&path),
+                help = "create a key with `ssh-keygen -t ed25519`, and have its public key added"
+            ))
+        })
 }
 
 /// Each `.pub` file in `~/.ssh`, by name: its path without that extension, and its text.
 fn public_files() -> impl Iterator<Item = (PathBuf, String)> {
     let entries = home().and_then(|home| fs::read_dir(home.join(".ssh")).ok());
-    let mut paths = Vec::from_iter(entries.into_iter().flatten().flatten().map(|it| it.path()));
-    paths.retain(|path| path.extension().is_some_and(|it| it == "pub") && path.is_file());
+    let mut paths: Vec<_> = entries
+        .into_iter()
+        .flatten()
+        .flatten()
+        .map(|entry| entry.path())
+        .filter(|path| {
+            path.extension().is_some_and(|extension| extension == "pub") && path.is_file()
+        })
+        .collect();
     paths.sort();
+
     paths.into_iter().filter_map(|path| {
         let bytes = file::read(&path, MAXIMUM_SIZE).ok()?;
         Some((path.with_extension(""), text::decode(&bytes).to_string()))
@@ -84,23 +93,31 @@ fn public_files() -> impl Iterator<Item = (PathBuf, String)> {
 }
 
 fn has_match(public_keys: &str, tags: &[String]) -> bool {
-    let keys = text::lines(public_keys).flat_map(|(_, line)| PublicKey::parse(line));
-    let mut keys = keys.flat_map(|key| key.encoded.parse::<Recipient>());
-    keys.any(|key| tags.contains(&tag(&key)))
+    text::lines(public_keys)
+        .flat_map(|(_, line)| PublicKey::parse(line))
+        .flat_map(|key| key.encoded.parse::<Recipient>())
+        .any(|key| tags.contains(&tag(&key)))
 }
 
 /// The public keys in ssh-agent. Empty if there is no agent.
 fn agent_keys() -> String {
-    let mut output = Vec::new();
-    if env_path::get("SSH_AUTH_SOCK").is_some() {
-        let mut command = Command::new("ssh-add");
-        command.arg("-L").stdin(Stdio::null()).process_group(0);
-        let collect = |chunk: &[u8]| {
-            output.extend_from_slice(chunk);
-            (output.len() < MAXIMUM_SIZE).then_some(()).ok_or(())
-        };
-        // A failure only leaves the explanation less specific.
-        let _ = program::run(&mut command, AGENT_TIMEOUT, io::empty(), collect, |_| {});
+    if env_path::get("SSH_AUTH_SOCK").is_none() {
+        return String::new();
     }
+
+    let mut command = Command::new("ssh-add");
+    command.arg("-L").stdin(Stdio::null()).process_group(0);
+
+    let mut output = Vec::new();
+    let collect = |chunk: &[u8]| {
+        output.extend_from_slice(chunk);
+        if output.len() < MAXIMUM_SIZE {
+            Ok(())
+        } else {
+            Err(())
+        }
+    };
+    // A failure only leaves the explanation less specific.
+    let _ = program::run(&mut command, AGENT_TIMEOUT, io::empty(), collect, |_| {});
     String::from_utf8_lossy(&output).into_owned()
 }

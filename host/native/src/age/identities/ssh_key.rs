@@ -36,42 +36,9 @@ pub(super) fn parse(
     name: &str,
     prompter: &Arc<dyn Prompter>,
 ) -> Result<PrivateKey, String> {
-    let convert =
-        |what| format!("{what} are not supported; convert the key with `ssh-keygen -p -f FILE`");
-    let block = block.trim_start_matches("-----BEGIN ");
-    let (label, rest) = block.split_once("-----").ok_or(DAMAGED)?;
-    let (body, _) = rest.split_once("-----END ").ok_or(DAMAGED)?;
-    if label == "ENCRYPTED PRIVATE KEY" {
-        // Not every `ssh-keygen` reads an Ed25519 key in this format.
-        let advice =
-            "decrypt the key with `openssl pkey -in FILE`, and protect the result with `age -p`";
-        return Err(format!(
-            "passphrase-protected PKCS#8 keys are not supported; {advice}"
-        ));
-    }
-    if body.contains("Proc-Type:") {
-        return Err(convert("passphrase-protected PEM keys"));
-    }
-    // Accept spaces and a literal `\n` as line breaks, because CI systems convert line breaks to
-    // those.
-    let parts: Vec<_> = body.split("\\n").flat_map(str::split_whitespace).collect();
-    let der = STANDARD.decode(Zeroizing::new(parts.concat()).as_bytes());
-    let der = Zeroizing::new(der.map_err(|_| DAMAGED)?);
-    let key = match label {
-        "OPENSSH PRIVATE KEY" | "RSA PRIVATE KEY" => decode(label, &der)?,
-        "PRIVATE KEY" => match read_pkcs8(&der).map_err(|_| DAMAGED)? {
-            (oid, key) if oid == RSA => decode("RSA PRIVATE KEY", key)?,
-            (oid, key) if oid == ED25519 => decode(
-                "OPENSSH PRIVATE KEY",
-                &ed25519_as_openssh(key).ok_or(DAMAGED)?,
-            )?,
-            _ => return Err(unsupported_type(label).to_owned()),
-        },
-        _ if label.ends_with("PUBLIC KEY") => {
-            return Err("it is a public key, not a private key".to_owned());
-        }
-        _ => return Err(unsupported_type(label).to_owned()),
-    };
+    let (label, der) = read_pem(block)?;
+    let key = read_identity(label, &der)?;
+
     match key {
         Identity::Unencrypted(_) => Ok(PrivateKey {
             identity: Box::new(key),
@@ -93,8 +60,54 @@ pub(super) fn parse(
         Identity::Unsupported(UnsupportedKey::Hardware(kind) | UnsupportedKey::Type(kind)) => {
             Err(unsupported_type(&kind).to_owned())
         }
-        Identity::Unsupported(_) => Err(convert("keys protected with this cipher")),
+        Identity::Unsupported(_) => Err(needs_conversion("keys protected with this cipher")),
     }
+}
+
+/// Returns the label and the decoded body of a PEM block.
+fn read_pem(block: &str) -> Result<(&str, Zeroizing<Vec<u8>>), String> {
+    let block = block.trim_start_matches("-----BEGIN ");
+    let (label, rest) = block.split_once("-----").ok_or(DAMAGED)?;
+    let (body, _) = rest.split_once("-----END ").ok_or(DAMAGED)?;
+
+    if label == "ENCRYPTED PRIVATE KEY" {
+        // Not every `ssh-keygen` reads an Ed25519 key in this format.
+        let advice =
+            "decrypt the key with `openssl pkey -in FILE`, and protect the result with `age -p`";
+        return Err(format!(
+            "passphrase-protected PKCS#8 keys are not supported; {advice}"
+        ));
+    }
+    if body.contains("Proc-Type:") {
+        return Err(needs_conversion("passphrase-protected PEM keys"));
+    }
+
+    // Accept spaces and a literal `\n` as line breaks, because CI systems convert line breaks to
+    // those.
+    let parts: Vec<_> = body.split("\\n").flat_map(str::split_whitespace).collect();
+    let encoded = Zeroizing::new(parts.concat());
+    let der = STANDARD.decode(encoded.as_bytes()).map_err(|_| DAMAGED)?;
+    Ok((label, Zeroizing::new(der)))
+}
+
+fn read_identity(label: &str, der: &[u8]) -> Result<Identity, &'static str> {
+    match label {
+        "OPENSSH PRIVATE KEY" | "RSA PRIVATE KEY" => decode(label, der),
+        "PRIVATE KEY" => match read_pkcs8(der).map_err(|_| DAMAGED)? {
+            (oid, key) if oid == RSA => decode("RSA PRIVATE KEY", key),
+            (oid, key) if oid == ED25519 => {
+                let converted = ed25519_as_openssh(key).ok_or(DAMAGED)?;
+                decode("OPENSSH PRIVATE KEY", &converted)
+            }
+            _ => Err(unsupported_type(label)),
+        },
+        _ if label.ends_with("PUBLIC KEY") => Err("it is a public key, not a private key"),
+        _ => Err(unsupported_type(label)),
+    }
+}
+
+fn needs_conversion(keys: &str) -> String {
+    format!("{keys} are not supported; convert the key with `ssh-keygen -p -f FILE`")
 }
 
 /// Returns the algorithm and the private key. Like the `age` program, this ignores the optional
@@ -115,6 +128,7 @@ fn ed25519_as_openssh(key: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
     let seed = OctetStringRef::from_der(key).ok()?.as_bytes();
     let pair = Ed25519KeyPair::from_seed_unchecked(seed).ok()?;
     let point = pair.public_key().as_ref();
+
     let join = |parts: &[&[u8]]| Zeroizing::new(parts.concat());
     let string = |bytes: &[u8]| {
         Some(join(&[
@@ -122,10 +136,12 @@ fn ed25519_as_openssh(key: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
             bytes,
         ]))
     };
+
     let none = string(b"none")?;
     let empty = string(b"")?;
     let public = join(&[&string(b"ssh-ed25519")?[..], &string(point)?[..]]);
     let secret = string(&join(&[seed, point]))?;
+
     // Two equal check numbers, the key, its comment, and padding to a multiple of 8 bytes.
     let private = join(&[&[0; 8], &public, &secret, &empty, &[1, 2, 3, 4, 5]]);
     // No cipher, no key derivation, no options for it, and one key.

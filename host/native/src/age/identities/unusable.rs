@@ -45,7 +45,9 @@ impl From<String> for Unusable {
 impl From<DecryptError> for Unusable {
     fn from(error: DecryptError) -> Self {
         let own = match &error {
-            DecryptError::Io(error) => error.get_ref().and_then(|it| it.downcast_ref::<Self>()),
+            DecryptError::Io(error) => error
+                .get_ref()
+                .and_then(|inner| inner.downcast_ref::<Self>()),
             _ => None,
         };
         match own {
