@@ -12,9 +12,8 @@ struct EnvKey;
 
 impl KeyProvider for EnvKey {
     fn new_key(&self) -> Result<NewKey, ProviderError> {
-        let key = self.stored_key("{}")?;
         let metadata = "{}".to_owned();
-        Ok(NewKey { key, metadata })
+        self.stored_key("{}").map(|key| NewKey { key, metadata })
     }
 
     fn stored_key(&self, _metadata: &str) -> Result<Secret, ProviderError> {
