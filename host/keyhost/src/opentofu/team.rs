@@ -69,6 +69,7 @@ impl<'a> TeamKey<'a> {
         let chosen = named
             .cloned()
             .or(providers.blocks.team_of(&TargetName::State));
+
         let message = match (chosen, &all[..]) {
             (Some(address), _) if all.contains(&address) => return Self::new(providers, &address),
             (Some(address), _) => message!("the configuration has no team key {address}"),
@@ -109,8 +110,8 @@ impl<'a> TeamKey<'a> {
 
     /// Whether the block's `file` attribute depends on a variable or the workspace.
     pub fn varies(&self) -> bool {
-        let config = self.providers.config;
-        config
+        self.providers
+            .config
             .varying_attributes(&self.block.address)
             .contains(&"file")
     }
@@ -135,6 +136,7 @@ impl<'a> TeamKey<'a> {
             self.providers,
             target.methods.first()?.method.key_provider()?,
         )?;
+
         Some(message!(
             "if {} is lost, no key can recover the states",
             team.block.name(),
@@ -144,8 +146,10 @@ impl<'a> TeamKey<'a> {
 }
 
 fn blocks(providers: &KeyProviders<'_>) -> Vec<Address> {
-    let all = providers.config.addresses(PluginKind::KeyProvider);
-    all.filter(|it| providers.blocks.is_team(it))
+    providers
+        .config
+        .addresses(PluginKind::KeyProvider)
+        .filter(|address| providers.blocks.is_team(address))
         .cloned()
         .collect()
 }
@@ -154,21 +158,30 @@ fn blocks(providers: &KeyProviders<'_>) -> Vec<Address> {
 pub fn describe_for_fuzzing(bytes: &[u8]) -> String {
     let text = String::from_utf8_lossy(bytes).into_owned();
     GenerationRef::of(&[(String::new(), text)].into());
+
     let file = match KeyFile::parse(bytes, "input") {
         Ok(file) => file,
         Err(error) => return error.to_string(),
     };
     let _ = file.open(&[0; 32][..].into());
+
     let secrets: Vec<_> = file
         .contents
         .members
         .iter()
-        .map(|it| &it.secret[..])
+        .map(|member| &member.secret[..])
         .collect();
     PrivateKeys::of_user(Some([][..].into()), None).fit(&secrets);
+
     let summary = Summary::of(&file, false);
-    let services = summary.members.into_iter().flat_map(|it| it.services);
-    let removed = summary.generations.into_iter().flat_map(|it| it.removed);
+    let services = summary
+        .members
+        .into_iter()
+        .flat_map(|member| member.services);
+    let removed = summary
+        .generations
+        .into_iter()
+        .flat_map(|generation| generation.removed);
     let changes = changes::describe(&Contents::default(), &file.contents);
     services.chain(removed).chain(changes).collect()
 }

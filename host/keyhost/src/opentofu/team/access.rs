@@ -93,18 +93,21 @@ impl Module<'_> {
     pub fn access(&self, workspace: &str, status: &Status) -> Result<Access> {
         let agent = self.runner.agent();
         let unit = self.unit(workspace)?;
-        let mut access = Access::default();
         let session = agent.session(&unit.loaded);
+
+        let mut access = Access::default();
         access.add_config(agent, &session, status.exists);
-        let team = access.teams.iter().find(|it| it.is_for_states);
+
+        let team = access.teams.iter().find(|team| team.is_for_states);
         let decision = session.providers().decide(&TargetName::State)?;
         access.states.push(State {
             name: String::new(),
             directory: PathBuf::new(),
-            file: team.map(|it| it.file.clone()),
+            file: team.map(|team| team.file.clone()),
             is_meant_to_be_plaintext: decision.writer().is_plaintext(),
             status: status.clone(),
         });
+
         // A parent's key may be accepted too, even if it is above the searched directories.
         let parents = agent.resolver.predecessors(&agent.resolver.lookup, &unit);
         for target in [
@@ -118,6 +121,7 @@ impl Module<'_> {
                 access.add_config(agent, &parent, false);
             }
         }
+
         if session.config().is_overridden() {
             access
                 .gaps
@@ -130,12 +134,14 @@ impl Module<'_> {
 impl Access {
     /// Adds the result of [`Module::access`] for the state with this name and directory.
     pub fn add(&mut self, name: &str, directory: &Path, other: Self) {
-        self.states
-            .extend(other.states.into_iter().map(|state| State {
+        for state in other.states {
+            self.states.push(State {
                 name: name.to_owned(),
                 directory: directory.to_owned(),
                 ..state
-            }));
+            });
+        }
+
         self.teams.extend(other.teams);
         self.lists.extend(other.lists);
         self.shared.extend(other.shared);
@@ -150,19 +156,28 @@ impl Access {
         self.found.extend(found.key_files);
         self.gaps.extend(found.errors);
         self.gaps.extend(incomplete_checkout(top));
+
         let source = canonical(top);
         if repository(&source).is_some_and(|root| root != source) {
             self.limits.insert(
                 "the rest of the repository, since the search did not start at its root".to_owned(),
             );
         }
-        for module in find_unused_modules(top).iter().filter(|it| *it != top) {
+
+        for module in find_unused_modules(top)
+            .iter()
+            .filter(|module| *module != top)
+        {
             let module = shown(&canonical(module));
             self.limits.insert(format!(
                 "{module}, which may have a local state in another checkout"
             ));
         }
-        for path in found.configs.iter().filter(|_| lookup.is_enabled) {
+
+        if !lookup.is_enabled {
+            return;
+        }
+        for path in &found.configs {
             if !self.shared.contains_key(&identity(path))
                 && let Err(error) = self.add_unused_config(inventory, path)
             {
@@ -175,27 +190,26 @@ impl Access {
     fn add_unused_config(&mut self, inventory: &mut Inventory<'_>, path: &Path) -> Result<()> {
         let directory = directory_of(path);
         let agent = inventory.agent(&relative(&directory))?;
+
         // The lookup refuses a file that another user owns.
-        if let Some(path) = agent
+        let candidates = agent.resolver.lookup.candidates(&directory);
+        let Some(path) = candidates.into_iter().next() else {
+            return Ok(());
+        };
+
+        let variables = StateVariables::default();
+        let loaded = agent
             .resolver
-            .lookup
-            .candidates(&directory)
-            .into_iter()
-            .next()
-        {
-            let variables = StateVariables::default();
-            let loaded = agent
-                .resolver
-                .loader
-                .load(&path?, workspace::DEFAULT, &variables)?;
-            self.add_config(agent, &agent.session(&loaded), false);
-        }
+            .loader
+            .load(&path?, workspace::DEFAULT, &variables)?;
+        self.add_config(agent, &agent.session(&loaded), false);
         Ok(())
     }
 
     fn add_config(&mut self, agent: &Agent, session: &Session, has_state: bool) {
         let config = session.config();
         let name = shown(session.identity());
+
         for address in config.addresses(PluginKind::KeyProvider) {
             match self.add_block(agent, session, address) {
                 Ok(()) => {}
@@ -209,6 +223,7 @@ impl Access {
                 }
             }
         }
+
         match recovery::recipients(config) {
             Ok(keys) => self.lists.push(List {
                 name: format!("the `recovery` block in {name}"),
@@ -217,6 +232,7 @@ impl Access {
             }),
             Err(error) => self.gaps.push(message!("{name}: ", then = error)),
         }
+
         self.add_methods(session);
     }
 
@@ -224,6 +240,7 @@ impl Access {
         let providers = session.providers();
         let config = session.config();
         let forgeable = fallbacks::forgeable(providers);
+
         if providers.blocks.is_team(address) {
             let key = TeamKey::new(providers, address)?;
             let is_behind = |target| providers.blocks.team_of(target).as_ref() == Some(address);
@@ -239,16 +256,19 @@ impl Access {
             if config
                 .varying_attributes(address)
                 .iter()
-                .any(|it| it.starts_with("recipients"))
+                .any(|attribute| attribute.starts_with("recipients"))
             {
                 self.limits.insert(format!(
                     "{name}, for variables and workspaces without a state"
                 ));
             }
-            let keys = recipients(providers, address)?.into_iter();
+
             self.lists.push(List {
                 name,
-                keys: keys.map(|key| key.description().clone()).collect(),
+                keys: recipients(providers, address)?
+                    .into_iter()
+                    .map(|key| key.description().clone())
+                    .collect(),
                 is_obsolete: fallbacks::obsolete(providers)?.providers.contains(address),
             });
         }
@@ -260,21 +280,25 @@ impl Access {
         let config = session.config();
         let blocks = &session.providers().blocks;
         let name = shown(session.identity());
+
         let mut shared = BTreeSet::new();
-        let targets = config.targets().filter(|it| *it != TargetName::Storage);
+        let targets = config.targets().filter(|name| *name != TargetName::Storage);
         for named in targets
-            .flat_map(|it| config.target(&it))
-            .flat_map(|it| it.methods)
+            .flat_map(|name| config.target(&name))
+            .flat_map(|target| target.methods)
         {
-            let chain = named
+            let chain: Vec<_> = named
                 .method
                 .key_provider()
-                .map(|it| config.providers_behind(it));
-            let chain = Vec::from_iter(chain.into_iter().flatten());
-            if chain.iter().any(|it| blocks.is_team(it)) {
+                .into_iter()
+                .flat_map(|address| config.providers_behind(address))
+                .collect();
+            if chain.iter().any(|address| blocks.is_team(address)) {
                 continue;
             }
-            let (age, others): (Vec<_>, Vec<_>) = chain.iter().partition(|it| blocks.is_age(it));
+
+            let (age, others): (Vec<_>, Vec<_>) =
+                chain.iter().partition(|address| blocks.is_age(address));
             if !age.is_empty() || matches!(named.method, Method::Unencrypted) {
                 let block = age.first().map_or(named.address, ToString::to_string);
                 self.limits.insert(format!(
@@ -285,6 +309,7 @@ impl Access {
             }
             shared.extend(others.iter().map(ToString::to_string));
         }
+
         self.shared.insert(session.identity().to_owned(), shared);
     }
 }

@@ -1,7 +1,6 @@
 //! Describes how two versions of a key file differ.
 
 use std::collections::BTreeSet;
-use std::iter;
 
 use crate::keys::file::Warning;
 use crate::keys::team::contents::Contents;
@@ -23,7 +22,7 @@ pub struct Outcome {
 
 impl Outcome {
     pub(super) fn new(old: &Contents, new: &Contents) -> Self {
-        let current = |contents: &Contents| contents.generations.last().map(|it| it.reference);
+        let current = |contents: &Contents| contents.generations.last().map(|last| last.reference);
         Self {
             changes: describe(old, new),
             needs_rekey: current(old).is_some_and(|reference| Some(reference) != current(new)),
@@ -36,10 +35,17 @@ impl Outcome {
 /// Returns one line for each change from `old` to `new`. For a new file, `old` is empty.
 pub(super) fn describe(old: &Contents, new: &Contents) -> Vec<String> {
     let mut lines = of_access(old, new);
-    for generation in new.generations.iter().filter(|_| !old.members.is_empty()) {
+    if old.members.is_empty() {
+        return lines;
+    }
+
+    for generation in &new.generations {
         let reference = generation.reference;
         let is_retired = generation.is_retired;
-        let verb = match old.position(&reference).map(|it| &old.generations[it]) {
+        let verb = match old
+            .position(&reference)
+            .map(|index| &old.generations[index])
+        {
             None if reference == new.current().reference => "started",
             None => "added",
             Some(known) if is_retired && !known.is_retired => "retired",
@@ -54,9 +60,12 @@ pub(super) fn describe(old: &Contents, new: &Contents) -> Vec<String> {
 pub(super) fn of_access(old: &Contents, new: &Contents) -> Vec<String> {
     let before = entries(old);
     let after = entries(new);
-    let find = |entries: &[Entry], key| entries.iter().position(|(other, _)| other == key);
     let mut lines = Vec::new();
-    for ((role, id), holder) in after.iter().filter(|it| find(&before, &it.0).is_none()) {
+
+    for Entry { role, id, holder } in after
+        .iter()
+        .filter(|entry| entry.find_in(&before).is_none())
+    {
         lines.push(match last_removal(new, id) {
             Some(number) => {
                 format!("added {role} {holder}, which was removed in generation {number}")
@@ -64,12 +73,19 @@ pub(super) fn of_access(old: &Contents, new: &Contents) -> Vec<String> {
             None => format!("added {role} {holder}"),
         });
     }
-    for ((role, _), holder) in before.iter().filter(|it| find(&after, &it.0).is_none()) {
+    for Entry { role, holder, .. } in before
+        .iter()
+        .filter(|entry| entry.find_in(&after).is_none())
+    {
         lines.push(format!("removed {role} {holder}"));
     }
+
     let removals = new.removals_since(old);
     let listed: BTreeSet<_> = old.ids().chain(new.ids()).collect();
-    for (number, removal) in removals.iter().filter(|(_, it)| !listed.contains(&it.id)) {
+    for (number, removal) in removals
+        .iter()
+        .filter(|(_, removal)| !listed.contains(&removal.id))
+    {
         // If the old version has removed the key too, it knows that the key had access.
         if last_removal(old, &removal.id).is_none() {
             lines.push(format!(
@@ -78,48 +94,88 @@ pub(super) fn of_access(old: &Contents, new: &Contents) -> Vec<String> {
             ));
         }
     }
-    for (key @ (role, id), holder) in &after {
-        let Some((_, earlier)) = find(&before, key).map(|it| &before[it]) else {
-            continue;
-        };
-        if earlier.name() != holder.name() {
-            lines.push(format!("renamed {earlier} to {}", holder.name()));
+
+    for entry in &after {
+        if let Some(earlier) = entry.find_in(&before) {
+            let removed_in = removals
+                .iter()
+                .rfind(|(_, removal)| removal.id == entry.id)
+                .map(|(number, _)| *number);
+            lines.extend(of_kept_entry(&earlier.holder, entry, removed_in));
         }
-        let removal = removals.iter().rfind(|(_, removal)| removal.id == *id);
-        lines.extend(match (earlier, holder, removal) {
-            (Holder::Provider(old), Holder::Provider(new), _) if old.services != new.services => {
-                Some(format!(
-                    "member {id} now gets its key from {}",
-                    new.services.join(", ")
-                ))
-            }
-            (_, _, None) => None,
-            (_, Holder::Provider(_), _) => {
-                Some(format!("replaced the passphrase or key of member {id}"))
-            }
-            (_, Holder::Key(_), Some((number, _))) => Some(format!(
-                "kept {role} {holder}, which was removed in generation {number} and added again"
-            )),
-        });
+    }
+    lines
+}
+
+/// The changes to an entry that both versions have. `removed_in` is the last new generation that
+/// records its removal.
+fn of_kept_entry(earlier: &Holder, entry: &Entry, removed_in: Option<u32>) -> Vec<String> {
+    let Entry { role, id, holder } = entry;
+
+    let mut lines = Vec::new();
+    if earlier.name() != holder.name() {
+        lines.push(format!("renamed {earlier} to {}", holder.name()));
+    }
+
+    match (earlier, holder, removed_in) {
+        (Holder::Provider(old), Holder::Provider(new), _) if old.services != new.services => {
+            lines.push(format!(
+                "member {id} now gets its key from {}",
+                new.services.join(", ")
+            ));
+        }
+        (_, _, None) => {}
+        (_, Holder::Provider(_), _) => {
+            lines.push(format!("replaced the passphrase or key of member {id}"));
+        }
+        (_, Holder::Key(_), Some(number)) => lines.push(format!(
+            "kept {role} {holder}, which was removed in generation {number} and added again"
+        )),
     }
     lines
 }
 
 /// The number of the last generation that removed the holder with this ID.
 pub(super) fn last_removal(contents: &Contents, id: &str) -> Option<u32> {
-    let mut generations = contents.generations.iter();
-    let found = generations.rfind(|it| it.removed.iter().any(|removal| removal.id == id));
-    found.map(|it| it.reference.number)
+    contents
+        .generations
+        .iter()
+        .rfind(|generation| generation.removed.iter().any(|removal| removal.id == id))
+        .map(|generation| generation.reference.number)
 }
 
-/// A member or recovery key, by its role and ID.
-type Entry = ((&'static str, String), Holder);
+/// A member or recovery key.
+struct Entry {
+    role: &'static str,
+    id: String,
+    holder: Holder,
+}
+
+impl Entry {
+    fn new(role: &'static str, holder: Holder) -> Self {
+        Self {
+            role,
+            id: holder.id(),
+            holder,
+        }
+    }
+
+    /// The entry with the same role and ID in another version.
+    fn find_in<'a>(&self, entries: &'a [Self]) -> Option<&'a Self> {
+        entries
+            .iter()
+            .find(|other| other.role == self.role && other.id == self.id)
+    }
+}
 
 fn entries(contents: &Contents) -> Vec<Entry> {
-    let roles =
-        iter::repeat_n("member", contents.members.len()).chain(iter::repeat("recovery key"));
-    let entries = roles.zip(contents.holders());
-    entries
-        .map(|(role, holder)| ((role, holder.id()), holder))
-        .collect()
+    let members = contents
+        .members
+        .iter()
+        .map(|member| Entry::new("member", member.holder.clone()));
+    let recovery = contents
+        .recovery
+        .iter()
+        .map(|key| Entry::new("recovery key", Holder::Key(key.clone())));
+    members.chain(recovery).collect()
 }

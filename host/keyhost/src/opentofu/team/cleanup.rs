@@ -47,49 +47,53 @@ impl TeamKey<'_> {
     /// # Errors
     /// If the text cannot be edited.
     pub fn remove_fallbacks(&self, text: &str) -> Result<Cleanup> {
-        let config = self.providers.config;
         let mut editor = EncryptionEditor::new(text);
-        let mut affects_remote_states = false;
-        for name in config.targets() {
-            let removed = fallbacks::forgeable_in(self.providers, &name);
-            if !removed.is_empty() {
-                let methods = config.target(&name)?.methods;
-                let kept = methods[1..]
-                    .iter()
-                    .filter(|it| !removed.contains(&it.address));
-                editor.set_fallbacks(&name, &Vec::from_iter(kept.map(|it| it.address.as_str())))?;
-                affects_remote_states |= matches!(name, TargetName::Remote(_));
-            }
-        }
+        let affects_remote_states = self.remove_from_targets(&mut editor)?;
+
         let Obsolete {
             methods: mut deleted,
             providers,
         } = fallbacks::obsolete(self.providers)?;
         let file = KeyFile::read(self.path())?;
-        let mut recipients_files = Vec::new();
         // The configuration may select other key files, which need their members' blocks too.
-        let others = LazyCell::new(|| Vec::from_iter(self.other_files().map(|(_, it)| it)));
+        let others = LazyCell::new(|| {
+            self.other_files()
+                .map(|(_, contents)| contents)
+                .collect::<Vec<_>>()
+        });
+
+        let mut recipients_files = Vec::new();
         let mut other_members = BTreeSet::new();
         for address in &providers {
-            let mut members = others
+            let is_member = others
                 .iter()
                 .chain([&file.contents])
-                .flat_map(|it| it.providers());
-            if members.all(|it| it.address != *address) {
-                let attributes = self.providers.blocks.plain_attributes(address)?;
-                let path = attributes.get("recipients_file").and_then(|it| it.as_str());
-                recipients_files.extend(path.map(sanitize));
-                deleted.push(address.to_string());
-                // An error is ignored, because the recipients file may have been deleted already.
-                if let Ok(keys) = recipients(self.providers, address) {
-                    let members = file.contents.member_keys();
-                    let others =
-                        members.filter(|it| keys.iter().all(|key| key.encoded() != it.0.encoded()));
-                    other_members.extend(others.map(|it| it.name().to_owned()));
+                .flat_map(|contents| contents.providers())
+                .any(|member| member.address == *address);
+            if is_member {
+                continue;
+            }
+
+            let attributes = self.providers.blocks.plain_attributes(address)?;
+            let path = attributes
+                .get("recipients_file")
+                .and_then(|value| value.as_str());
+            recipients_files.extend(path.map(sanitize));
+            deleted.push(address.to_string());
+
+            // An error is ignored, because the recipients file may have been deleted already.
+            if let Ok(keys) = recipients(self.providers, address) {
+                for member in file.contents.member_keys() {
+                    if keys.iter().all(|key| key.encoded() != member.0.encoded()) {
+                        other_members.insert(member.name().to_owned());
+                    }
                 }
             }
         }
-        deleted.iter().try_for_each(|it| editor.remove(it))?;
+
+        for address in &deleted {
+            editor.remove(address)?;
+        }
         Ok(Cleanup {
             text: editor.finish(),
             deleted,
@@ -97,5 +101,27 @@ impl TeamKey<'_> {
             recipients_files,
             other_members: other_members.into_iter().collect(),
         })
+    }
+
+    /// Removes each target's forgeable fallbacks. Returns whether one was for remote states.
+    fn remove_from_targets(&self, editor: &mut EncryptionEditor) -> Result<bool> {
+        let config = self.providers.config;
+        let mut affects_remote_states = false;
+        for name in config.targets() {
+            let removed = fallbacks::forgeable_in(self.providers, &name);
+            if removed.is_empty() {
+                continue;
+            }
+
+            let methods = config.target(&name)?.methods;
+            let kept: Vec<_> = methods[1..]
+                .iter()
+                .filter(|named| !removed.contains(&named.address))
+                .map(|named| named.address.as_str())
+                .collect();
+            editor.set_fallbacks(&name, &kept)?;
+            affects_remote_states |= matches!(name, TargetName::Remote(_));
+        }
+        Ok(affects_remote_states)
     }
 }

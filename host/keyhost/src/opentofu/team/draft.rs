@@ -39,8 +39,9 @@ pub(super) struct Draft {
 impl TeamKey<'_> {
     pub(super) fn lock(&self) -> Result<Lock> {
         let path = fs::canonicalize(self.path()).unwrap_or_else(|_| self.path().to_owned());
-        let directory = File::open(canonical(path.parent().unwrap_or(&path)));
-        let directory = directory.map_err(|error| self.io_error("write", &error))?;
+        let directory = File::open(canonical(path.parent().unwrap_or(&path)))
+            .map_err(|error| self.io_error("write", &error))?;
+
         // Only `WouldBlock` is an error, because some network file systems cannot lock a directory.
         // `LockedFile` still detects a concurrent change there.
         if let Err(TryLockError::WouldBlock) = directory.try_lock() {
@@ -50,6 +51,7 @@ impl TeamKey<'_> {
                 help = "wait for it to finish"
             )));
         }
+
         let file = match LockedFile::open(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
             result => Some(result.map_err(|error| self.io_error("read", &error))?),
@@ -62,9 +64,12 @@ impl TeamKey<'_> {
 
     /// Parses the locked file.
     pub(super) fn read(&self, lock: &Lock) -> Result<KeyFile> {
-        let file = lock.file.as_ref().ok_or(io::ErrorKind::NotFound.into());
-        let bytes = file.and_then(|file| file.read(MAXIMUM_SIZE));
-        let bytes = bytes.map_err(|error| unreadable(self.path(), &error))?;
+        let bytes = lock
+            .file
+            .as_ref()
+            .ok_or(io::ErrorKind::NotFound.into())
+            .and_then(|file| file.read(MAXIMUM_SIZE))
+            .map_err(|error| unreadable(self.path(), &error))?;
         Ok(KeyFile::parse(&bytes, &self.block.name())?)
     }
 
@@ -80,14 +85,16 @@ impl TeamKey<'_> {
     pub(super) fn start_generation(&self, draft: &mut Draft, removed: Vec<Removal>) -> Result<()> {
         let secret = secrets::generate()?;
         let last = draft.contents.generations.last();
-        let number = last.map_or(Some(1), |it| it.reference.number.checked_add(1));
+        let number = last.map_or(Some(1), |last| last.reference.number.checked_add(1));
         let reference = GenerationRef {
             number: number.ok_or_else(|| refused("there is no higher generation number"))?,
             id: secrets::id(&secret)?,
         };
         history::append(&mut draft.contents.generations, reference, removed);
+
         self.check_limits(&draft.contents)?;
         self.check_all_unchanged(draft)?;
+
         for member in &mut draft.contents.members {
             *member = self.rewrap(member, &secret)?;
         }
@@ -100,18 +107,18 @@ impl TeamKey<'_> {
     pub(super) fn rewrap(&self, member: &Member, secret: &Secret) -> Result<Member> {
         match &member.holder {
             Holder::Key(key) => self.wrap_for_key(key.clone(), secret),
-            Holder::Provider(key) => {
-                let wrapped = Member::for_provider(self.providers, &key.address, secret);
-                wrapped.map_err(|error| unusable(&[(member, error.explain())], &[]))
-            }
+            Holder::Provider(key) => Member::for_provider(self.providers, &key.address, secret)
+                .map_err(|error| unusable(&[(member, error.explain())], &[])),
         }
     }
 
     pub(super) fn wrap_for_key(&self, key: NamedKey, secret: &Secret) -> Result<Member> {
-        let wrapped = key.0.wrap_secret(secret, &self.providers.user.prompter());
+        let wrapped = key
+            .0
+            .wrap_secret(secret, &self.providers.user.prompter())
+            .map_err(|error| refused(message!("cannot encrypt to {key}", cause = error)))?;
         Ok(Member {
-            secret: wrapped
-                .map_err(|error| refused(message!("cannot encrypt to {key}", cause = error)))?,
+            secret: wrapped,
             holder: Holder::Key(key),
         })
     }
@@ -121,17 +128,22 @@ impl TeamKey<'_> {
     /// in the key file, and a changed passphrase fails to decrypt the member's copy of the secret.
     fn check_all_unchanged(&self, draft: &Draft) -> Result<()> {
         let members = &draft.contents.members;
-        let mismatch = |member| Some((member, self.mismatch(member, &draft.secrets)?));
-        let changed = Vec::from_iter(members.iter().filter_map(mismatch));
+        let changed: Vec<_> = members
+            .iter()
+            .filter_map(|member| Some((member, self.mismatch(member, &draft.secrets)?)))
+            .collect();
+        if changed.is_empty() {
+            return Ok(());
+        }
+
         // A provider that the new generation both removes and lists is being added with a new key.
         let removed = &draft.contents.current().removed;
-        let ids = members.iter().map(|it| it.holder.id());
-        let replaced = ids.filter(|id| removed.iter().any(|it| it.id == *id));
-        if changed.is_empty() {
-            Ok(())
-        } else {
-            Err(unusable(&changed, &Vec::from_iter(replaced)))
-        }
+        let replaced: Vec<_> = members
+            .iter()
+            .map(|member| member.holder.id())
+            .filter(|id| removed.iter().any(|removal| removal.id == *id))
+            .collect();
+        Err(unusable(&changed, &replaced))
     }
 
     /// Why a provider's entry does not work with this user's configuration, if it does not.
@@ -139,6 +151,7 @@ impl TeamKey<'_> {
         let Holder::Provider(key) = &member.holder else {
             return None;
         };
+
         let services = match describe_services(self.providers, &key.address) {
             Ok(services) => services,
             Err(error) => return Some(error.explain()),
@@ -148,6 +161,7 @@ impl TeamKey<'_> {
             let new = services.join(", ");
             return Some(message!("it was added as {old}\n  it is now {new}"));
         }
+
         match key.unwrap_secret(self.providers, &member.secret) {
             Ok(secret) if secrets.contains(&secret) => None,
             Ok(_) => Some(message!("it decrypts another secret")),
@@ -156,13 +170,14 @@ impl TeamKey<'_> {
     }
 
     pub(super) fn check_limits(&self, contents: &Contents) -> Result<()> {
-        contents.exceeded_limit().map_or(Ok(()), |excess| {
-            Err(refused(message!(
-                "{} would have {excess}",
-                self.block.name(),
-                help = "remove keys that are not needed; to drop the history, add a second team key, and move the states to it"
-            )))
-        })
+        let Some(excess) = contents.exceeded_limit() else {
+            return Ok(());
+        };
+        Err(refused(message!(
+            "{} would have {excess}",
+            self.block.name(),
+            help = "remove keys that are not needed; to drop the history, add a second team key, and move the states to it"
+        )))
     }
 
     /// Writes the draft, unless it has no changes.
@@ -179,6 +194,7 @@ impl TeamKey<'_> {
         let text = format(&draft.contents, &draft.secrets)?;
         let name = self.block.name();
         let file = KeyFile::parse(text.as_bytes(), &format!("the new {name}"))?;
+
         // Every later state write needs a recovery entry, so check that one can be created.
         file.contents.recovery_entry(
             &secrets::generate()?,
@@ -195,15 +211,19 @@ impl TeamKey<'_> {
             }
             result => result?,
         };
+
         let content = |writer: &mut dyn io::Write| writer.write_all(text.as_bytes());
         let written = match &lock.file {
             Some(file) => file.replace(&content, Access::Kept(0o644)),
             None => file::replace(self.path(), &content, Access::Kept(0o644)),
         };
         let mut warnings = written.map_err(|error| self.io_error("write", &error))?;
+
         // The copy comes second, so that restoring it never applies a change that failed.
-        let kept = copies::keep(self.path(), &draft.contents.current().reference, &content);
-        warnings.extend(kept.err().map(Warning::NotCopied));
+        if let Err(error) = copies::keep(self.path(), &draft.contents.current().reference, &content)
+        {
+            warnings.push(Warning::NotCopied(error));
+        }
         Ok(warnings)
     }
 
@@ -221,21 +241,31 @@ impl Lock {
 /// Each of these providers blocks a command that names only another, so the advice names them all,
 /// together with those that this command would have `replaced`.
 fn unusable(changed: &[(&Member, Message)], replaced: &[String]) -> Error {
-    let addresses = Vec::from_iter(changed.iter().map(|(member, _)| member.holder.id()));
+    let addresses: Vec<_> = changed
+        .iter()
+        .map(|(member, _)| member.holder.id())
+        .collect();
     let causes = changed.iter().map(|(_, cause)| cause);
     let message = message!(
         "cannot give the new secret to {}",
         addresses.join(" or "),
         causes = causes
     );
-    let all = Vec::from_iter(BTreeSet::from_iter(
-        replaced.iter().chain(&addresses).map(String::as_str),
-    ));
-    refused(message.help(match all[..] {
-        [address] => format!("if you changed it on purpose, run `keyhost team add {address}` first; if it is gone, name it in `keyhost team remove`"),
+
+    let all: BTreeSet<_> = replaced
+        .iter()
+        .chain(&addresses)
+        .map(String::as_str)
+        .collect();
+    let all = Vec::from_iter(all);
+    let help = match all[..] {
+        [address] => format!(
+            "if you changed it on purpose, run `keyhost team add {address}` first; if it is gone, name it in `keyhost team remove`"
+        ),
         _ => format!(
             "if you changed them on purpose, run `keyhost team add {0}`; if one is gone, run `keyhost team remove {0}`, then add the others again",
             all.join(" ")
         ),
-    }))
+    };
+    refused(message.help(help))
 }

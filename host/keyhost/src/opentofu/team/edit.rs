@@ -26,11 +26,14 @@ impl TeamKey<'_> {
     /// exists.
     pub fn create(&self, members: &[NewMember], recovery: &[NewMember]) -> Result<Outcome> {
         let lock = self.lock()?;
-        let configured = recovery::block_keys(self.providers.config)?.into_iter();
-        let configured = configured.map(|key| NewMember::of_key(key, "recovery"));
-        let is_member = |key: &NewMember| members.iter().any(|it| it.id() == key.id());
+
+        let configured = recovery::block_keys(self.providers.config)?
+            .into_iter()
+            .map(|key| NewMember::of_key(key, "recovery"));
+        let is_member = |key: &NewMember| members.iter().any(|member| member.id() == key.id());
         let mut recovery = recovery.to_vec();
         recovery.extend(configured.filter(|key| !is_member(key)));
+
         if lock.has_file() {
             let file = self.read(&lock)?;
             let requested = members.iter().chain(&recovery).map(NewMember::id);
@@ -43,6 +46,7 @@ impl TeamKey<'_> {
             }
             return self.commit(&lock, &file.contents, &self.draft(&file)?);
         }
+
         refuse_shared_names(&Contents::default(), &[members, &recovery].concat())?;
         let mut draft = Draft::default();
         self.start_generation(&mut draft, Vec::new())?;
@@ -75,13 +79,13 @@ impl TeamKey<'_> {
         self.edit(|draft| {
             refuse_removed_keys(&draft.contents, keys)?;
             refuse_shared_names(&draft.contents, keys)?;
+
             let count = draft.contents.recovery.len();
             self.add_recovery_keys(&mut draft.contents, keys)?;
-            if draft.contents.recovery.len() == count {
-                Ok(())
-            } else {
-                self.start_generation(draft, Vec::new())
+            if draft.contents.recovery.len() != count {
+                self.start_generation(draft, Vec::new())?;
             }
+            Ok(())
         })
     }
 
@@ -105,13 +109,18 @@ impl TeamKey<'_> {
     fn add_members(&self, draft: &mut Draft, members: &[NewMember]) -> Result<()> {
         let contents = &mut draft.contents;
         let secret = &draft.secrets[draft.secrets.len() - 1];
+
         let mut replaced = Vec::new();
         for new in members {
             let id = new.id();
             if let Some(key) = contents.recovery.iter().find(|key| key.id() == id) {
                 return Err(has_other_role(key, "a recovery key"));
             }
-            let existing = contents.members.iter().position(|it| it.holder.id() == id);
+
+            let existing = contents
+                .members
+                .iter()
+                .position(|member| member.holder.id() == id);
             match (&new.candidate, existing) {
                 (Candidate::Named(key), Some(existing)) => {
                     contents.members[existing].holder = Holder::Key(key.clone());
@@ -130,7 +139,9 @@ impl TeamKey<'_> {
                     self.refuse_replaced_key(address, contents, &draft.secrets)?;
                     let member = Member::for_provider(self.providers, address, secret)?;
                     match existing {
-                        Some(it) => replaced.push(mem::replace(&mut contents.members[it], member)),
+                        Some(index) => {
+                            replaced.push(mem::replace(&mut contents.members[index], member))
+                        }
                         None => contents.members.push(member),
                     }
                 }
@@ -140,12 +151,14 @@ impl TeamKey<'_> {
         if replaced.is_empty() {
             return Ok(());
         }
+
         // A key leaves, not a person, so there is no access to other providers to revoke.
         let departure = self.departure(&replaced, contents, &|_| true)?;
-        departure.start_generation(
-            draft,
-            replaced.iter().map(|it| it.holder.removal()).collect(),
-        )?;
+        let removed = replaced
+            .iter()
+            .map(|member| member.holder.removal())
+            .collect();
+        departure.start_generation(draft, removed)?;
         self.warn_about_other_blocks(&replaced);
         Ok(())
     }
@@ -184,10 +197,18 @@ impl TeamKey<'_> {
                     help = "use an age or SSH public key"
                 )));
             };
-            if let Some(member) = contents.member_keys().find(|it| it.id() == key.id()) {
+            if let Some(member) = contents
+                .member_keys()
+                .find(|member| member.id() == key.id())
+            {
                 return Err(has_other_role(member, "a member"));
             }
-            match contents.recovery.iter_mut().find(|it| it.id() == key.id()) {
+
+            match contents
+                .recovery
+                .iter_mut()
+                .find(|listed| listed.id() == key.id())
+            {
                 None => contents.recovery.push(key.clone()),
                 Some(existing) if matches!(new.candidate, Candidate::Named(_)) => {
                     *existing = key.clone()
@@ -203,25 +224,30 @@ impl TeamKey<'_> {
 /// Refuses a key that was removed earlier, unless it is added alone or the user has named its owner.
 /// Among other keys, it may be left over in an outdated list or directory.
 fn refuse_removed_keys(contents: &Contents, new: &[NewMember]) -> Result<()> {
-    if new.iter().all(|it| it.id() == new[0].id()) {
+    if new.iter().all(|member| member.id() == new[0].id()) {
         return Ok(());
     }
+
     let listed: BTreeSet<_> = contents.ids().collect();
-    let causes = new.iter().filter_map(|it| match &it.candidate {
-        Candidate::Key(key) if !listed.contains(&key.id()) => {
-            let number = changes::last_removal(contents, &key.id())?;
-            Some(format!("{key} was removed in generation {number}"))
-        }
-        _ => None,
-    });
-    match Vec::from_iter(causes) {
-        causes if causes.is_empty() => Ok(()),
-        causes => Err(refused(message!(
-            "cannot add a removed key together with other keys",
-            causes = causes,
-            help = "leave it out; to give it access again, add it in a command of its own"
-        ))),
+    let causes: Vec<_> = new
+        .iter()
+        .filter_map(|member| match &member.candidate {
+            Candidate::Key(key) if !listed.contains(&key.id()) => {
+                let number = changes::last_removal(contents, &key.id())?;
+                Some(format!("{key} was removed in generation {number}"))
+            }
+            _ => None,
+        })
+        .collect();
+    if causes.is_empty() {
+        return Ok(());
     }
+
+    Err(refused(message!(
+        "cannot add a removed key together with other keys",
+        causes = causes,
+        help = "leave it out; to give it access again, add it in a command of its own"
+    )))
 }
 
 fn has_other_role(key: &NamedKey, role: &str) -> crate::Error {

@@ -35,7 +35,10 @@ pub(super) fn is_implied(
 ) -> bool {
     let previous = predecessors(all, generation);
     generation.reference.id == *removal
-        || !previous.is_empty() && previous.iter().all(|it| unknown.contains(&it.reference.id))
+        || !previous.is_empty()
+            && previous
+                .iter()
+                .all(|earlier| unknown.contains(&earlier.reference.id))
 }
 
 /// Whether `retire` has run since the removals that started `removal`.
@@ -44,13 +47,16 @@ pub(super) fn is_retired(all: &[Generation], removal: &Generation) -> bool {
 }
 
 pub(super) fn follows_retired(all: &[Generation], generation: &Generation) -> bool {
-    predecessors(all, generation).iter().any(|it| it.is_retired)
+    predecessors(all, generation)
+        .iter()
+        .any(|earlier| earlier.is_retired)
 }
 
 /// The generations with the previous number. `generation` was started from one of them.
 fn predecessors<'a>(all: &'a [Generation], generation: &Generation) -> &'a [Generation] {
     let number = u64::from(generation.reference.number);
-    let below = |limit: u64| all.partition_point(|it| u64::from(it.reference.number) + 1 < limit);
+    let below =
+        |limit: u64| all.partition_point(|other| u64::from(other.reference.number) + 1 < limit);
     &all[below(number)..below(number + 1)]
 }
 
@@ -63,14 +69,19 @@ pub(super) fn append(all: &mut Vec<Generation>, reference: GenerationRef, remove
         notes: Notes::default(),
     };
     new.notes.is_pending = !new.removed.is_empty() && follows_retired(all, &new);
+
     // `unknown_to` treats the last generation as current, which the last one of a merge is not.
     all.push(new.clone());
-    for removal in all.iter().filter(|it| !it.removed.is_empty()) {
+    for removal in all
+        .iter()
+        .filter(|generation| !generation.removed.is_empty())
+    {
         let id = &removal.reference.id;
         if !is_implied(all, &new, id, &unknown_to(all, id)) {
             new.notes.unknown_to.insert(*id);
         }
     }
+
     all.pop();
     all.push(new);
 }

@@ -32,19 +32,22 @@ pub(super) struct Found {
 
 /// Like the search for states, this skips downloads, other repositories and excluded paths.
 pub(super) fn search(lookup: &Lookup, top: &Path) -> Found {
-    let mut found = Found::default();
     let top = canonical(top);
     let is_included = |path: &Path| {
         let declared = lookup.declared(path.parent().unwrap_or(path));
-        !declared.is_ok_and(|it| it.excludes(path))
+        !declared.is_ok_and(|states| states.excludes(path))
     };
     let unreadable = |path: &Path, error| {
         is_included(path).then(|| Error::from(UnitError::unreadable(path, &error)).explain())
     };
+
+    let mut found = Found::default();
     let mut pending = vec![top.clone()];
     while let Some(directory) = pending.pop() {
         let listing = match Listing::read(&directory) {
-            Ok(it) if directory != top && (it.is_download() || it.is_repository) => continue,
+            Ok(listing) if directory != top && (listing.is_download() || listing.is_repository) => {
+                continue;
+            }
             // A home directory inside the checkout has the copies of earlier key files.
             Ok(_) if directory.ends_with(copies::DIRECTORY) => continue,
             Ok(listing) => listing,
@@ -53,6 +56,7 @@ pub(super) fn search(lookup: &Lookup, top: &Path) -> Found {
                 continue;
             }
         };
+
         for path in listing.files.iter().map(|name| directory.join(name)) {
             match has_header(&path) {
                 _ if path.ends_with(FILE_NAME) && is_included(&path) => found.configs.push(path),
@@ -65,6 +69,7 @@ pub(super) fn search(lookup: &Lookup, top: &Path) -> Found {
         }
         pending.extend(listing.directories.into_iter().rev());
     }
+
     found.key_files.sort();
     found.key_files.dedup();
     found

@@ -35,6 +35,7 @@ impl TeamKey<'_> {
             ),
             None => (self.staged(2, "our")?, self.staged(3, "their")?),
         };
+
         // Anyone can create a file that these members can unlock, so require a shared history.
         if !ours.contents.is_related_to(&theirs.contents) {
             return Err(refused(message!(
@@ -44,9 +45,11 @@ impl TeamKey<'_> {
                 help = "keep one; move the other's states to it with `keyhost rekey --recovery-identity`"
             )));
         }
+
         let plan = Plan::new(&ours.contents, &theirs.contents);
         let draft = self.carry_out(&plan, [&ours, &theirs], confirm)?;
         let mut outcome = outcome(&ours, &theirs, &plan, &draft.contents);
+
         let is_ours = changes::describe(&ours.contents, &draft.contents).is_empty()
             && ours.contents.generations == draft.contents.generations;
         if other.is_none() || !is_ours {
@@ -65,55 +68,79 @@ impl TeamKey<'_> {
     }
 
     fn carry_out(&self, plan: &Plan, sides: [&KeyFile; 2], confirm: Confirm<'_>) -> Result<Draft> {
-        let (one, two) = self.unlock_both(sides[0], sides[1])?;
+        let mut draft = self.draft_of(plan, sides)?;
+        self.check_limits(&draft.contents)?;
+
+        for entry in &plan.undecided {
+            if let Some(cause) = self.mismatch(entry, &draft.secrets) {
+                let side = if has_entry(&sides[0].contents, entry) {
+                    sides[0]
+                } else {
+                    sides[1]
+                };
+                return Err(undecided(entry, &side.name, cause));
+            }
+        }
+        self.check_recovery_blocks(&sides.map(|side| &side.contents), &draft.contents)?;
+
+        match &plan.new_generation {
+            Some(removed) => {
+                let departure = self.departure(&plan.leaving, &draft.contents, confirm)?;
+                self.check_receivers(plan.contents.members.iter(), &draft, sides)?;
+                departure.start_generation(&mut draft, removed.clone())?;
+            }
+            None => self.share_current_secret(&mut draft, plan, sides, confirm)?,
+        }
+        Ok(draft)
+    }
+
+    /// The planned contents, with each generation's secret from a version that has it.
+    fn draft_of(&self, plan: &Plan, [ours, theirs]: [&KeyFile; 2]) -> Result<Draft> {
+        let (one, two) = self.unlock_both(ours, theirs)?;
+
         let secrets = plan.contents.generations.iter().filter_map(|generation| {
             let find = |side: &Draft| {
                 Some(side.secrets[side.contents.position(&generation.reference)?].clone())
             };
             find(&one).or_else(|| find(&two))
         });
-        let mut draft = Draft {
+        Ok(Draft {
             secrets: secrets.collect(),
             contents: plan.contents.clone(),
-        };
-        self.check_limits(&draft.contents)?;
-        for entry in &plan.undecided {
-            if let Some(cause) = self.mismatch(entry, &draft.secrets) {
-                let side = sides[usize::from(!has_entry(&sides[0].contents, entry))];
-                return Err(undecided(entry, &side.name, cause));
-            }
-        }
-        self.check_recovery_blocks(&sides.map(|it| &it.contents), &draft.contents)?;
-        if let Some(removed) = &plan.new_generation {
-            let departure = self.departure(&plan.leaving, &draft.contents, confirm)?;
-            self.check_receivers(plan.contents.members.iter(), &draft, sides)?;
-            departure.start_generation(&mut draft, removed.clone())?;
-            return Ok(draft);
-        }
-        // The members that only an ancestor lists do not have the current secret yet.
+        })
+    }
+
+    /// Gives the current secret to the members that only an ancestor lists.
+    fn share_current_secret(
+        &self,
+        draft: &mut Draft,
+        plan: &Plan,
+        sides: [&KeyFile; 2],
+        confirm: Confirm<'_>,
+    ) -> Result<()> {
         let current = plan.contents.current().reference;
         let lacks_secret = |member: &Member| {
-            let mut sides = sides.iter().map(|side| &side.contents);
-            !sides.any(|side| side.has(&current) && has_entry(side, member))
+            !sides
+                .iter()
+                .any(|side| side.contents.has(&current) && has_entry(&side.contents, member))
         };
+
         let joining: Vec<_> = plan
             .contents
             .members
             .iter()
-            .filter(|it| lacks_secret(it))
+            .filter(|member| lacks_secret(member))
             .collect();
         confirm_revoked(&plan.leaving, &joining, confirm)?;
-        self.check_receivers(joining.into_iter(), &draft, sides)?;
+        self.check_receivers(joining.into_iter(), draft, sides)?;
+
         let secret = &draft.secrets[draft.secrets.len() - 1];
-        for member in draft
-            .contents
-            .members
-            .iter_mut()
-            .filter(|it| lacks_secret(it))
-        {
-            *member = self.rewrap(member, secret)?;
+        for member in &mut draft.contents.members {
+            if lacks_secret(member) {
+                *member = self.rewrap(member, secret)?;
+            }
         }
-        Ok(draft)
+        Ok(())
     }
 
     /// Refuses if the user's credentials do not fit a provider that gets a new secret. The usual
@@ -125,14 +152,18 @@ impl TeamKey<'_> {
         [one, two]: [&KeyFile; 2],
     ) -> Result<()> {
         let Some((member, cause)) =
-            members.find_map(|it| Some((it, self.mismatch(it, &draft.secrets)?)))
+            members.find_map(|member| Some((member, self.mismatch(member, &draft.secrets)?)))
         else {
             return Ok(());
         };
+
         let one = &one.contents;
         let two = &two.contents;
         let removals = [one.removals_since(two), two.removals_since(one)].concat();
-        let help = if removals.iter().any(|(_, it)| it.id == member.holder.id()) {
+        let help = if removals
+            .iter()
+            .any(|(_, removal)| removal.id == member.holder.id())
+        {
             "one version has replaced its passphrase or key; merge with the new one, and with that version's configuration"
         } else {
             "merge with its current passphrase or credentials; if it has changed or is gone, first add or remove it on each branch that lists it"
@@ -157,16 +188,17 @@ impl TeamKey<'_> {
                 contents: file.contents.clone(),
             }),
         };
+
         if ancestor_position(theirs, &ours.contents).is_none() {
             let two = self.draft(theirs)?;
             return Ok((open(ours, &two)?, two));
         }
+
         // If both versions have the same current generation, this user may be a member of only one.
         // So try theirs if ours cannot be unlocked.
-        let one = self.draft(ours).or_else(|error| {
-            let two = self.draft(theirs).ok();
-            let two = two.filter(|two| ancestor_position(ours, &two.contents).is_some());
-            two.map_or(Err(error), |two| open(ours, &two))
+        let one = self.draft(ours).or_else(|error| match self.draft(theirs) {
+            Ok(two) if ancestor_position(ours, &two.contents).is_some() => open(ours, &two),
+            _ => Err(error),
         })?;
         let two = open(theirs, &one)?;
         Ok((one, two))
@@ -175,6 +207,7 @@ impl TeamKey<'_> {
     /// One side of a conflict, from Git's index.
     fn staged(&self, stage: u8, side: &str) -> Result<KeyFile> {
         let name = self.block.name();
+
         // Refuse during `git revert`, because merging would keep the member whose addition is being
         // reverted.
         if git::is_reverting(self.path()) {
@@ -183,6 +216,7 @@ impl TeamKey<'_> {
                 help = "restore it with `git checkout HEAD -- {name}`, then use `keyhost team add` or `keyhost team remove`"
             )));
         }
+
         let bytes = git::staged(self.path(), stage).map_err(|cause| {
             refused(message!(
                 "cannot read {side} version of {name} from Git",
@@ -190,12 +224,13 @@ impl TeamKey<'_> {
                 help = "see what `git status` reports; or restore one version of the file, and pass the other: `keyhost team merge FILE`"
             ))
         })?;
-        let bytes = bytes.ok_or_else(|| {
-            refused(message!(
+        let Some(bytes) = bytes else {
+            return Err(refused(message!(
                 "Git has no merge conflict for {name}",
                 help = "restore one version of the file, and pass the other: `keyhost team merge FILE`"
-            ))
-        })?;
+            )));
+        };
+
         Ok(KeyFile::parse(
             &bytes,
             &format!("{side} version of {name}"),
@@ -214,7 +249,9 @@ fn with_conflict_help(error: Error) -> Error {
 }
 
 fn has_entry(side: &Contents, entry: &Member) -> bool {
-    side.members.iter().any(|it| it.secret == entry.secret)
+    side.members
+        .iter()
+        .any(|member| member.secret == entry.secret)
 }
 
 fn undecided(entry: &Member, side: &str, cause: Message) -> Error {
@@ -228,14 +265,16 @@ fn undecided(entry: &Member, side: &str, cause: Message) -> Error {
 
 /// `result` is the plan's result, with its new generation.
 fn outcome(ours: &KeyFile, theirs: &KeyFile, plan: &Plan, result: &Contents) -> Outcome {
-    let sides = [&ours.contents, &theirs.contents];
     let mut lines = changes::describe(&ours.contents, result);
-    let other = changes::of_access(&theirs.contents, result).into_iter();
-    let other: Vec<_> = other.chain(retirements(&theirs.contents, result)).collect();
+    let other: Vec<_> = changes::of_access(&theirs.contents, result)
+        .into_iter()
+        .chain(retirements(&theirs.contents, result))
+        .collect();
     if !other.is_empty() {
         lines.push(format!("compared with {}:", theirs.name));
         lines.extend(other.iter().map(|line| format!("  {line}")));
     }
+
     for id in &plan.superseded {
         lines.push(format!("kept the newer entry of member {id}; if the older one has another key, that loses access"));
     }
@@ -247,6 +286,8 @@ fn outcome(ours: &KeyFile, theirs: &KeyFile, plan: &Plan, result: &Contents) -> 
             lines.push(line);
         }
     }
+
+    let sides = [&ours.contents, &theirs.contents];
     let has_moved = |side: &&Contents| side.current().reference != result.current().reference;
     Outcome {
         changes: lines,
@@ -261,8 +302,10 @@ fn outcome(ours: &KeyFile, theirs: &KeyFile, plan: &Plan, result: &Contents) -> 
 fn retirements<'a>(side: &'a Contents, result: &'a Contents) -> impl Iterator<Item = String> + 'a {
     let is_retired = |own: &&Generation| {
         let merged = result.position(&own.reference);
-        !own.is_retired && merged.is_some_and(|it| result.generations[it].is_retired)
+        !own.is_retired && merged.is_some_and(|index| result.generations[index].is_retired)
     };
-    let retired = side.generations.iter().filter(is_retired);
-    retired.map(|it| format!("retired generation {}", it.reference.number))
+    side.generations
+        .iter()
+        .filter(is_retired)
+        .map(|generation| format!("retired generation {}", generation.reference.number))
 }

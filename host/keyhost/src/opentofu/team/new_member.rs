@@ -53,14 +53,14 @@ impl NewMember {
     /// # Errors
     /// If the key is malformed, or is of a type that cannot be used for encryption.
     pub fn key(text: &str) -> Result<Self> {
-        let key = Key::parse(text.trim());
-        let key = key.map_err(|error| {
+        let key = Key::parse(text.trim()).map_err(|error| {
             refused(message!(
                 "cannot use the key",
                 cause = error,
                 help = "{HELP}"
             ))
         })?;
+
         let siblings = fingerprints(slice::from_ref(&key));
         Ok(Self::of_given_key(key, "", &siblings))
     }
@@ -70,13 +70,15 @@ impl NewMember {
     /// # Errors
     /// If the file has no key, or a key that is malformed or cannot be used for encryption.
     pub fn keys(bytes: &[u8], path: &Path) -> Result<Vec<Self>> {
-        let keys = Key::parse_file(bytes, &shown_text::path(path));
-        let keys = keys.map_err(|error| refused(error.explain().help(HELP)))?;
+        let keys = Key::parse_file(bytes, &shown_text::path(path))
+            .map_err(|error| refused(error.explain().help(HELP)))?;
+
         let stem = path.file_stem().and_then(OsStr::to_str).unwrap_or_default();
         // These file names do not identify the key's owner, so they are not used as its name.
         let is_generic = stem.starts_with("id_") || stem == "-" || path.starts_with("/dev");
         let stem = if is_generic { "" } else { stem };
         let is_own_file = keys.len() == 1 && path.extension() == Some("pub".as_ref());
+
         let siblings = fingerprints(&keys);
         let name = |key: Key| match sanitize(stem) {
             Some(name) if is_own_file => Self {
@@ -123,8 +125,12 @@ impl NewMember {
         let comment = description.comment.as_deref().and_then(sanitize);
         let name = comment.or_else(|| sanitize(default)).unwrap_or_else(|| {
             let fingerprint = description.fingerprint.as_deref().unwrap_or_default();
-            let digest = fingerprint.trim_start_matches("SHA256:").chars();
-            let start: String = digest.filter(char::is_ascii_alphanumeric).take(8).collect();
+            let start: String = fingerprint
+                .trim_start_matches("SHA256:")
+                .chars()
+                .filter(char::is_ascii_alphanumeric)
+                .take(8)
+                .collect();
             format!("key-{start}")
         });
         Self::new(Candidate::Key(NamedKey::new(&name, key)))
@@ -142,24 +148,35 @@ impl NewMember {
 /// Refuses a new key that would get the name of another by accident, unless one file has both. Many
 /// people have the comment `user@laptop` or a `key.pub`, and `remove` drops all keys of a name.
 pub(super) fn refuse_shared_names(contents: &Contents, new: &[NewMember]) -> Result<()> {
-    let listed = Vec::from_iter(contents.member_keys().chain(&contents.recovery));
-    let added = new.iter().filter_map(|it| match &it.candidate {
-        Candidate::Key(key) | Candidate::Named(key) => Some(key),
-        Candidate::Provider(_) => None,
-    });
+    let listed: Vec<_> = contents.member_keys().chain(&contents.recovery).collect();
+
     // A key that is already listed keeps its name.
-    let ids = BTreeSet::from_iter(contents.ids());
+    let ids: BTreeSet<_> = contents.ids().collect();
     let is_new = |key: &NamedKey| !ids.contains(&key.id());
-    let added = Vec::from_iter(added.filter(|key| is_new(key)));
+    let added: Vec<_> = new
+        .iter()
+        .filter_map(|member| match &member.candidate {
+            Candidate::Key(key) | Candidate::Named(key) => Some(key),
+            Candidate::Provider(_) => None,
+        })
+        .filter(|key| is_new(key))
+        .collect();
+
     // In reverse, so that the error is about the later of two keys.
     for member in new.iter().rev() {
-        let (Candidate::Key(key), Some(siblings)) = (&member.candidate, &member.siblings) else {
+        let Candidate::Key(key) = &member.candidate else {
             continue;
         };
+        let Some(siblings) = &member.siblings else {
+            continue;
+        };
+
         let name = key.name();
-        let is_sibling = |it: &NamedKey| siblings.contains(&it.id());
-        let is_owner = listed.iter().any(|it| it.name() == name && is_sibling(it));
-        let is_other = |it: &&&NamedKey| it.name() == name && !is_sibling(it);
+        let is_sibling = |other: &NamedKey| siblings.contains(&other.id());
+        let is_owner = listed
+            .iter()
+            .any(|other| other.name() == name && is_sibling(other));
+        let is_other = |other: &&&NamedKey| other.name() == name && !is_sibling(other);
         if is_new(key)
             && !is_owner
             && let Some(other) = listed.iter().chain(&added).find(is_other)
@@ -177,8 +194,11 @@ pub(super) fn refuse_shared_names(contents: &Contents, new: &[NewMember]) -> Res
 /// Whether a file name says only what the file is, so that unrelated people may both use it.
 fn is_common_name(name: &str) -> bool {
     let common = "age ed25519 id identity key my pub pubkey public publickey recipient rsa ssh";
-    let mut words = name.split(['-', '_', '.']);
-    words.all(|word| common.split(' ').any(|it| it.eq_ignore_ascii_case(word)))
+    name.split(['-', '_', '.']).all(|word| {
+        common
+            .split(' ')
+            .any(|known| known.eq_ignore_ascii_case(word))
+    })
 }
 
 fn fingerprints(keys: &[Key]) -> Arc<BTreeSet<String>> {
@@ -189,8 +209,10 @@ fn fingerprints(keys: &[Key]) -> Arc<BTreeSet<String>> {
 /// Turns a comment or file name into a key name by joining its words with hyphens. Returns `None`
 /// if the result is not a valid name.
 fn sanitize(text: &str) -> Option<String> {
-    let words = text.split(|character| !is_name_character(character));
-    let words: Vec<_> = words.filter(|word| !word.is_empty()).collect();
+    let words: Vec<_> = text
+        .split(|character| !is_name_character(character))
+        .filter(|word| !word.is_empty())
+        .collect();
     let name = words.join("-");
     let name = &name[..name.floor_char_boundary(MAXIMUM_NAME_LENGTH)];
     is_name(name).then(|| name.to_owned())

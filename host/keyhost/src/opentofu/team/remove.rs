@@ -29,36 +29,38 @@ impl TeamKey<'_> {
     pub fn remove(&self, names: &[String], confirm: Confirm<'_>) -> Result<Outcome> {
         let lock = self.lock()?;
         let file = self.read(&lock)?;
+
         let removed = select(&file.contents, names, &file.name)?;
-        let is_removed = |id: String| removed.iter().any(|it| it.id == id);
+        let is_removed = |id: String| removed.iter().any(|removal| removal.id == id);
         let mut contents = file.contents.clone();
-        let leaving = Vec::from_iter(
-            contents
-                .members
-                .extract_if(.., |it| is_removed(it.holder.id())),
-        );
+        let leaving: Vec<_> = contents
+            .members
+            .extract_if(.., |member| is_removed(member.holder.id()))
+            .collect();
         contents.recovery.retain(|key| !is_removed(key.id()));
         let departure = self.departure(&leaving, &contents, confirm)?;
-        let staying = Vec::from_iter(&contents.members);
+
         // Unlock the file only through a member that stays. A departing provider may be
         // unreachable, and a user with only a departing member's credentials must not generate the
         // next secret.
+        let staying = Vec::from_iter(&contents.members);
         let secret = self
             .block
-            .try_members(self.providers, &file.name, &staying, Effort::Any);
-        let secret = secret.map_err(|error| match error {
-            TeamError::Locked { causes, .. } => refused(message!(
-                "cannot unlock {} as a member that stays",
-                file.name,
-                causes = causes,
-                help = "{ASK_ANOTHER}"
-            )),
-            error => error.into(),
-        })?;
+            .try_members(self.providers, &file.name, &staying, Effort::Any)
+            .map_err(|error| match error {
+                TeamError::Locked { causes, .. } => refused(message!(
+                    "cannot unlock {} as a member that stays",
+                    file.name,
+                    causes = causes,
+                    help = "{ASK_ANOTHER}"
+                )),
+                error => error.into(),
+            })?;
         let mut draft = Draft {
             secrets: file.open(&secret)?,
             contents,
         };
+
         self.check_recovery_blocks(&[&file.contents], &draft.contents)?;
         departure.start_generation(&mut draft, removed)?;
         self.commit(&lock, &file.contents, &draft)
@@ -80,6 +82,7 @@ impl TeamKey<'_> {
                 help = "add another member first"
             )));
         }
+
         let is_user = |members| has_private_key(&self.block, self.providers, members);
         match is_user(leaving) {
             Ok(true) => {
@@ -104,6 +107,7 @@ impl TeamKey<'_> {
             }
             _ => {}
         }
+
         confirm_revoked(leaving, &staying, confirm)?;
         Ok(Departure { key: self, leaving })
     }
@@ -119,6 +123,7 @@ impl Departure<'_> {
     /// Starts the generation that records `removed`, with a note of each departing provider's entry.
     pub(super) fn start_generation(self, draft: &mut Draft, removed: Vec<Removal>) -> Result<()> {
         self.key.start_generation(draft, removed)?;
+
         let last = draft.secrets.len() - 1;
         for entry in self.leaving {
             let notes = &mut draft.contents.generations[last].notes;
@@ -137,13 +142,15 @@ pub(super) fn confirm_revoked(
     receiving: &[&Member],
     confirm: Confirm<'_>,
 ) -> Result<()> {
-    let shared = receiving
+    let shared: Vec<_> = receiving
         .iter()
-        .filter(|it| matches!(it.holder, Holder::Provider(_)));
-    let shared: Vec<_> = shared.map(|member| member.holder.id()).collect();
+        .filter(|member| matches!(member.holder, Holder::Provider(_)))
+        .map(|member| member.holder.id())
+        .collect();
     if leaving.is_empty() || shared.is_empty() || confirm(&shared) {
         return Ok(());
     }
+
     Err(refused(message!(
         "anyone with access to {} would learn the new secret",
         shared.join(" or "),
@@ -153,11 +160,11 @@ pub(super) fn confirm_revoked(
 
 /// Resolves names, fingerprints and addresses to members and recovery keys.
 fn select(contents: &Contents, names: &[String], file: &str) -> Result<Vec<Removal>> {
-    let mut all: Vec<_> = contents.holders().map(|it| it.removal()).collect();
-    let is_named = |it: &Removal, name: &String| it.id == *name || it.name == *name;
+    let mut all: Vec<_> = contents.holders().map(|holder| holder.removal()).collect();
+    let is_named = |holder: &Removal, name: &String| holder.id == *name || holder.name == *name;
     if let Some(name) = names
         .iter()
-        .find(|name| !all.iter().any(|it| is_named(it, name)))
+        .find(|name| !all.iter().any(|holder| is_named(holder, name)))
     {
         return Err(refused(message!(
             "{file} has no member or recovery key {}",
@@ -165,6 +172,7 @@ fn select(contents: &Contents, names: &[String], file: &str) -> Result<Vec<Remov
             help = "`keyhost team list` shows the names and fingerprints"
         )));
     }
-    all.retain(|it| names.iter().any(|name| is_named(it, name)));
+
+    all.retain(|holder| names.iter().any(|name| is_named(holder, name)));
     Ok(all)
 }

@@ -102,6 +102,7 @@ impl Retirement<'_> {
         if matches!(entry.verdict, Verdict::Skipped(_)) && entry.gaps.is_empty() {
             return None;
         }
+
         let source = canonical(&entry.directory);
         let name = module_name(&source);
         let usage = inventory.use_of(&entry, self.file());
@@ -119,6 +120,7 @@ impl Retirement<'_> {
             }
             Verdict::Unknown(error) => failure = Some(error),
         }
+
         // The module has its own key, and this user may have no access to another team's backend.
         // So a failure is only a warning.
         if usage == Use::OnRequest {
@@ -129,9 +131,12 @@ impl Retirement<'_> {
                 "cannot check whether {name} has moved from {file} to its own key\n  {cause}"
             ));
         }
+
         self.blockers.extend(gaps.iter().map(Gap::explain));
-        self.blockers
-            .extend(failure.map(|error| message!("{name}: ", then = error).or_help(error.help())));
+        if let Some(error) = failure {
+            self.blockers
+                .push(message!("{name}: ", then = error).or_help(error.help()));
+        }
         None
     }
 
@@ -140,13 +145,13 @@ impl Retirement<'_> {
     /// # Errors
     /// If a state may still need an earlier generation or a fallback.
     pub fn check(&self) -> Result<usize> {
-        match self.blockers.is_empty() {
-            true if self.states == 0 && !self.unlisted.is_empty() => {
-                Err(self.refusal("cannot retire earlier keys for", &self.unlisted))
-            }
-            true => Ok(self.states),
-            false => Err(self.refusal("cannot retire earlier keys for", &self.blockers)),
+        if !self.blockers.is_empty() {
+            return Err(self.refusal("cannot retire earlier keys for", &self.blockers));
         }
+        if self.states == 0 && !self.unlisted.is_empty() {
+            return Err(self.refusal("cannot retire earlier keys for", &self.unlisted));
+        }
+        Ok(self.states)
     }
 
     /// The number of the key file's locations in which no workspace has a state.
@@ -159,12 +164,10 @@ impl Retirement<'_> {
     /// fallbacks as an error.
     #[deprecated(note = "`finish` reports these fallbacks")]
     pub fn remaining_fallbacks(&self) -> Option<&[String]> {
-        self.draft
-            .contents
-            .accepted()
-            .next()
-            .is_none()
-            .then_some(&self.fallback_texts)
+        match self.draft.contents.accepted().next() {
+            Some(_) => None,
+            None => Some(&self.fallback_texts),
+        }
     }
 
     /// Retires the earlier generations.
@@ -180,6 +183,7 @@ impl Retirement<'_> {
             };
             return Err(self.refusal(summary, &self.fallbacks));
         }
+
         let old = self.draft.contents.clone();
         history::retire(&mut self.draft.contents.generations);
         self.key.commit(&self.lock, &old, &self.draft)
@@ -209,6 +213,7 @@ impl Retirement<'_> {
     ) -> Result<Option<Gap>> {
         let module = inventory.open(location)?;
         let (workspaces, gap) = module.list_workspaces()?;
+
         let mut found = Vec::new();
         for workspace in workspaces {
             let name = match workspace.as_str() {
@@ -217,6 +222,7 @@ impl Retirement<'_> {
             };
             found.extend(self.examine_state(&module, &workspace, &name)?);
         }
+
         // With a key file per workspace, this one's workspace may not be listed at all.
         let site = module.unit(workspace::DEFAULT)?.site;
         let agent = module.runner.agent();
@@ -227,11 +233,16 @@ impl Retirement<'_> {
         if found.is_empty() && module.unit(&selected).is_ok_and(is_own) {
             found.push(false);
             let declared = agent.resolver.lookup.declared(site.source())?;
-            let path = site.backend.state_path(&selected);
-            let gap = path.and_then(|it| Gap::of_absent_state(&declared, site.source(), it));
+            let gap = site
+                .backend
+                .state_path(&selected)
+                .and_then(|path| Gap::of_absent_state(&declared, site.source(), path));
             self.unlisted.extend(gap.as_ref().map(Gap::explain));
         }
-        self.absent += usize::from(!found.is_empty() && !found.contains(&true));
+
+        if !found.is_empty() && !found.contains(&true) {
+            self.absent += 1;
+        }
         Ok(gap)
     }
 
@@ -248,51 +259,29 @@ impl Retirement<'_> {
         if file.use_by(agent, &unit, false) == Use::None {
             return Ok(None);
         }
+
         let session = agent.session(&unit.loaded);
         let status = module.compare(workspace, &session)?;
         let providers = session.providers();
-        let team = providers.decide(&TargetName::State)?.team;
-        let team = team
-            .map(|it| TeamBlock::evaluate(&providers.blocks, &it))
+        let team = providers
+            .decide(&TargetName::State)?
+            .team
+            .map(|address| TeamBlock::evaluate(&providers.blocks, &address))
             .transpose()?;
+
         if !team
             .as_ref()
             .is_some_and(|block| file.has_path(&block.path))
         {
-            if file.edited == Some(session.identity()) && may_need_fallback(&status, team.as_ref())
-            {
-                self.blockers.push(message!(
-                    "{name}: the state in {} may still need a fallback",
-                    status.location,
-                    help = "all key files of a configuration share its fallbacks, so have a member of that state's team run `rekey` first"
-                ));
-            } else if self.needs_retiring_key(&status, &session)? {
-                self.blockers.push(message!(
-                    "{name}: it has not moved to its own key",
-                    help = "run `keyhost rekey --migrate-from parent` there"
-                ));
-            }
+            self.examine_with_other_key(name, &status, &session, team.as_ref())?;
             return Ok(Some(status.exists));
         }
-        self.states += usize::from(status.exists);
-        for problem in &status.problems {
-            let problem = message!("{name}: ", then = Message::parse(problem));
-            self.blockers.push(match (status.is_retired(), status.encrypted) {
-                (true, _) => problem.without_help().help(recovery_advice(unit.site.source())),
-                (_, true) => problem.or_help(Some("run `keyhost rekey` on these directories")),
-                (_, false) => problem.help("review the state, then run `keyhost rekey --migrate-from unencrypted` on its directory"),
-            });
+
+        if status.exists {
+            self.states += 1;
         }
-        if self.edited.as_deref() != Some(session.identity()) {
-            let config = shown(session.path());
-            for fallback in fallbacks::forgeable(providers) {
-                self.add_fallback(message!(
-                    "{config}: {}",
-                    fallbacks::describe(&fallback),
-                    help = "remove the fallback, as `keyhost team retire --remove-fallbacks` does in that file's directory"
-                ));
-            }
-        }
+        self.add_problems(name, &status, unit.site.source());
+        self.add_forgeable_fallbacks(&session);
         if let Some(problem) = own_block::problem(agent, &unit) {
             self.add_fallback(message!(
                 "{}: ",
@@ -303,26 +292,86 @@ impl Retirement<'_> {
         Ok(Some(status.exists))
     }
 
+    /// For a state that is configured with another key, which may be that of `team`.
+    fn examine_with_other_key(
+        &mut self,
+        name: &str,
+        status: &Status,
+        session: &Session,
+        team: Option<&TeamBlock>,
+    ) -> Result<()> {
+        if self.edited.as_deref() == Some(session.identity()) && may_need_fallback(status, team) {
+            self.blockers.push(message!(
+                    "{name}: the state in {} may still need a fallback",
+                    status.location,
+                    help = "all key files of a configuration share its fallbacks, so have a member of that state's team run `rekey` first"
+                ));
+        } else if self.needs_retiring_key(status, session)? {
+            self.blockers.push(message!(
+                "{name}: it has not moved to its own key",
+                help = "run `keyhost rekey --migrate-from parent` there"
+            ));
+        }
+        Ok(())
+    }
+
     /// For a module that is configured with another key: whether its state is still encrypted with
     /// an earlier generation of this team key, or possibly with a fallback that is being removed.
     fn needs_retiring_key(&self, status: &Status, session: &Session) -> Result<bool> {
-        let mut accepted = self.draft.contents.accepted();
-        if accepted.any(|it| Some(it.reference) == status.readers.generation) {
+        if self
+            .draft
+            .contents
+            .accepted()
+            .any(|generation| Some(generation.reference) == status.readers.generation)
+        {
             return Ok(true);
         }
+
         let config = session.config();
         let is_edited = self.edited.is_some();
         if !is_edited || status.providers.is_empty() || status.readers.generation.is_some() {
             return Ok(false);
         }
+
         let decision = session.providers().decide(&TargetName::State)?;
         let own = decision
             .writer()
             .own_provider()
-            .map(|it| config.metadata_key(it));
-        let has_own_metadata = |key: &str| status.providers.iter().any(|it| it == key);
+            .map(|address| config.metadata_key(address));
+        let has_own_metadata = |key: &str| status.providers.iter().any(|stored| stored == key);
         Ok(status.has_other_key
             || status.method.is_none() && !own.transpose()?.is_some_and(has_own_metadata))
+    }
+
+    /// Blocks the retirement with each problem of a state of the module in `directory`.
+    fn add_problems(&mut self, name: &str, status: &Status, directory: &Path) {
+        for problem in &status.problems {
+            let problem = message!("{name}: ", then = Message::parse(problem));
+            let blocker = if status.is_retired() {
+                problem.without_help().help(recovery_advice(directory))
+            } else if status.encrypted {
+                problem.or_help(Some("run `keyhost rekey` on these directories"))
+            } else {
+                problem.help("review the state, then run `keyhost rekey --migrate-from unencrypted` on its directory")
+            };
+            self.blockers.push(blocker);
+        }
+    }
+
+    /// Records a configuration's forgeable fallbacks, unless the caller is going to remove them.
+    fn add_forgeable_fallbacks(&mut self, session: &Session) {
+        if self.edited.as_deref() == Some(session.identity()) {
+            return;
+        }
+
+        let config = shown(session.path());
+        for fallback in fallbacks::forgeable(session.providers()) {
+            self.add_fallback(message!(
+                    "{config}: {}",
+                    fallbacks::describe(&fallback),
+                    help = "remove the fallback, as `keyhost team retire --remove-fallbacks` does in that file's directory"
+                ));
+        }
     }
 
     fn add_fallback(&mut self, problem: Message) {
@@ -351,14 +400,18 @@ pub(super) fn incomplete_checkout(directory: &Path) -> Option<Message> {
 
 /// For a state that is configured for another key file, which this user may be unable to unlock.
 fn may_need_fallback(status: &Status, team: Option<&TeamBlock>) -> bool {
-    let Some(team) = team.filter(|_| status.exists) else {
+    let Some(team) = team else {
         return false;
     };
+    if !status.exists {
+        return false;
+    }
+
     let has_generation = |file: KeyFile| {
         status
             .readers
             .generation
-            .is_some_and(|it| file.contents.has(&it))
+            .is_some_and(|generation| file.contents.has(&generation))
     };
     status.has_other_key || !KeyFile::read(&team.path).is_ok_and(has_generation)
 }

@@ -41,8 +41,9 @@ impl Module<'_> {
         let unit = self.unit(name).ok()?;
         let session = agent.session(&unit.loaded);
         let providers = session.providers();
-        let key =
-            TeamKey::new(providers, &providers.decide(&TargetName::State).ok()?.team?).ok()?;
+
+        let address = providers.decide(&TargetName::State).ok()?.team?;
+        let key = TeamKey::new(providers, &address).ok()?;
         Some(Selector::of(agent, &session, &key))
     }
 }
@@ -52,22 +53,34 @@ impl Selector {
     pub(super) fn of(agent: &Agent, session: &Session, key: &TeamKey<'_>) -> Self {
         let config = session.config();
         let variant = &session.loaded().variant;
+
         let sets = |file: &Path| config.context().variables_in(file).unwrap_or_default();
         let mut var_files = variant.variables.files.clone();
-        var_files.retain(|file| sets(file).iter().any(|it| key.depends_on(it)));
-        let given = agent.resolver.loader.inputs.values.iter().map(|it| &it.0);
-        let is_used = |it: &&String| {
-            key.depends_on(it) && !var_files.iter().any(|file| sets(file).contains(it))
+        var_files.retain(|file| sets(file).iter().any(|name| key.depends_on(name)));
+
+        let given = agent
+            .resolver
+            .loader
+            .inputs
+            .values
+            .iter()
+            .map(|(name, _)| name);
+        let is_used = |name: &&String| {
+            key.depends_on(name) && !var_files.iter().any(|file| sets(file).contains(name))
         };
-        let default = TeamKey::find(key.providers, None).map(|it| it.block.address);
+
+        let address = &key.block.address;
+        let is_default = TeamKey::find(key.providers, None)
+            .is_ok_and(|default| default.block.address == *address);
+
         Self {
-            key: Some(key.block.address.clone()).filter(|it| default.ok().as_ref() != Some(it)),
+            key: (!is_default).then(|| address.clone()),
             config: session.identity().to_owned(),
             varies: key.varies(),
             workspace: variant
                 .workspace
                 .clone()
-                .filter(|it| key.varies() && it != workspace::DEFAULT),
+                .filter(|name| key.varies() && name != workspace::DEFAULT),
             variables: given.filter(is_used).cloned().collect(),
             overridden: var_files.iter().flat_map(|file| sets(file)).collect(),
             var_files,

@@ -50,16 +50,18 @@ impl Setup {
     /// If one key file cannot represent the current readers, or the text cannot be edited.
     pub fn new(providers: &KeyProviders<'_>, text: &str, file: &str) -> Result<Self> {
         let config = providers.config;
-        let mut editor = EncryptionEditor::new(text);
-        let state = config.has_target(&TargetName::State);
-        let state = state
-            .then(|| config.target(&TargetName::State))
-            .transpose()?;
+        let state = if config.has_target(&TargetName::State) {
+            Some(config.target(&TargetName::State)?)
+        } else {
+            None
+        };
         let old = state.as_ref().map(|target| &target.methods[0]);
         let provider = old.and_then(|named| named.method.key_provider());
+
         let var_files = declared_var_files(config, text)?;
-        if let Some(old) =
-            old.filter(|it| provider.is_some() && config.has_varying_keys(&it.address))
+        if let Some(old) = old
+            && provider.is_some()
+            && config.has_varying_keys(&old.address)
         {
             return Err(several_keys(&format!("keys of {}", old.address)));
         }
@@ -67,34 +69,11 @@ impl Setup {
             return Err(several_keys("the `recovery` block"));
         }
         let members = provider.map(|address| members(providers, address, &var_files));
-        let copy = |address: Option<String>, names: &[&str]| -> String {
-            let lines = names.iter();
-            let lines = lines.filter_map(|name| editor.attribute(address.as_ref()?, name));
-            lines.map(|line| format!("  {line}\n")).collect()
-        };
-        let age = provider.filter(|address| providers.blocks.is_age(address));
-        let identity = copy(age.map(Address::to_string), &IDENTITY_ATTRIBUTES);
-        let aad = copy(old.map(|named| named.address.clone()), &["aad"]);
-        let name = unused_method_name(providers, old);
-        let method = format!("method.aes_gcm.{name}");
-        editor.add_block(&format!(
-            "key_provider \"team\" \"main\" {{\n  file = {file}\n{identity}}}"
-        ))?;
-        editor.add_block(&format!(
-            "method \"aes_gcm\" \"{name}\" {{\n  keys = key_provider.team.main\n{aad}}}"
-        ))?;
-        for name in config.targets().filter(|name| *name != TargetName::Storage) {
-            let first = config.target(&name)?.methods.remove(0).address;
-            let is_remote = matches!(name, TargetName::Remote(_));
-            if !is_remote || old.is_some_and(|old| old.address == first) {
-                editor.prepend_method(&name, &method)?;
-            }
-        }
-        for name in [TargetName::State, TargetName::Plan] {
-            if old.is_none() && !config.has_target(&name) {
-                editor.add_block(&format!("{name} {{\n  method = {method}\n}}"))?;
-            }
-        }
+
+        let mut editor = EncryptionEditor::new(text);
+        let method = add_blocks(&mut editor, providers, old, file)?;
+        use_in_targets(&mut editor, config, old, &method)?;
+
         Ok(Self {
             text: editor.finish(),
             members: members.transpose()?.unwrap_or_default(),
@@ -103,14 +82,70 @@ impl Setup {
     }
 }
 
+/// Adds the `team` block and a method for it, which inherit the settings of the `old` method.
+/// Returns the new method's address.
+fn add_blocks(
+    editor: &mut EncryptionEditor,
+    providers: &KeyProviders<'_>,
+    old: Option<&NamedMethod>,
+    file: &str,
+) -> Result<String> {
+    let copy = |address: Option<String>, names: &[&str]| -> String {
+        names
+            .iter()
+            .filter_map(|name| editor.attribute(address.as_ref()?, name))
+            .map(|line| format!("  {line}\n"))
+            .collect()
+    };
+    let age = old
+        .and_then(|named| named.method.key_provider())
+        .filter(|address| providers.blocks.is_age(address));
+    let identity = copy(age.map(Address::to_string), &IDENTITY_ATTRIBUTES);
+    let aad = copy(old.map(|named| named.address.clone()), &["aad"]);
+
+    let name = unused_method_name(providers, old);
+    editor.add_block(&format!(
+        "key_provider \"team\" \"main\" {{\n  file = {file}\n{identity}}}"
+    ))?;
+    editor.add_block(&format!(
+        "method \"aes_gcm\" \"{name}\" {{\n  keys = key_provider.team.main\n{aad}}}"
+    ))?;
+    Ok(format!("method.aes_gcm.{name}"))
+}
+
+/// Makes `method` the first one for states and plans, and for the remote states that had `old`.
+fn use_in_targets(
+    editor: &mut EncryptionEditor,
+    config: &Config,
+    old: Option<&NamedMethod>,
+    method: &str,
+) -> Result<()> {
+    for name in config.targets().filter(|name| *name != TargetName::Storage) {
+        let first = config.target(&name)?.methods.remove(0).address;
+        let is_remote = matches!(name, TargetName::Remote(_));
+        if !is_remote || old.is_some_and(|old| old.address == first) {
+            editor.prepend_method(&name, method)?;
+        }
+    }
+
+    for name in [TargetName::State, TargetName::Plan] {
+        if old.is_none() && !config.has_target(&name) {
+            editor.add_block(&format!("{name} {{\n  method = {method}\n}}"))?;
+        }
+    }
+    Ok(())
+}
+
 /// Whether the states are encrypted with an `age` block. Anyone who knows its public keys can forge
 /// such a state, so a team key would be safer.
 pub fn is_convertible(providers: &KeyProviders<'_>) -> bool {
-    let target = providers.config.target(&TargetName::State);
-    target.is_ok_and(|target| {
-        let address = target.methods[0].method.key_provider();
-        address.is_some_and(|address| providers.blocks.is_age(address))
-    })
+    providers
+        .config
+        .target(&TargetName::State)
+        .is_ok_and(|target| {
+            let address = target.methods[0].method.key_provider();
+            address.is_some_and(|address| providers.blocks.is_age(address))
+        })
 }
 
 /// Notes on how converting the configuration at `path` to a team key can affect the rest of the
@@ -118,19 +153,22 @@ pub fn is_convertible(providers: &KeyProviders<'_>) -> bool {
 pub fn consequences(path: &Path) -> Vec<&'static str> {
     let tree = Lookup::new(Environment::current(), Some(path), true).tree();
     let mut survey = Survey::default();
-    tree.listings.iter().for_each(|listing| survey.add(listing));
-    let notes = [
-        (
-            survey.reads_remote_state,
+    for listing in &tree.listings {
+        survey.add(listing);
+    }
+
+    let mut notes = Vec::new();
+    if survey.reads_remote_state {
+        notes.push(
             "a terraform_remote_state that reads across configurations, or reads an unencrypted state, now needs a method in `remote_state_data_sources`",
-        ),
-        (
-            tree.configs.len() > 1 && tree.listings.iter().any(Listing::is_unit),
+        );
+    }
+    if tree.configs.len() > 1 && tree.listings.iter().any(Listing::is_unit) {
+        notes.push(
             "with TG_DOWNLOAD_DIR, configurations without a team key now have to initialize their dependencies first",
-        ),
-    ];
-    let notes = notes.into_iter().filter(|(applies, _)| *applies);
-    notes.map(|(_, note)| note).collect()
+        );
+    }
+    notes
 }
 
 /// The members that replace a provider: the recipients of an `age` block, or else the provider.
@@ -142,11 +180,14 @@ fn members(
     for block in providers.config.providers_behind(address) {
         refuse_varying(providers, &block, var_files)?;
     }
+
     if !providers.blocks.is_age(address) {
         return Ok(vec![NewMember::provider(address.clone())]);
     }
-    let keys = recipients(providers, address)?.into_iter();
-    Ok(keys.map(|key| NewMember::of_key(key, "")).collect())
+    Ok(recipients(providers, address)?
+        .into_iter()
+        .map(|key| NewMember::of_key(key, ""))
+        .collect())
 }
 
 /// The public keys in an `age` block's `recipients` and `recipients_file`.
@@ -156,19 +197,23 @@ pub(super) fn recipients(providers: &KeyProviders<'_>, address: &Address) -> Res
         directory: providers.config.directory().to_owned(),
         ..Settings::default()
     };
-    let inline = settings
+
+    let inline: Vec<_> = settings
         .attributes
         .get("recipients")
-        .and_then(Value::as_array);
-    let inline = inline.into_iter().flatten().filter_map(Value::as_str);
-    let inline: Vec<_> = inline.map(str::to_owned).collect();
+        .and_then(Value::as_array)
+        .into_iter()
+        .flatten()
+        .filter_map(Value::as_str)
+        .map(str::to_owned)
+        .collect();
     let file = settings
         .attributes
         .get("recipients_file")
-        .and_then(Value::as_str);
-    let file = file
+        .and_then(Value::as_str)
         .filter(|path| !path.is_empty())
         .map(|path| settings.path(path));
+
     Key::of_block(&inline, file.as_deref()).map_err(|error| {
         refused(message!(
             "cannot make the recipients of {address} members",
@@ -184,6 +229,7 @@ fn declared_var_files(config: &Config, text: &str) -> Result<Vec<PathBuf>> {
         CONFIG.to_owned(),
         text.trim_start_matches('\u{feff}').to_owned(),
     );
+
     let mut files = Vec::new();
     for module in States::parse(source, Syntax::Hcl, config.directory())?.modules {
         let directory = config.directory().join(&module.directory);
@@ -206,6 +252,7 @@ fn is_overridden(config: &Config, variable: &str, var_files: &[PathBuf]) -> bool
         };
         value(&Config::parse(source, Syntax::Hcl, config.directory(), &inputs).ok()?)
     };
+
     // A variable with a `command` or `file` ignores these files.
     config.variable_source(variable).is_none()
         && var_files
@@ -223,17 +270,25 @@ fn refuse_varying(
     var_files: &[PathBuf],
 ) -> Result<()> {
     let descriptor = providers.blocks.descriptor(address)?;
+
     // A secret has to come from variables. It is one key unless keyhost gives them other values for
     // some states. Credentials may differ, because they are not part of the key.
     let is_one_key = |name: &str| {
         let config = providers.config;
-        let mut attributes = descriptor.attributes.iter();
-        attributes.any(|it| it.name == name && it.kind.is_hidden())
+        descriptor
+            .attributes
+            .iter()
+            .any(|attribute| attribute.name == name && attribute.kind.is_hidden())
             && (!providers.blocks.derives_keys(address)
                 || is_fixed(config, config.attribute_variables(address, name), var_files))
     };
-    let mut varying = providers.config.varying_attributes(address).into_iter();
-    match varying.find(|name| !is_one_key(name) && !IDENTITY_ATTRIBUTES.contains(name)) {
+
+    let varying = providers
+        .config
+        .varying_attributes(address)
+        .into_iter()
+        .find(|name| !is_one_key(name) && !IDENTITY_ATTRIBUTES.contains(name));
+    match varying {
         None => Ok(()),
         Some(name) => Err(several_keys(&format!("{name} of {address}"))),
     }
@@ -241,7 +296,10 @@ fn refuse_varying(
 
 /// Whether a value that depends only on `variables` is the same for every state.
 fn is_fixed(config: &Config, variables: Option<BTreeSet<String>>, var_files: &[PathBuf]) -> bool {
-    variables.is_some_and(|all| !all.iter().any(|it| is_overridden(config, it, var_files)))
+    variables.is_some_and(|all| {
+        !all.iter()
+            .any(|variable| is_overridden(config, variable, var_files))
+    })
 }
 
 fn several_keys(subject: &str) -> crate::Error {
@@ -254,9 +312,12 @@ fn several_keys(subject: &str) -> crate::Error {
 fn unused_method_name(providers: &KeyProviders<'_>, old: Option<&NamedMethod>) -> String {
     let mut name = old.map_or("main", |_| "team").to_owned();
     let is_used = |name: &str| {
-        let mut methods = providers.config.methods();
-        methods.any(|address| address.rsplit('.').next() == Some(name))
+        providers
+            .config
+            .methods()
+            .any(|address| address.rsplit('.').next() == Some(name))
     };
+
     while is_used(&name) {
         name += "_key";
     }

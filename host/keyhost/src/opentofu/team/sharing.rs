@@ -38,15 +38,17 @@ impl TeamKey<'_> {
                 .workspace(workspace)
                 .optional_values(names);
             let config = Config::load_in(&context.beside(path), path, &inputs).ok()?;
-            (self.file_of(&config)? == self.path().canonicalize().ok()?)
-                .then(|| (path.clone(), config))
+            let uses_file = self.file_of(&config)? == self.path().canonicalize().ok()?;
+            uses_file.then(|| (path.clone(), config))
         };
+
         let tree = Lookup::new(Environment::current(), Some(own), true).tree();
-        let others = tree
+        self.others = tree
             .configs
             .iter()
-            .filter(|it| identity(it) != identity(own));
-        self.others = others.filter_map(load).collect();
+            .filter(|path| identity(path) != identity(own))
+            .filter_map(load)
+            .collect();
         self
     }
 
@@ -63,22 +65,27 @@ impl TeamKey<'_> {
         let attributes = blocks
             .plain_attributes(&blocks.team_of(&TargetName::State)?)
             .ok()?;
+
         let settings = Settings {
             directory: config.directory().to_owned(),
             ..Settings::default()
         };
-        let file = attributes.get("file").and_then(|it| it.as_str());
+        let file = attributes.get("file").and_then(|value| value.as_str());
         settings.path(file.unwrap_or(FILE_NAME)).canonicalize().ok()
     }
 
     /// Refuses to drop a key that a `recovery` block lists, since every later write would fail.
     pub(super) fn check_recovery_blocks(&self, old: &[&Contents], new: &Contents) -> Result<()> {
-        let kept = BTreeSet::from_iter(new.ids());
-        let holders = old.iter().flat_map(|it| it.holders());
-        let dropped = Vec::from_iter(holders.filter(|it| !kept.contains(&it.id())));
+        let kept: BTreeSet<_> = new.ids().collect();
+        let dropped: Vec<_> = old
+            .iter()
+            .flat_map(|contents| contents.holders())
+            .filter(|holder| !kept.contains(&holder.id()))
+            .collect();
         if dropped.is_empty() {
             return Ok(());
         }
+
         let own = (String::new(), recovery::block_keys(self.providers.config)?);
         // Another configuration's error must not keep a leaver in the team.
         let others = self.others.iter().filter_map(|(path, config)| {
@@ -87,9 +94,13 @@ impl TeamKey<'_> {
                 recovery::block_keys(config).ok()?,
             ))
         });
+
         for (place, keys) in iter::once(own).chain(others) {
-            let ids = Vec::from_iter(keys.into_iter().map(|key| NewMember::of_key(key, "").id()));
-            if let Some(holder) = dropped.iter().find(|it| ids.contains(&it.id())) {
+            let ids: Vec<_> = keys
+                .into_iter()
+                .map(|key| NewMember::of_key(key, "").id())
+                .collect();
+            if let Some(holder) = dropped.iter().find(|holder| ids.contains(&holder.id())) {
                 return Err(refused(message!(
                     "the `recovery` block{place} still lists {}",
                     holder.name(),
@@ -126,8 +137,9 @@ impl TeamKey<'_> {
         let directory = canonical(self.providers.config.directory());
         let lookup = Lookup::new(Environment::current(), None, true);
         let all = search(&lookup, repository(&directory).unwrap_or(&directory)).key_files;
-        let others = all.into_iter().filter(move |path| *path != own);
-        others.filter_map(|path| KeyFile::read(&path).ok().map(|file| (path, file.contents)))
+        all.into_iter()
+            .filter(move |path| *path != own)
+            .filter_map(|path| KeyFile::read(&path).ok().map(|file| (path, file.contents)))
     }
 
     /// One line for each key in another key file that has the fingerprint or the name of a holder
@@ -137,13 +149,14 @@ impl TeamKey<'_> {
         let own = KeyFile::read(self.path());
         let removed = own
             .as_ref()
-            .map_or(&[][..], |it| &it.contents.current().removed);
+            .map_or(&[][..], |file| &file.contents.current().removed);
+
         let mut lines = Vec::new();
         for (path, contents) in self.other_files() {
             for holder in contents.holders() {
                 if removed
                     .iter()
-                    .any(|it| it.id == holder.id() || it.name == holder.name())
+                    .any(|removal| removal.id == holder.id() || removal.name == holder.name())
                 {
                     lines.push(format!("{} still lists {holder}", shown(&path)));
                 }

@@ -84,12 +84,20 @@ impl Summary {
                 services: provider.services.clone(),
             },
         });
-        let generations = contents.generations.iter().map(|it| GenerationSummary {
-            number: it.reference.number,
-            id: hex::encode(it.reference.id),
-            status: contents.status(it),
-            removed: it.removed.iter().map(|it| it.name.clone()).collect(),
-        });
+        let generations = contents
+            .generations
+            .iter()
+            .map(|generation| GenerationSummary {
+                number: generation.reference.number,
+                id: hex::encode(generation.reference.id),
+                status: contents.status(generation),
+                removed: generation
+                    .removed
+                    .iter()
+                    .map(|removal| removal.name.clone())
+                    .collect(),
+            });
+
         Self {
             file: file.name.clone(),
             verified,

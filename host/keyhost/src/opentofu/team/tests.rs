@@ -122,7 +122,8 @@ fn the_record_of_a_removal_cannot_be_dropped() {
 #[test]
 fn a_change_by_another_program_is_not_overwritten() {
     with_team(|key, mut draft| {
-        let (lock, old) = (key.lock().expect("lock"), draft.contents.clone());
+        let lock = key.lock().expect("lock");
+        let old = draft.contents.clone();
         key.start_generation(&mut draft, Vec::new())
             .expect("started");
         fs::write(key.path(), "from git pull").expect("write");

@@ -33,8 +33,10 @@ impl Who {
     }
 }
 
-/// Fingerprints and provider addresses, each with the names that it was recorded under.
-pub(super) struct Person(pub(super) BTreeMap<String, BTreeSet<String>>);
+pub(super) struct Person {
+    /// Fingerprints and provider addresses, each with the names that it was recorded under.
+    pub(super) keys: BTreeMap<String, BTreeSet<String>>,
+}
 
 impl Person {
     /// Resolves names in all `versions` of the key files, and among the comments of `recipients`.
@@ -43,32 +45,42 @@ impl Person {
         versions: &[&Contents],
         recipients: &[&Recipient],
     ) -> Result<Self> {
-        let files = Vec::from_iter(versions.iter().copied().map(records));
+        let files: Vec<_> = versions.iter().copied().map(records).collect();
+
         let mut ids = BTreeSet::new();
         for who in who {
             match who {
-                Who::Key(id) => ids.extend([id.clone()]),
-                Who::Name(id) if files.iter().flatten().any(|it| it.id == *id) => {
-                    ids.extend([id.clone()]);
+                Who::Key(id) => {
+                    ids.insert(id.clone());
+                }
+                Who::Name(id) if files.iter().flatten().any(|record| record.id == *id) => {
+                    ids.insert(id.clone());
                 }
                 Who::Name(name) => ids.extend(keys_of(name, &files, recipients)?),
             }
         }
+
         let with_names = |id: String| {
-            let own = files.iter().flatten().filter(|it| it.id == id);
-            let names = own.map(|it| it.name.clone()).collect();
+            let names = files
+                .iter()
+                .flatten()
+                .filter(|record| record.id == id)
+                .map(|record| record.name.clone())
+                .collect();
             (id, names)
         };
-        Ok(Self(ids.into_iter().map(with_names).collect()))
+        Ok(Self {
+            keys: ids.into_iter().map(with_names).collect(),
+        })
     }
 
     pub(super) fn has(&self, id: &str) -> bool {
-        self.0.contains_key(id)
+        self.keys.contains_key(id)
     }
 
     pub(super) fn is(&self, recipient: &Recipient) -> bool {
         let mut own = recipient.clone();
-        self.0.keys().any(|id| {
+        self.keys.keys().any(|id| {
             own.fingerprint = Some(id.clone());
             own.has_same_key(recipient)
         })
@@ -79,27 +91,34 @@ impl Person {
         Readers::of(&provider.metadata)
             .recipients
             .iter()
-            .any(|it| self.is(it))
+            .any(|recipient| self.is(recipient))
     }
 
     /// The generations that this person may know, according to one version of a key file.
     pub(super) fn generations(&self, contents: &Contents) -> BTreeSet<Id> {
         let generations = &contents.generations;
-        let all = BTreeSet::from_iter(generations.iter().map(|it| it.reference.id));
-        let is_member = contents.members.iter().any(|it| match &it.holder {
+        let all: BTreeSet<_> = generations
+            .iter()
+            .map(|generation| generation.reference.id)
+            .collect();
+        let is_member = contents.members.iter().any(|member| match &member.holder {
             Holder::Provider(provider) if self.is_behind(provider) => true,
             holder => self.has(&holder.id()),
         });
         if is_member {
             return all;
         }
+
         // A provider's passphrase or key may have been replaced because this person had it.
-        let counts = |it: &Removal| self.has(&it.id) || it.id.starts_with("key_provider.");
-        let removals = generations
+        let counts =
+            |removal: &Removal| self.has(&removal.id) || removal.id.starts_with("key_provider.");
+        generations
             .iter()
-            .filter(|it| it.removed.iter().any(counts));
-        let known = removals.map(|it| &all - &history::unknown_to(generations, &it.reference.id));
-        known.flatten().collect()
+            .filter(|generation| generation.removed.iter().any(counts))
+            .flat_map(|generation| {
+                &all - &history::unknown_to(generations, &generation.reference.id)
+            })
+            .collect()
     }
 }
 
@@ -108,10 +127,10 @@ fn records(contents: &Contents) -> Vec<Removal> {
     let removed = contents
         .generations
         .iter()
-        .flat_map(|it| it.removed.clone());
+        .flat_map(|generation| generation.removed.clone());
     contents
         .holders()
-        .map(|it| it.removal())
+        .map(|holder| holder.removal())
         .chain(removed)
         .collect()
 }
@@ -123,8 +142,12 @@ fn keys_of(
     files: &[Vec<Removal>],
     recipients: &[&Recipient],
 ) -> Result<BTreeSet<String>> {
-    let named = files.iter().flatten().filter(|it| it.name == name);
-    let mut ids = BTreeSet::from_iter(named.map(|it| it.id.clone()));
+    let mut ids: BTreeSet<_> = files
+        .iter()
+        .flatten()
+        .filter(|record| record.name == name)
+        .map(|record| record.id.clone())
+        .collect();
     if ids.is_empty() {
         return Err(refused(message!(
             "no key file has recorded a member or recovery key {}",
@@ -132,19 +155,22 @@ fn keys_of(
             help = "check the name with `keyhost team list`, or pass the person's public key"
         )));
     }
+
     let commented = recipients
         .iter()
-        .filter(|it| it.comment.as_deref() == Some(name));
-    ids.extend(commented.filter_map(|it| it.fingerprint.clone()));
+        .filter(|recipient| recipient.comment.as_deref() == Some(name));
+    ids.extend(commented.filter_map(|recipient| recipient.fingerprint.clone()));
+
     loop {
         let count = ids.len();
         for file in files {
-            let own = file
+            let names: BTreeSet<_> = file
                 .iter()
-                .filter(|it| ids.contains(&it.id) && it.name != UNNAMED);
-            let names = BTreeSet::from_iter(own.map(|it| &it.name));
-            let others = file.iter().filter(|it| names.contains(&it.name));
-            ids.extend(others.map(|it| it.id.clone()));
+                .filter(|record| ids.contains(&record.id) && record.name != UNNAMED)
+                .map(|record| &record.name)
+                .collect();
+            let others = file.iter().filter(|record| names.contains(&record.name));
+            ids.extend(others.map(|record| record.id.clone()));
         }
         if ids.len() == count {
             return Ok(ids);

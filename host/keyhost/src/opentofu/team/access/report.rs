@@ -8,7 +8,7 @@ use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::shown_text::sanitize;
 
 use super::person::{Person, Who};
-use super::{Access, State};
+use super::{Access, State, TeamUse};
 use crate::error::{Error, Result};
 use crate::keys::team::contents::{Contents, Generation};
 use crate::keys::team::error::TeamError;
@@ -62,13 +62,14 @@ impl Access {
     /// If no key file has recorded one of the names.
     pub fn report(&self, who: &[Who]) -> Result<AccessReport> {
         let mut report = AccessReport::default();
-        self.gaps
-            .iter()
-            .cloned()
-            .for_each(|gap| push_new(&mut report.gaps, gap));
-        let (files, committed) = self.read_key_files(&mut report.gaps);
-        let versions = Vec::from_iter(files.values().chain(&committed));
-        let recipients = Vec::from_iter(self.lists.iter().flat_map(|it| &it.keys));
+        for gap in &self.gaps {
+            push_new(&mut report.gaps, gap.clone());
+        }
+
+        let files = self.read_key_files(&mut report.gaps);
+        let committed = committed_versions(&files, &mut report.gaps);
+        let versions: Vec<_> = files.values().chain(&committed).collect();
+        let recipients: Vec<_> = self.lists.iter().flat_map(|list| &list.keys).collect();
         let person = match Person::find(who, &versions, &recipients) {
             // The name may be in a file that could not be read.
             Err(error) if !report.gaps.is_empty() => {
@@ -77,21 +78,10 @@ impl Access {
             }
             person => person?,
         };
-        // Generations are compared by ID across all files, because one may be a copy of another.
-        let mut known = BTreeSet::from_iter(versions.iter().flat_map(|it| person.generations(it)));
-        // A state's metadata is the only trace of a member from a branch that this clone lacks.
-        for readers in self.states.iter().map(|it| &it.status.readers) {
-            if readers
-                .split_team()
-                .0
-                .recipients
-                .iter()
-                .any(|it| person.is(it))
-            {
-                known.extend(readers.generation.map(|it| it.id));
-            }
-        }
-        let who = sanitize(&Vec::from_iter(who.iter().map(Who::word)).join(" or "));
+        let known = self.known_generations(&person, &versions);
+
+        let words: Vec<_> = who.iter().map(Who::word).collect();
+        let who = sanitize(&words.join(" or "));
         let mut check = Check {
             who: &who,
             access: self,
@@ -105,48 +95,87 @@ impl Access {
             rotated: BTreeSet::new(),
             retired: BTreeSet::new(),
         };
+
         check.configurations();
-        files.iter().for_each(|(path, it)| check.key_file(path, it));
-        self.states.iter().for_each(|state| check.state(state));
+        for (path, contents) in &files {
+            check.key_file(path, contents);
+        }
+        for state in &self.states {
+            check.state(state);
+        }
         Ok(check.finish())
     }
 
-    /// Returns the key files, and their versions in Git. Those reveal a member who was added on
-    /// another branch, or in a commit that was reverted.
-    fn read_key_files(
-        &self,
-        gaps: &mut Vec<Message>,
-    ) -> (BTreeMap<PathBuf, Contents>, Vec<Contents>) {
+    fn read_key_files(&self, gaps: &mut Vec<Message>) -> BTreeMap<PathBuf, Contents> {
+        let paths: BTreeSet<_> = self
+            .teams
+            .iter()
+            .map(|team| &team.file)
+            .chain(&self.found)
+            .collect();
+
         let mut files = BTreeMap::new();
-        let mut committed = Vec::new();
-        for path in BTreeSet::from_iter(self.teams.iter().map(|it| &it.file).chain(&self.found)) {
+        for path in paths {
             match KeyFile::read(&relative(path)) {
-                Ok(file) => files.extend([(path.clone(), file.contents)]),
+                Ok(file) => {
+                    files.insert(path.clone(), file.contents);
+                }
                 // It accepts nothing, and a state that needs it is reported as unreadable.
                 Err(Error::Team(TeamError::Missing(_))) => {}
                 Err(error) => gaps.push(error.explain()),
             }
         }
-        // A key file may have been moved or renamed.
-        let names = files.keys().filter_map(|it| it.file_name()?.to_str());
-        let suffixes = BTreeSet::from_iter(names.chain([".team"]).map(str::to_owned));
-        for root in BTreeSet::from_iter(files.keys().filter_map(|it| repository(it))) {
-            match git::versions(root, &suffixes) {
-                Ok(texts) => {
-                    let parsed = texts.iter().flat_map(|it| KeyFile::parse(it, ""));
-                    committed.extend(parsed.map(|it| it.contents));
-                }
-                Err(cause) => gaps.push(
-                    message!(
-                        "cannot read the earlier versions of the key files from Git",
-                        cause = cause
-                    )
-                    .or_help(Some("use a complete clone, made without --filter")),
-                ),
+        files
+    }
+
+    /// The generations that `person` may know, according to the key files' `versions` and the
+    /// states.
+    fn known_generations(&self, person: &Person, versions: &[&Contents]) -> BTreeSet<Id> {
+        // Generations are compared by ID across all files, because one may be a copy of another.
+        let mut known: BTreeSet<_> = versions
+            .iter()
+            .flat_map(|contents| person.generations(contents))
+            .collect();
+
+        // A state's metadata is the only trace of a member from a branch that this clone lacks.
+        for readers in self.states.iter().map(|state| &state.status.readers) {
+            let (team, _) = readers.split_team();
+            if team.recipients.iter().any(|key| person.is(key)) {
+                known.extend(readers.generation.map(|generation| generation.id));
             }
         }
-        (files, committed)
+        known
     }
+}
+
+/// The versions of the key files in Git. They reveal a member who was added on another branch, or
+/// in a commit that was reverted.
+fn committed_versions(
+    files: &BTreeMap<PathBuf, Contents>,
+    gaps: &mut Vec<Message>,
+) -> Vec<Contents> {
+    // A key file may have been moved or renamed.
+    let names = files.keys().filter_map(|path| path.file_name()?.to_str());
+    let suffixes: BTreeSet<_> = names.chain([".team"]).map(str::to_owned).collect();
+    let roots: BTreeSet<_> = files.keys().filter_map(|path| repository(path)).collect();
+
+    let mut committed = Vec::new();
+    for root in roots {
+        match git::versions(root, &suffixes) {
+            Ok(texts) => {
+                let parsed = texts.iter().flat_map(|text| KeyFile::parse(text, ""));
+                committed.extend(parsed.map(|file| file.contents));
+            }
+            Err(cause) => gaps.push(
+                message!(
+                    "cannot read the earlier versions of the key files from Git",
+                    cause = cause
+                )
+                .or_help(Some("use a complete clone, made without --filter")),
+            ),
+        }
+    }
+    committed
 }
 
 struct Check<'a> {
@@ -171,13 +200,18 @@ struct Check<'a> {
 impl Check<'_> {
     fn configurations(&mut self) {
         for list in &self.access.lists {
-            for key in Vec::from_iter(list.keys.iter().filter(|it| self.person.is(it))) {
+            for key in &list.keys {
+                if !self.person.is(key) {
+                    continue;
+                }
+
                 self.find(format!("{} lists {key}", list.name));
                 if !list.is_obsolete {
                     self.advise(format!("Remove {key} from {}, and commit that.", list.name));
                 }
             }
         }
+
         for (config, blocks) in &self.access.shared {
             let config = shown(config);
             for block in blocks {
@@ -191,19 +225,10 @@ impl Check<'_> {
     }
 
     fn key_file(&mut self, path: &Path, contents: &Contents) {
-        let who = self.who;
         let name = shown(path);
         let mut changes = self.holders(&name, contents);
-        let mut is_exposed = !changes.is_empty();
-        for generation in contents.accepted().map(|it| it.reference) {
-            if changes.is_empty() && self.known.contains(&generation.id) {
-                let number = generation.number;
-                self.find(format!(
-                    "{name} accepts generation {number}, whose secret {who} may know"
-                ));
-                is_exposed = true;
-            }
-        }
+        let mut is_exposed = !changes.is_empty() || self.accepted_generations(&name, contents);
+
         // `rekey` refuses a state that lists someone from another branch, whoever that is, as long
         // as they know the current secret.
         let listed = contents.readers();
@@ -214,26 +239,21 @@ impl Check<'_> {
             changes.push(vec!["rotate".to_owned()]);
             is_exposed = true;
         }
-        let head = git::committed(path).and_then(|it| KeyFile::parse(&it, "").ok());
-        let head = head.as_ref().map(|it| &it.contents);
+
+        let head = git::committed(path).and_then(|bytes| KeyFile::parse(&bytes, "").ok());
+        let head = head.as_ref().map(|file| &file.contents);
         self.key_file_limits(path, contents, head);
-        let users = Vec::from_iter(self.access.teams.iter().filter(|it| it.file == path));
-        let mut bypassed = BTreeSet::new();
-        for other in users.iter().filter(|it| !it.fallbacks.is_empty()) {
-            let config = &other.selector.config;
-            for fallback in &other.fallbacks {
-                self.find(format!("{}: {fallback}", shown(config)));
-            }
-            if bypassed.insert(config) {
-                self.retired.insert(shown(config));
-                self.retirements.push(Step::Retire(
-                    other.selector.clone(),
-                    &["--remove-fallbacks"],
-                ));
-            }
-        }
+
+        let users: Vec<_> = self
+            .access
+            .teams
+            .iter()
+            .filter(|team| team.file == path)
+            .collect();
+        let is_bypassed = self.fallbacks(&users);
+
         // Without its states, changing a key file could strand them, or fork another team's file.
-        let Some(user) = users.iter().find(|it| it.is_for_states) else {
+        let Some(user) = users.iter().find(|team| team.is_for_states) else {
             if is_exposed {
                 self.advise(if users.is_empty() {
                     format!("Declare the states of {name} in a `states` block. If it has none, exclude the file there.")
@@ -243,37 +263,88 @@ impl Check<'_> {
             }
             return;
         };
-        let is_uncommitted = head.is_some_and(|it| !it.has(&contents.current().reference));
+
+        let is_uncommitted = head.is_some_and(|head| !head.has(&contents.current().reference));
         if !changes.is_empty() || is_exposed && is_uncommitted {
             self.rotated.insert(name.clone());
         }
-        if is_exposed || !bypassed.is_empty() && contents.accepted().next().is_some() {
+        if is_exposed || is_bypassed && contents.accepted().next().is_some() {
             self.retired.insert(name);
         }
+
         for arguments in changes {
-            if arguments.iter().any(|it| it == "--revoked") {
-                let shared = contents.providers().map(|it| it.address.to_string());
-                let shared = Vec::from_iter(shared.filter(|it| !self.person.has(it)));
-                self.advise(format!(
-                    "Revoke any access that {who} has to {}.",
-                    shared.join(" and ")
-                ));
-            }
-            self.report
-                .steps
-                .push(Step::Team(user.selector.clone(), arguments));
-            if self
-                .access
-                .states
-                .iter()
-                .any(|it| it.file.as_deref() == Some(path))
-            {
-                push_new(&mut self.rekeys, Step::RekeyFile(path.to_owned()));
-            }
+            self.add_team_step(user, contents, arguments);
         }
-        if is_exposed && bypassed.is_empty() {
+        if is_exposed && !is_bypassed {
             self.retirements
                 .push(Step::Retire(user.selector.clone(), &[]));
+        }
+    }
+
+    /// Finds the accepted generations that the person may know. Returns whether there are any.
+    fn accepted_generations(&mut self, name: &str, contents: &Contents) -> bool {
+        let who = self.who;
+        let mut is_exposed = false;
+        for generation in contents.accepted().map(|generation| generation.reference) {
+            if self.known.contains(&generation.id) {
+                let number = generation.number;
+                self.find(format!(
+                    "{name} accepts generation {number}, whose secret {who} may know"
+                ));
+                is_exposed = true;
+            }
+        }
+        is_exposed
+    }
+
+    /// Finds the fallbacks with which a key file's `users` bypass it. Returns whether there are
+    /// any.
+    fn fallbacks(&mut self, users: &[&TeamUse]) -> bool {
+        let mut bypassed = BTreeSet::new();
+        for other in users.iter().filter(|team| !team.fallbacks.is_empty()) {
+            let config = &other.selector.config;
+            for fallback in &other.fallbacks {
+                self.find(format!("{}: {fallback}", shown(config)));
+            }
+
+            if bypassed.insert(config) {
+                self.retired.insert(shown(config));
+                self.retirements.push(Step::Retire(
+                    other.selector.clone(),
+                    &["--remove-fallbacks"],
+                ));
+            }
+        }
+        !bypassed.is_empty()
+    }
+
+    /// Adds a `keyhost team` command for the key file of `user`, with the steps that it requires.
+    fn add_team_step(&mut self, user: &TeamUse, contents: &Contents, arguments: Vec<String>) {
+        let who = self.who;
+        let path = user.file.as_path();
+
+        if arguments.iter().any(|argument| argument == "--revoked") {
+            let shared: Vec<_> = contents
+                .providers()
+                .map(|provider| provider.address.to_string())
+                .filter(|address| !self.person.has(address))
+                .collect();
+            self.advise(format!(
+                "Revoke any access that {who} has to {}.",
+                shared.join(" and ")
+            ));
+        }
+        self.report
+            .steps
+            .push(Step::Team(user.selector.clone(), arguments));
+
+        if self
+            .access
+            .states
+            .iter()
+            .any(|state| state.file.as_deref() == Some(path))
+        {
+            push_new(&mut self.rekeys, Step::RekeyFile(path.to_owned()));
         }
     }
 
@@ -281,17 +352,18 @@ impl Check<'_> {
     /// file's version in the current commit.
     fn key_file_limits(&mut self, path: &Path, contents: &Contents, head: Option<&Contents>) {
         let name = shown(path);
-        let is_known = |it: &Generation| self.known.contains(&it.reference.id);
-        let was_read = |it: &State| it.status.exists && it.file.as_deref() == Some(path);
+        let is_known = |generation: &Generation| self.known.contains(&generation.reference.id);
+        let was_read = |state: &State| state.status.exists && state.file.as_deref() == Some(path);
         if contents.generations.iter().any(is_known) && !self.access.states.iter().any(was_read) {
             self.report
                 .limits
                 .push(format!("the states of {name}, of which none was found"));
         }
+
         let is_open = |all: &Contents| {
             all.generations
                 .iter()
-                .any(|it| !it.is_retired && is_known(it))
+                .any(|generation| !generation.is_retired && is_known(generation))
         };
         if !is_open(contents) && head.is_some_and(is_open) {
             self.report.limits.push(format!(
@@ -307,20 +379,21 @@ impl Check<'_> {
         let who = self.who;
         let mut add = vec!["add".to_owned()];
         let mut remove = vec!["remove".to_owned()];
-        let (own, others): (Vec<_>, Vec<_>) =
-            contents.holders().partition(|it| self.person.has(&it.id()));
+        let (own, others): (Vec<_>, Vec<_>) = contents
+            .holders()
+            .partition(|holder| self.person.has(&holder.id()));
+
         for holder in &own {
             self.find(format!("{file} lists {holder}"));
-            let is_ambiguous = others.iter().any(|it| it.name() == holder.name());
-            push_new(
-                &mut remove,
-                if is_ambiguous {
-                    holder.id()
-                } else {
-                    holder.name()
-                },
-            );
+            let is_ambiguous = others.iter().any(|other| other.name() == holder.name());
+            let word = if is_ambiguous {
+                holder.id()
+            } else {
+                holder.name()
+            };
+            push_new(&mut remove, word);
         }
+
         for holder in &others {
             let Holder::Provider(provider) = holder else {
                 continue;
@@ -333,21 +406,29 @@ impl Check<'_> {
             } else {
                 self.cannot_judge(&holder.id(), file);
             }
-            if own.iter().any(|it| contents.member(&it.id()).is_some()) {
+            if own
+                .iter()
+                .any(|holder| contents.member(&holder.id()).is_some())
+            {
                 push_new(&mut remove, "--revoked".to_owned());
             }
         }
+
         if contents
             .members
             .iter()
-            .all(|it| self.person.has(&it.holder.id()))
+            .all(|member| self.person.has(&member.holder.id()))
         {
             self.advise(format!(
                 "Have {who} add another member to {file}, or replace it like a lost key file."
             ));
         }
+
         // `remove` fails while a provider's block differs from its entry.
-        let mut changes = Vec::from_iter([add, remove].into_iter().filter(|it| it.len() > 1));
+        let mut changes: Vec<_> = [add, remove]
+            .into_iter()
+            .filter(|arguments| arguments.len() > 1)
+            .collect();
         if changes.is_empty() && self.known.contains(&contents.current().reference.id) {
             self.find(format!(
                 "{who} may know the current secret of {file}, from another branch, commit or copy of it"
@@ -361,57 +442,42 @@ impl Check<'_> {
         let who = self.who;
         let name = &state.name;
         let status = &state.status;
-        let readers = &state.status.readers;
+        let readers = &status.readers;
+
         if !status.exists {
-            return self
-                .report
+            self.report
                 .limits
                 .push(format!("{name}, which has no state"));
+            return;
         }
-        self.report.states += usize::from(status.method.is_some());
+        if status.method.is_some() {
+            self.report.states += 1;
+        }
+
         let is_readable = !status.encrypted
             || readers
                 .recipients
                 .iter()
                 .chain(&readers.recovery)
-                .any(|it| self.person.is(it))
+                .any(|recipient| self.person.is(recipient))
             || readers
                 .generation
-                .is_some_and(|it| self.known.contains(&it.id));
+                .is_some_and(|generation| self.known.contains(&generation.id));
         if is_readable {
             self.find(format!("{who} can read the state of {name}"));
         }
-        let has_generation = |it: &Contents| readers.generation.is_some_and(|own| it.has(&own));
-        let own = state.file.as_ref().and_then(|it| self.files.get(it));
-        let options: &[&str] = if state.is_meant_to_be_plaintext {
-            return self.advise(format!(
-                "Encrypt the state of {name}, or exclude its module."
-            ));
-        } else if !status.encrypted {
-            &["--migrate-from", "unencrypted"]
-        } else if status.is_retired() {
-            &["--allow-retired"]
-        } else if status.method.is_some() {
-            &[]
-        } else if !own.is_some_and(has_generation) && self.files.values().any(has_generation) {
-            &["--migrate-from", "parent"]
-        } else if !own.is_some_and(has_generation) && self.committed.iter().any(has_generation) {
-            // Until then, `rekey` and `retire` fail, and the merge may make other steps needless.
-            let text =
-                format!("Merge the branch that has the key of {name}, then repeat this check.");
-            return self.report.steps.insert(0, Step::Manual(text));
-        } else {
-            return self.advise(format!(
-                "Get the key of {name}, or have someone who has it do this."
-            ));
+
+        let Some(options) = self.rekey_options(state) else {
+            return;
         };
+
         let module = Step::RekeyModule(state.directory.clone(), options);
         if !options.is_empty() {
             // A plain `rekey` fails for this state, so this one comes first.
             self.advise(format!(
                 "Review the state of {name}, which {who} could have forged."
             ));
-            self.rekeys.retain(|it| *it != module);
+            self.rekeys.retain(|step| *step != module);
             self.rekeys.insert(0, module);
         } else if is_readable || status.needs_rekey() {
             push_new(
@@ -421,11 +487,51 @@ impl Check<'_> {
         }
     }
 
+    /// The options with which `rekey` can re-encrypt a state. If it cannot, this adds a manual step
+    /// and returns `None`.
+    fn rekey_options(&mut self, state: &State) -> Option<&'static [&'static str]> {
+        let name = &state.name;
+        let status = &state.status;
+        let readers = &status.readers;
+
+        let has_generation =
+            |contents: &Contents| readers.generation.is_some_and(|own| contents.has(&own));
+        let own = state.file.as_ref().and_then(|path| self.files.get(path));
+        let lacks_generation = !own.is_some_and(has_generation);
+
+        if state.is_meant_to_be_plaintext {
+            self.advise(format!(
+                "Encrypt the state of {name}, or exclude its module."
+            ));
+            None
+        } else if !status.encrypted {
+            Some(&["--migrate-from", "unencrypted"])
+        } else if status.is_retired() {
+            Some(&["--allow-retired"])
+        } else if status.method.is_some() {
+            Some(&[])
+        } else if lacks_generation && self.files.values().any(has_generation) {
+            Some(&["--migrate-from", "parent"])
+        } else if lacks_generation && self.committed.iter().any(has_generation) {
+            // Until then, `rekey` and `retire` fail, and the merge may make other steps needless.
+            let text =
+                format!("Merge the branch that has the key of {name}, then repeat this check.");
+            self.report.steps.insert(0, Step::Manual(text));
+            None
+        } else {
+            self.advise(format!(
+                "Get the key of {name}, or have someone who has it do this."
+            ));
+            None
+        }
+    }
+
     fn finish(self) -> AccessReport {
         let commit = |files: BTreeSet<String>| {
             let names = Vec::from_iter(files).join(" and ");
             (!names.is_empty()).then(|| Step::Manual(format!("Commit and merge {names}.")))
         };
+
         let mut report = self.report;
         report.who = self.who.to_owned();
         report.steps.extend(commit(self.rotated));
@@ -433,11 +539,15 @@ impl Check<'_> {
         report.steps.extend(self.retirements);
         report.steps.extend(commit(self.retired));
         report.limits.extend(self.access.limits.iter().cloned());
-        for (id, names) in self.person.0 {
-            report.keys.push(match Vec::from_iter(names).join(", ") {
-                names if names.is_empty() => format!("{id}, which no key file has recorded"),
-                names if names == id => id,
-                names => format!("{id} ({names})"),
+
+        for (id, names) in self.person.keys {
+            let names = Vec::from_iter(names).join(", ");
+            report.keys.push(if names.is_empty() {
+                format!("{id}, which no key file has recorded")
+            } else if names == id {
+                id
+            } else {
+                format!("{id} ({names})")
             });
         }
         report

@@ -29,68 +29,37 @@ pub(super) fn merge(
     result: &Contents,
     starts_generation: bool,
 ) -> (Vec<Generation>, Vec<Exposure>) {
-    let sides = [0, 1].map(|side| Side::new(sides[side], &dropped[side]));
+    let [one, two] = sides;
+    let sides = [
+        Side::new(one, two, &dropped[0]),
+        Side::new(two, one, &dropped[1]),
+    ];
+    let members: BTreeSet<_> = result.member_keys().map(|key| key.id()).collect();
+
     let mut all = union(&sides);
     let mut exposures = Vec::new();
-    let members: BTreeSet<_> = result.member_keys().map(|key| key.id()).collect();
     let mut pending = Vec::new();
     for position in 0..all.len() {
         let removal = all[position].clone();
         if removal.removed.is_empty() {
             continue;
         }
-        // A key that is a member again has every secret anyway, but its old name may drop another.
-        let drops_other = |it: &Removal| {
-            (0..2).any(|side| {
-                let mut others = dropped[side]
-                    .iter()
-                    .filter(|holder| !members.contains(&holder.id));
-                !sides[side].contents.has(&removal.reference)
-                    && others.any(|holder| covers(it, sides[1 - side].contents, holder))
-            })
-        };
-        let gone = removal
-            .removed
-            .iter()
-            .filter(|it| !members.contains(&it.id) || drops_other(it));
-        let gone: Vec<_> = gone.collect();
-        let views = [0, 1].map(|side| sides[side].view(&removal, &gone, sides[1 - side].contents));
-        let id = removal.reference.id;
-        let mut unknown = BTreeSet::new();
-        for index in 0..all.len() {
-            let is_implied = history::is_implied(&all, &all[index], &id, &unknown);
-            let generation = &mut all[index];
-            let is_harmless = gone.is_empty() && !generation.is_retired;
-            if is_implied || is_harmless || is_unknown(&views, generation, &unknown) {
-                unknown.insert(generation.reference.id);
-                generation
-                    .notes
-                    .unknown_to
-                    .extend((!is_implied).then_some(id));
-            } else if !generation.is_retired && is_exposed(&views, generation) {
-                let names: BTreeSet<_> = gone.iter().map(|it| it.name.as_str()).collect();
-                exposures.push(Exposure {
-                    generation: generation.reference,
-                    removal: id,
-                    names: Vec::from_iter(names).join(", "),
-                });
-            }
+
+        let joint = JointView::new(&sides, &removal, &members);
+        let unknown = joint.note_unknown(&mut all);
+        exposures.extend(joint.exposures(&all, &unknown));
+        if !joint.is_retired() {
+            pending.push(position);
         }
-        pending.extend((!views.iter().any(|view| view.is_retired)).then_some(position));
     }
-    let exposed: BTreeSet<_> = exposures.iter().map(|it| it.generation.id).collect();
-    for generation in &mut all {
-        generation.is_retired |= exposed.contains(&generation.reference.id);
-    }
-    // Without an accepted generation, `retire` has nothing left to do.
-    let live = all.iter().filter(|it| !it.is_retired).count() + usize::from(starts_generation);
-    for position in pending.into_iter().filter(|_| live > 1) {
-        all[position].notes.is_pending = history::follows_retired(&all, &all[position]);
-    }
+
+    retire_exposed(&mut all, &exposures);
+    note_pending(&mut all, &pending, starts_generation);
     (all, exposures)
 }
 
-/// The generations of both versions, without the notes on who knows them, in an order that depends only on themselves.
+/// The generations of both versions, without the notes on who knows them, in an order that depends
+/// only on themselves.
 fn union(sides: &[Side<'_>; 2]) -> Vec<Generation> {
     let mut all = BTreeMap::new();
     for generation in sides.iter().flat_map(|side| &side.contents.generations) {
@@ -104,77 +73,202 @@ fn union(sides: &[Side<'_>; 2]) -> Vec<Generation> {
             .replaced
             .extend(generation.notes.replaced.iter().cloned());
     }
+
     let mut all: Vec<_> = all.into_values().collect();
-    all.sort_by_cached_key(|it| {
-        let names: Vec<_> = it.removed.iter().map(|it| it.name.clone()).collect();
-        (it.reference.number, Reverse(names))
+    all.sort_by_cached_key(|generation| {
+        let names: Vec<_> = generation
+            .removed
+            .iter()
+            .map(|holder| holder.name.clone())
+            .collect();
+        (generation.reference.number, Reverse(names))
     });
     all
 }
 
-struct Side<'a> {
-    contents: &'a Contents,
-    dropped: &'a [Removal],
-    generations: BTreeMap<Id, &'a Generation>,
-    /// For each generation with removals, the generations that those holders cannot know.
-    unknown_to: BTreeMap<Id, BTreeSet<Id>>,
+fn retire_exposed(all: &mut [Generation], exposures: &[Exposure]) {
+    let exposed: BTreeSet<_> = exposures
+        .iter()
+        .map(|exposure| exposure.generation.id)
+        .collect();
+    for generation in all {
+        generation.is_retired |= exposed.contains(&generation.reference.id);
+    }
+}
+
+/// Notes the removals that would look retired in the result, although neither version has retired
+/// them. `pending` has the positions of all removals that are not retired.
+fn note_pending(all: &mut [Generation], pending: &[usize], starts_generation: bool) {
+    // Without an accepted generation, `retire` has nothing left to do.
+    let live = all
+        .iter()
+        .filter(|generation| !generation.is_retired)
+        .count();
+    if live + usize::from(starts_generation) <= 1 {
+        return;
+    }
+
+    for &position in pending {
+        all[position].notes.is_pending = history::follows_retired(all, &all[position]);
+    }
+}
+
+/// What both versions together show about one removal.
+struct JointView<'a> {
+    /// The generation that records the removal.
+    removal: Id,
+    /// The removed holders that still matter in the result.
+    gone: Vec<&'a Removal>,
+    views: [View<'a>; 2],
+}
+
+impl<'a> JointView<'a> {
+    /// `members` has the fingerprints of the result's members.
+    fn new(sides: &'a [Side<'a>; 2], removal: &'a Generation, members: &BTreeSet<String>) -> Self {
+        // A key that is a member again has every secret anyway, but its old name may drop another.
+        let matters = |holder: &Removal| {
+            !members.contains(&holder.id)
+                || sides.iter().any(|side| {
+                    !side.contents.has(&removal.reference) && side.loses_key_to(holder, members)
+                })
+        };
+        let gone: Vec<_> = removal
+            .removed
+            .iter()
+            .filter(|holder| matters(holder))
+            .collect();
+
+        Self {
+            removal: removal.reference.id,
+            views: sides.each_ref().map(|side| View::new(side, removal, &gone)),
+            gone,
+        }
+    }
+
+    /// Returns the generations that the removed holders cannot know. Each gets a note of that,
+    /// unless the numbering implies it.
+    fn note_unknown(&self, all: &mut [Generation]) -> BTreeSet<Id> {
+        let mut unknown = BTreeSet::new();
+        for index in 0..all.len() {
+            let generation = &all[index];
+            let is_harmless = self.gone.is_empty() && !generation.is_retired;
+
+            if history::is_implied(all, generation, &self.removal, &unknown) {
+                unknown.insert(generation.reference.id);
+            } else if is_harmless || self.is_unknown(generation, &unknown) {
+                unknown.insert(generation.reference.id);
+                all[index].notes.unknown_to.insert(self.removal);
+            }
+        }
+        unknown
+    }
+
+    /// Whether the versions show that the removed holders cannot know a generation, given the
+    /// earlier ones that are `unknown` to them.
+    fn is_unknown(&self, generation: &Generation, unknown: &BTreeSet<Id>) -> bool {
+        let [one, two] = &self.views;
+        one.proves_unknown(generation, unknown)
+            || two.proves_unknown(generation, unknown)
+            || one.agrees_unknown(generation, two) && two.agrees_unknown(generation, one)
+    }
+
+    /// The generations that have to be retired because of this removal.
+    fn exposures(&self, all: &[Generation], unknown: &BTreeSet<Id>) -> Vec<Exposure> {
+        let [one, two] = &self.views;
+        all.iter()
+            .filter(|generation| !generation.is_retired)
+            .filter(|generation| !unknown.contains(&generation.reference.id))
+            .filter(|generation| one.retires(generation, two) || two.retires(generation, one))
+            .map(|generation| Exposure {
+                generation: generation.reference,
+                removal: self.removal,
+                names: self.names(),
+            })
+            .collect()
+    }
+
+    fn names(&self) -> String {
+        let names: BTreeSet<_> = self
+            .gone
+            .iter()
+            .map(|holder| holder.name.as_str())
+            .collect();
+        Vec::from_iter(names).join(", ")
+    }
+
+    /// Whether either version has retired the removal.
+    fn is_retired(&self) -> bool {
+        self.views.iter().any(|view| view.is_retired)
+    }
 }
 
 /// What one version shows about one removal, which may be recorded only in the other version.
 struct View<'a> {
     side: &'a Side<'a>,
     removal: &'a Generation,
+    /// Whether this version records the removal.
     has_removal: bool,
+    /// Whether `retire` has run in this version since the removal.
     is_retired: bool,
     /// This version's generations that the removed holders cannot know.
     unknown: BTreeSet<Id>,
 }
 
-impl<'a> Side<'a> {
-    fn new(contents: &'a Contents, dropped: &'a [Removal]) -> Self {
-        let all = &contents.generations;
-        let removals = all.iter().filter(|it| !it.removed.is_empty());
-        let removals = removals.map(|it| it.reference.id);
+impl<'a> View<'a> {
+    fn new(side: &'a Side<'a>, removal: &'a Generation, gone: &[&Removal]) -> Self {
+        let own = side.generations.get(&removal.reference.id);
         Self {
-            contents,
-            dropped,
-            generations: all.iter().map(|it| (it.reference.id, it)).collect(),
-            unknown_to: removals
-                .map(|id| (id, history::unknown_to(all, &id)))
-                .collect(),
-        }
-    }
-
-    fn view(&'a self, removal: &'a Generation, gone: &[&Removal], other: &Contents) -> View<'a> {
-        let own = removal.reference.id;
-        let all = &self.contents.generations;
-        let is_covered = |holder: &Removal| gone.iter().any(|it| covers(it, other, holder));
-        let unknown = match self.unknown_to.get(&own) {
-            Some(unknown) => unknown.clone(),
-            None if self.dropped.iter().any(is_covered) => BTreeSet::new(),
-            // A holder that this version does not list was either removed here too, or never here.
-            None => {
-                let mut unknown: BTreeSet<_> = self.generations.keys().copied().collect();
-                for (id, others) in &self.unknown_to {
-                    if self.generations[id].removed.iter().any(is_covered) {
-                        unknown.retain(|id| others.contains(id));
-                    }
-                }
-                unknown
-            }
-        };
-        let own = self.generations.get(&own);
-        View {
-            side: self,
+            side,
             removal,
             has_removal: own.is_some(),
-            is_retired: own.is_some_and(|it| history::is_retired(all, it)),
-            unknown,
+            is_retired: own.is_some_and(|own| history::is_retired(&side.contents.generations, own)),
+            unknown: side.unknown_generations(&removal.reference.id, gone),
         }
     }
-}
 
-impl View<'_> {
+    /// Whether this version alone proves that the removed holders cannot know a generation, given
+    /// the earlier ones that are `unknown` to them.
+    fn proves_unknown(&self, generation: &Generation, unknown: &BTreeSet<Id>) -> bool {
+        let contents = self.side.contents;
+        if self.has_removal && contents.current().reference == generation.reference {
+            return true;
+        }
+
+        let removal = &self.removal.reference.id;
+        self.has(generation)
+            && history::is_implied(&contents.generations, generation, removal, unknown)
+    }
+
+    /// Whether this version has nothing against treating a generation as unknown to the removed
+    /// holders.
+    fn agrees_unknown(&self, generation: &Generation, other: &Self) -> bool {
+        !self.has(generation)
+            || self.rules_out(generation)
+            || self.tolerates(generation) && other.has_removal && other.rules_out(generation)
+    }
+
+    /// Whether this version retires a generation that the removed holders may know. One that it
+    /// already tolerates stays, unless the other version shows that to be a mistake.
+    fn retires(&self, generation: &Generation, other: &Self) -> bool {
+        self.is_retired && (!self.tolerates(generation) || other.objects_to(generation))
+    }
+
+    /// Whether this version lacks the removal, and may have given the holders a generation.
+    fn objects_to(&self, generation: &Generation) -> bool {
+        !self.has_removal
+            && self.has(generation)
+            && !self.rules_out(generation)
+            // Otherwise the removal may only look retired, because of this version's retirement.
+            && !history::follows_retired(&self.side.contents.generations, self.removal)
+    }
+
+    /// Whether this version accepts a generation in spite of the retired removal, without a note
+    /// that says why. Only a file that release 0.2.0 wrote does that, rightly or wrongly.
+    fn tolerates(&self, generation: &Generation) -> bool {
+        let own = self.side.generations.get(&generation.reference.id);
+        self.is_retired && own.is_some_and(|own| !own.is_retired) && !self.rules_out(generation)
+    }
+
     fn has(&self, generation: &Generation) -> bool {
         self.side.generations.contains_key(&generation.reference.id)
     }
@@ -182,47 +276,74 @@ impl View<'_> {
     fn rules_out(&self, generation: &Generation) -> bool {
         self.unknown.contains(&generation.reference.id)
     }
+}
 
-    /// Whether this version accepts a generation in spite of the retired removal, without a note
-    /// that says why. Only a file that release 0.2.0 wrote does that, rightly or wrongly.
-    fn tolerates(&self, generation: &Generation) -> bool {
-        let own = self.side.generations.get(&generation.reference.id);
-        self.is_retired && own.is_some_and(|it| !it.is_retired) && !self.rules_out(generation)
+/// One of the two versions.
+struct Side<'a> {
+    contents: &'a Contents,
+    /// The version that this one is merged with.
+    other: &'a Contents,
+    /// The holders that this version loses in the merge.
+    dropped: &'a [Removal],
+    generations: BTreeMap<Id, &'a Generation>,
+    /// For each generation with removals, the generations that those holders cannot know.
+    unknown_to: BTreeMap<Id, BTreeSet<Id>>,
+}
+
+impl<'a> Side<'a> {
+    fn new(contents: &'a Contents, other: &'a Contents, dropped: &'a [Removal]) -> Self {
+        let all = &contents.generations;
+        let generations = all
+            .iter()
+            .map(|generation| (generation.reference.id, generation))
+            .collect();
+        let unknown_to = all
+            .iter()
+            .filter(|generation| !generation.removed.is_empty())
+            .map(|generation| generation.reference.id)
+            .map(|id| (id, history::unknown_to(all, &id)))
+            .collect();
+
+        Self {
+            contents,
+            other,
+            dropped,
+            generations,
+            unknown_to,
+        }
     }
-}
 
-/// Whether the versions together show that the removed holders cannot know a generation, given the
-/// earlier ones that are `unknown` to them.
-fn is_unknown(views: &[View<'_>; 2], generation: &Generation, unknown: &BTreeSet<Id>) -> bool {
-    let is_proven = |view: &View<'_>| {
-        let contents = view.side.contents;
-        let removal = &view.removal.reference.id;
-        view.has_removal && contents.current().reference == generation.reference
-            || view.has(generation)
-                && history::is_implied(&contents.generations, generation, removal, unknown)
-    };
-    let agrees = |view: &View<'_>, other: &View<'_>| {
-        !view.has(generation)
-            || view.rules_out(generation)
-            || view.tolerates(generation) && other.has_removal && other.rules_out(generation)
-    };
-    let [one, two] = views;
-    is_proven(one) || is_proven(two) || agrees(one, two) && agrees(two, one)
-}
+    /// Whether a removal in the other version drops a key of this one that is not among the
+    /// result's `members`.
+    fn loses_key_to(&self, removal: &Removal, members: &BTreeSet<String>) -> bool {
+        self.dropped
+            .iter()
+            .filter(|holder| !members.contains(&holder.id))
+            .any(|holder| covers(removal, self.other, holder))
+    }
 
-/// Whether a generation that the removed holders may know has to be retired. One that the retiring
-/// version already tolerates stays, unless the other version shows that to be a mistake.
-fn is_exposed(views: &[View<'_>; 2], generation: &Generation) -> bool {
-    let objects = |view: &View<'_>| {
-        !view.has_removal
-            && view.has(generation)
-            && !view.rules_out(generation)
-            // Otherwise the removal may only look retired, because of this version's retirement.
-            && !history::follows_retired(&view.side.contents.generations, view.removal)
-    };
-    let retires = |view: &View<'_>, other: &View<'_>| {
-        view.is_retired && (!view.tolerates(generation) || objects(other))
-    };
-    let [one, two] = views;
-    retires(one, two) || retires(two, one)
+    /// This version's generations that the holders who are `gone` since `removal` cannot know.
+    fn unknown_generations(&self, removal: &Id, gone: &[&Removal]) -> BTreeSet<Id> {
+        if let Some(unknown) = self.unknown_to.get(removal) {
+            return unknown.clone();
+        }
+
+        // A holder that this version still lists may know all of its generations.
+        let is_covered = |holder: &Removal| {
+            gone.iter()
+                .any(|removed| covers(removed, self.other, holder))
+        };
+        if self.dropped.iter().any(is_covered) {
+            return BTreeSet::new();
+        }
+
+        // A holder that this version does not list was either removed here too, or never here.
+        let mut unknown: BTreeSet<_> = self.generations.keys().copied().collect();
+        for (id, others) in &self.unknown_to {
+            if self.generations[id].removed.iter().any(is_covered) {
+                unknown.retain(|id| others.contains(id));
+            }
+        }
+        unknown
+    }
 }

@@ -33,6 +33,7 @@ impl Plan {
         let mut sides = [one, two];
         sides.sort_by_cached_key(|side| Reverse(rank(side)));
         let [first, second] = sides;
+
         let Holders {
             mut contents,
             dropped,
@@ -41,6 +42,7 @@ impl Plan {
             leaving,
             unrecorded,
         } = merge_holders(sides);
+
         // The first version's current generation can stay if its secret opens both histories, and
         // nobody who has it loses access.
         let is_same = second.has(&first.current().reference);
@@ -50,9 +52,10 @@ impl Plan {
             || !undecided.is_empty()
             || !unrecorded.is_empty()
             || contents.recovery.len() != first.recovery.len();
-        let exposures;
-        (contents.generations, exposures) =
-            generations::merge(sides, &dropped, &contents, starts_generation);
+
+        let (merged, exposures) = generations::merge(sides, &dropped, &contents, starts_generation);
+        contents.generations = merged;
+
         Self {
             contents,
             new_generation: starts_generation.then_some(unrecorded),
@@ -68,21 +71,25 @@ impl Plan {
 /// decides what the files leave open: the order of the members, and the name of a renamed key.
 fn rank(side: &Contents) -> impl Ord + use<> {
     let current = side.current().reference;
-    let names: Vec<_> = side.holders().map(|it| it.name()).collect();
+    let names: Vec<_> = side.holders().map(|holder| holder.name()).collect();
     let ids: Vec<_> = side.ids().collect();
-    let entries: Vec<_> = side.members.iter().map(|it| it.secret.clone()).collect();
+    let entries: Vec<_> = side
+        .members
+        .iter()
+        .map(|member| member.secret.clone())
+        .collect();
     (current.number, names.len(), names, ids, current.id, entries)
 }
 
 #[derive(Default)]
 struct Holders {
     /// The members and recovery keys of the result.
-    pub(super) contents: Contents,
+    contents: Contents,
     /// For each version, its holders that lose their role, or whose key was replaced.
-    pub(super) dropped: [Vec<Removal>; 2],
-    pub(super) undecided: Vec<Member>,
-    pub(super) superseded: Vec<String>,
-    pub(super) leaving: Vec<Member>,
+    dropped: [Vec<Removal>; 2],
+    undecided: Vec<Member>,
+    superseded: Vec<String>,
+    leaving: Vec<Member>,
     /// The keys that leave because of their name, and so have no record of their own.
     unrecorded: Vec<Removal>,
 }
@@ -92,7 +99,6 @@ struct Holders {
 /// A holder stays unless the other version has removed it in a generation that its own version
 /// lacks. Replacing a provider's key is recorded as a removal, so that rule also picks the new key.
 fn merge_holders(sides: [&Contents; 2]) -> Holders {
-    let mut result = Holders::default();
     let unseen = [0, 1].map(|side| sides[1 - side].removals_since(sides[side]));
     let is_removed = |holder: &Holder, side: usize| {
         let holder = holder.removal();
@@ -100,37 +106,11 @@ fn merge_holders(sides: [&Contents; 2]) -> Holders {
             .iter()
             .any(|(_, removal)| covers(removal, sides[1 - side], &holder))
     };
-    for (side, contents) in sides.into_iter().enumerate() {
-        for member in &contents.members {
-            let id = member.holder.id();
-            let twin = sides[1 - side].member(&id);
-            let is_outdated = is_removed(&member.holder, side);
-            match twin {
-                None if is_outdated => {
-                    result.dropped[side].push(member.holder.removal());
-                    result.leaving.push(member.clone());
-                }
-                None => result.contents.members.push(member.clone()),
-                Some(twin) if side == 0 => {
-                    let outdated = [is_outdated, is_removed(&twin.holder, 1)];
-                    result.choose(sides, [member, twin], outdated);
-                }
-                Some(_) => {}
-            }
-        }
-    }
-    for (side, contents) in sides.into_iter().enumerate() {
-        for key in &contents.recovery {
-            let holder = Holder::Key(key.clone());
-            let id = key.id();
-            let has_twin = sides[1 - side].recovery.iter().any(|it| it.id() == id);
-            if result.contents.member(&id).is_some() || !has_twin && is_removed(&holder, side) {
-                result.dropped[side].push(holder.removal());
-            } else if side == 0 || !has_twin {
-                result.contents.recovery.push(key.clone());
-            }
-        }
-    }
+
+    let mut result = Holders::default();
+    result.add_members(sides, is_removed);
+    result.add_recovery_keys(sides, is_removed);
+
     for (dropped, unseen) in result.dropped.iter().zip(&unseen) {
         let unrecorded = dropped.iter().filter(|holder| {
             unseen.iter().all(|(_, removal)| removal.id != holder.id)
@@ -142,6 +122,51 @@ fn merge_holders(sides: [&Contents; 2]) -> Holders {
 }
 
 impl Holders {
+    /// `is_removed` says whether the other version has removed a holder of the given side.
+    fn add_members(&mut self, sides: [&Contents; 2], is_removed: impl Fn(&Holder, usize) -> bool) {
+        for (side, contents) in sides.into_iter().enumerate() {
+            for member in &contents.members {
+                let id = member.holder.id();
+                let twin = sides[1 - side].member(&id);
+                let is_outdated = is_removed(&member.holder, side);
+
+                match twin {
+                    None if is_outdated => {
+                        self.dropped[side].push(member.holder.removal());
+                        self.leaving.push(member.clone());
+                    }
+                    None => self.contents.members.push(member.clone()),
+                    Some(twin) if side == 0 => {
+                        let outdated = [is_outdated, is_removed(&twin.holder, 1)];
+                        self.choose(sides, [member, twin], outdated);
+                    }
+                    Some(_) => {}
+                }
+            }
+        }
+    }
+
+    /// Follows [`Self::add_members`], because a member cannot be a recovery key too.
+    fn add_recovery_keys(
+        &mut self,
+        sides: [&Contents; 2],
+        is_removed: impl Fn(&Holder, usize) -> bool,
+    ) {
+        for (side, contents) in sides.into_iter().enumerate() {
+            for key in &contents.recovery {
+                let holder = Holder::Key(key.clone());
+                let id = key.id();
+                let has_twin = sides[1 - side].recovery.iter().any(|twin| twin.id() == id);
+
+                if self.contents.member(&id).is_some() || !has_twin && is_removed(&holder, side) {
+                    self.dropped[side].push(holder.removal());
+                } else if side == 0 || !has_twin {
+                    self.contents.recovery.push(key.clone());
+                }
+            }
+        }
+    }
+
     /// Keeps one entry of a member that both versions list. An entry is `outdated` if the other
     /// version has removed it.
     fn choose(&mut self, sides: [&Contents; 2], entries: [&Member; 2], outdated: [bool; 2]) {
@@ -150,6 +175,7 @@ impl Holders {
         if matches!(entries[0].holder, Holder::Key(_)) || entries[0].secret == entries[1].secret {
             return;
         }
+
         let [first, second] = sides.map(|side| side.current().reference);
         if outdated[0] != outdated[1] {
             self.dropped[1 - kept].push(entries[1 - kept].holder.removal());
@@ -166,5 +192,6 @@ impl Holders {
 /// the holder and no key with that name is left.
 pub(super) fn covers(removal: &Removal, remover: &Contents, holder: &Removal) -> bool {
     removal.id == holder.id
-        || removal.name == holder.name && remover.holders().all(|it| it.name() != holder.name)
+        || removal.name == holder.name
+            && remover.holders().all(|listed| listed.name() != holder.name)
 }
