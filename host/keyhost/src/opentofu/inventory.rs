@@ -109,7 +109,10 @@ impl Location {
     /// Like [`Location::describe`], with the settings that tell it apart from `others`.
     #[doc(hidden)]
     pub fn describe_among(&self, others: &[&Self]) -> String {
-        let others = Vec::from_iter(others.iter().map(|it| &it.inner.site.backend));
+        let others: Vec<_> = others
+            .iter()
+            .map(|other| &other.inner.site.backend)
+            .collect();
         self.inner
             .site
             .backend
@@ -206,10 +209,14 @@ impl<'a> Inventory<'a> {
     fn server(&mut self, directory: &Path) -> Result<usize> {
         let options = (self.options)(directory, self.inputs.clone())?;
         let config = identity(&options.path);
-        let mut servers = self.servers.iter();
-        if let Some(position) = servers.position(|it| it.agent().root().identity() == config) {
+        if let Some(position) = self
+            .servers
+            .iter()
+            .position(|server| server.agent().root().identity() == config)
+        {
             return Ok(position);
         }
+
         let context = self.context.fork();
         let options = options.context(context.optional_values(self.module_variables.clone()));
         self.servers.push(Server::start(Agent::new(options)?)?);
@@ -235,24 +242,26 @@ impl<'a> Inventory<'a> {
 
     /// How any workspace of an entry uses a key file.
     pub(crate) fn use_of(&mut self, entry: &Entry, file: SelectedFile<'_>) -> Use {
-        let mut find = || -> Result<Use> {
-            let (server, unit) = match &entry.verdict {
-                Verdict::Covered(location) => (location.server, self.resolve(location)?),
-                _ => {
-                    let server = self.server(&entry.directory)?;
-                    let agent = self.servers[server].agent();
-                    (server, agent.resolve(&agent.caller(&entry.directory))?)
-                }
-            };
-            let agent = self.servers[server].agent();
-            let config = &unit.loaded.config;
-            let is_fixed = matches!(entry.verdict, Verdict::Covered(_))
+        self.try_use_of(entry, file).unwrap_or(Use::Own)
+    }
+
+    fn try_use_of(&mut self, entry: &Entry, file: SelectedFile<'_>) -> Result<Use> {
+        let (server, unit) = match &entry.verdict {
+            Verdict::Covered(location) => (location.server, self.resolve(location)?),
+            _ => {
+                let server = self.server(&entry.directory)?;
+                let agent = self.servers[server].agent();
+                (server, agent.resolve(&agent.caller(&entry.directory))?)
+            }
+        };
+
+        let agent = self.servers[server].agent();
+        let config = &unit.loaded.config;
+        let is_fixed = matches!(entry.verdict, Verdict::Covered(_))
                 // A gap is about another location, which may have any of the module's keys.
                 && entry.gaps.is_empty()
                 && config.depends_on_location()
                 && !config.depends_on_workspace();
-            Ok(file.use_by(agent, &unit, !is_fixed))
-        };
-        find().unwrap_or(Use::Own)
+        Ok(file.use_by(agent, &unit, !is_fixed))
     }
 }

@@ -16,50 +16,78 @@ use crate::opentofu::unit::tree::Listing;
 /// directories below `top` are searched for them, because other modules may use any other.
 pub(super) fn keep_unused(candidates: &mut [&mut Candidate], top: &Path) {
     let mut users = BTreeMap::<_, usize>::new();
-    for file in candidates.iter().flat_map(|it| declared(it)) {
+    for file in candidates.iter().flat_map(|candidate| declared(candidate)) {
         *users.entry(file).or_default() += 1;
     }
+
     let mut searched = BTreeMap::new();
     let mut reported = BTreeSet::new();
     for candidate in candidates {
         let source = &candidate.source;
         let own = declared(candidate);
-        let files = candidate.backend_files.iter();
-        let mut unused = Vec::from_iter(files.map(|file| absolute(source, file)));
+
+        let mut unused: Vec<_> = candidate
+            .backend_files
+            .iter()
+            .map(|file| absolute(source, file))
+            .collect();
         let mut shared = Vec::new();
         for file in own.iter().filter(|file| file.starts_with(top)) {
             let names = location_settings(file);
             let kind = file.extension().map(ToOwned::to_owned);
             let similar = searched.entry((file.with_file_name(""), kind, names.clone()));
             for other in similar.or_insert_with(|| look_alikes(file, &names)) {
-                match users.contains_key(other) {
+                if users.contains_key(other) {
                     // A file that several modules use stands for an environment, not for a module.
-                    true if users[file] > 1 => shared.push(other.clone()),
-                    false if reported.insert(other.clone()) => unused.push(other.clone()),
-                    _ => {}
+                    if users[file] > 1 {
+                        shared.push(other.clone());
+                    }
+                } else if reported.insert(other.clone()) {
+                    unused.push(other.clone());
                 }
             }
         }
-        let names = |mut files: Vec<PathBuf>| {
-            files.retain(|file| !own.contains(file) && !candidate.declared.excludes(file));
-            let names = files.iter().map(|file| relative_to(source, file));
-            let names: BTreeSet<_> = names.map(|it| it.to_string_lossy().into_owned()).collect();
-            Vec::from_iter(names)
-        };
-        (candidate.backend_files, candidate.shared_files) = (names(unused), names(shared));
+
+        candidate.backend_files = relative_names(candidate, &own, unused);
+        candidate.shared_files = relative_names(candidate, &own, shared);
     }
 }
 
+/// The sorted paths from the module to those `files` that are neither its `own` nor excluded.
+fn relative_names(
+    candidate: &Candidate,
+    own: &BTreeSet<PathBuf>,
+    mut files: Vec<PathBuf>,
+) -> Vec<String> {
+    files.retain(|file| !own.contains(file) && !candidate.declared.excludes(file));
+
+    let source = &candidate.source;
+    let names: BTreeSet<_> = files
+        .iter()
+        .map(|file| relative_to(source, file))
+        .map(|name| name.to_string_lossy().into_owned())
+        .collect();
+    Vec::from_iter(names)
+}
+
 fn declared(candidate: &Candidate) -> BTreeSet<PathBuf> {
-    let locations = candidate.declared.locations.iter();
-    let files = locations.flat_map(|it| it.backend_files());
-    files.map(|it| absolute(&candidate.source, it)).collect()
+    candidate
+        .declared
+        .locations
+        .iter()
+        .flat_map(|location| location.backend_files())
+        .map(|file| absolute(&candidate.source, file))
+        .collect()
 }
 
 /// The names that a file sets, apart from credentials and options.
 fn location_settings(file: &Path) -> BTreeSet<String> {
-    let names = Context::default().variables_in(file).into_iter().flatten();
-    names.filter(|name| !is_any_option(name)).collect()
+    Context::default()
+        .variables_in(file)
+        .into_iter()
+        .flatten()
+        .filter(|name| !is_any_option(name))
+        .collect()
 }
 
 /// The files beside `file` that set its `names`, and otherwise only settings of a backend.
@@ -69,7 +97,7 @@ fn look_alikes(file: &Path, names: &BTreeSet<String>) -> Vec<PathBuf> {
         let own = location_settings(other);
         !names.is_empty()
             && own.is_superset(names)
-            && own.difference(names).all(|it| is_ever_required(it))
+            && own.difference(names).all(|name| is_ever_required(name))
     });
     others
 }
@@ -77,8 +105,10 @@ fn look_alikes(file: &Path, names: &BTreeSet<String>) -> Vec<PathBuf> {
 /// The files in the directory of `file` that have its extension.
 pub(super) fn siblings(file: &Path) -> Vec<PathBuf> {
     let listing = Listing::read(&file.with_file_name("")).unwrap_or_default();
-    let others = listing.files.iter().map(|name| file.with_file_name(name));
-    others
-        .filter(|it| it.extension() == file.extension())
+    listing
+        .files
+        .iter()
+        .map(|name| file.with_file_name(name))
+        .filter(|other| other.extension() == file.extension())
         .collect()
 }

@@ -79,18 +79,26 @@ pub(crate) fn search(lookup: &Lookup, top: &Path) -> BTreeMap<PathBuf, Found> {
     let mut search = Search {
         lookup,
         top: canonical(top),
-        configs: Vec::from_iter(lookup.candidates(&canonical(top)).into_iter().flatten()),
+        configs: lookup
+            .candidates(&canonical(top))
+            .into_iter()
+            .flatten()
+            .collect(),
         found: BTreeMap::new(),
         is_in_link: false,
         linked: BTreeMap::new(),
     };
     search.visit(top, None);
     search.check_declarations(top);
-    let candidates = search.found.values_mut().filter_map(|found| match found {
-        Found::Directory(candidate) => Some(candidate),
-        Found::Skipped(_) | Found::Failed(_) => None,
-    });
-    let mut candidates = Vec::from_iter(candidates);
+
+    let mut candidates: Vec<_> = search
+        .found
+        .values_mut()
+        .filter_map(|found| match found {
+            Found::Directory(candidate) => Some(candidate),
+            Found::Skipped(_) | Found::Failed(_) => None,
+        })
+        .collect();
     backend_files::keep_unused(&mut candidates, &search.top);
     for candidate in candidates {
         candidate.links = search.linked.remove(&candidate.source).unwrap_or_default();
@@ -129,69 +137,101 @@ impl Search<'_> {
             }
             Err(error) => return Err(UnitError::unreadable(path, &error).into()),
         };
+
         if listing.has(FILE_NAME) && self.lookup.is_enabled {
             // The same spelling as in `Lookup::declared`, so that the places of blocks are equal.
             self.configs.push(relative(&source.join(FILE_NAME)));
         }
-        let is_candidate =
-            listing.is_module() && !self.is_in_link || listing.is_unit() || listing.is_stack();
         if self.is_in_link && listing.is_module() {
             let links = self.linked.entry(source.clone()).or_default();
             links.push(canonical("".as_ref()).join(path).components().collect());
         }
+
+        let is_candidate =
+            listing.is_module() && !self.is_in_link || listing.is_unit() || listing.is_stack();
         if is_candidate {
             let declared = self.lookup.declared(&source)?;
             if declared.is_excluded {
                 return self.skip(path, Skipped::Excluded);
             }
-            if self.is_in_link {
-                self.lookup.check_link(&canonical("".as_ref()).join(path))?;
-            }
-            let candidate = Candidate {
-                listing: listing.clone(),
-                source: source.clone(),
-                declared,
-                backend_files: Vec::new(),
-                shared_files: Vec::new(),
-                links: Vec::new(),
-            };
-            // The search can also start at a link, or behind one.
-            if candidate.listing.is_unit() || candidate.listing.is_stack() {
-                self.lookup
-                    .check_link(&candidate.logical_path(&self.lookup.environment))?;
-            }
-            self.found
-                .insert(path.to_owned(), Found::Directory(candidate));
+            self.add_candidate(path, &source, &listing, declared)?;
         }
+
         let module = if is_candidate { Some(path) } else { module };
-        if let Some(module) = module
-            && let Some(Found::Directory(candidate)) = self.found.get_mut(module)
-        {
-            let names = listing
-                .files
-                .iter()
-                .filter(|name| name.ends_with(".tfbackend"));
-            let below = path.strip_prefix(module).unwrap_or(path);
-            let paths = names.map(|name| below.join(name).to_string_lossy().into_owned());
-            candidate.backend_files.extend(paths);
+        if let Some(module) = module {
+            self.add_backend_files(module, path, &listing);
         }
+
         for link in &listing.links {
-            let target = canonical(link);
-            let own = source.join(link.file_name().unwrap_or_default());
-            if !target.starts_with(&self.top) {
-                self.skip(link, Skipped::Link)?;
-            } else if self.lookup.declared(&own)?.is_excluded {
-                self.skip(link, Skipped::Excluded)?;
-            } else if !self.is_in_link && !source.starts_with(&target) {
-                // Search the link too. Terragrunt does not resolve links, so a unit can have a
-                // different state under the link's path.
-                self.is_in_link = true;
-                self.visit(link, None);
-                self.is_in_link = false;
-            }
+            self.visit_link(link, &source)?;
         }
         for child in &listing.directories {
             self.visit(child, module);
+        }
+        Ok(())
+    }
+
+    fn add_candidate(
+        &mut self,
+        path: &Path,
+        source: &Path,
+        listing: &Listing,
+        declared: Declared,
+    ) -> Result<()> {
+        if self.is_in_link {
+            self.lookup.check_link(&canonical("".as_ref()).join(path))?;
+        }
+
+        let candidate = Candidate {
+            listing: listing.clone(),
+            source: source.to_owned(),
+            declared,
+            backend_files: Vec::new(),
+            shared_files: Vec::new(),
+            links: Vec::new(),
+        };
+
+        // The search can also start at a link, or behind one.
+        if candidate.listing.is_unit() || candidate.listing.is_stack() {
+            self.lookup
+                .check_link(&candidate.logical_path(&self.lookup.environment))?;
+        }
+
+        self.found
+            .insert(path.to_owned(), Found::Directory(candidate));
+        Ok(())
+    }
+
+    /// Assigns the `*.tfbackend` files in the directory `path` to the `module` at or above it.
+    fn add_backend_files(&mut self, module: &Path, path: &Path, listing: &Listing) {
+        let Some(Found::Directory(candidate)) = self.found.get_mut(module) else {
+            return;
+        };
+
+        let names = listing
+            .files
+            .iter()
+            .filter(|name| name.ends_with(".tfbackend"));
+        let below = path.strip_prefix(module).unwrap_or(path);
+        let paths = names.map(|name| below.join(name).to_string_lossy().into_owned());
+        candidate.backend_files.extend(paths);
+    }
+
+    /// `source` is the absolute path of the directory that has the link.
+    fn visit_link(&mut self, link: &Path, source: &Path) -> Result<()> {
+        let target = canonical(link);
+        let own = source.join(link.file_name().unwrap_or_default());
+
+        if !target.starts_with(&self.top) {
+            self.skip(link, Skipped::Link)?;
+        } else if self.lookup.declared(&own)?.is_excluded {
+            self.skip(link, Skipped::Excluded)?;
+        } else if !self.is_in_link && !source.starts_with(&target) {
+            // Search the link too. Terragrunt does not resolve links, so a unit can have a
+            // different state under the link's path.
+            self.is_in_link = true;
+            self.visit(link, None);
+            self.is_in_link = false;
         }
         Ok(())
     }
@@ -204,22 +244,31 @@ impl Search<'_> {
     /// Reports declared modules that were not found, so that a mistyped or outdated label does not
     /// silently leave a module out.
     fn check_declarations(&mut self, top: &Path) {
-        let candidates = self.found.values().filter_map(Found::candidate);
-        let locations = candidates.flat_map(|it| &it.declared.locations);
-        let used: BTreeSet<_> = locations.map(|it| it.place.clone()).collect();
+        let used: BTreeSet<_> = self
+            .found
+            .values()
+            .filter_map(Found::candidate)
+            .flat_map(|candidate| &candidate.declared.locations)
+            .map(|location| location.place.clone())
+            .collect();
+
         for config in &self.configs {
             for module in States::read(config).unwrap_or_default().modules {
                 let source = directory_of(config).join(&module.directory);
                 let Ok(below) = source.strip_prefix(&self.top) else {
                     continue;
                 };
+                if module.is_pattern() && used.contains(&module.place) {
+                    continue;
+                }
+
                 let path: PathBuf = top.components().chain(below.components()).collect();
-                let error = match module.is_pattern() {
-                    true if used.contains(&module.place) => continue,
-                    true => module.unmatched().into(),
-                    false => Error::from(UnitError::MissingModule {
+                let error = if module.is_pattern() {
+                    module.unmatched().into()
+                } else {
+                    Error::from(UnitError::MissingModule {
                         place: module.place,
-                    }),
+                    })
                 };
                 self.found.entry(path).or_insert(Found::Failed(error));
             }
@@ -257,8 +306,9 @@ impl Candidate {
 
     /// The module's variables that its backend depends on.
     pub(crate) fn backend_variables(&self) -> BTreeSet<String> {
-        let block = BackendBlock::read(&self.source).ok().flatten();
-        block
+        BackendBlock::read(&self.source)
+            .ok()
+            .flatten()
             .map(|block| block.variables(&self.source))
             .unwrap_or_default()
     }

@@ -43,10 +43,10 @@ pub struct Evaluated {
 pub fn environments(path: &Path, is_found: bool, inputs: &Inputs) -> Vec<Evaluated> {
     let lookup = Lookup::new(Environment::current(), Some(path), is_found);
     let file = own_file(path).unwrap_or_else(|_| path.to_owned());
-    let parent = file
+    let directory = file
         .parent()
-        .filter(|parent| !parent.as_os_str().is_empty());
-    let directory = parent.unwrap_or(Path::new("."));
+        .filter(|parent| !parent.as_os_str().is_empty())
+        .unwrap_or(Path::new("."));
 
     let mut known = known_states(&lookup, path, directory);
     let has_states = known.values().any(|is_used| *is_used);
@@ -56,38 +56,26 @@ pub fn environments(path: &Path, is_found: bool, inputs: &Inputs) -> Vec<Evaluat
 
     let enclosing = Enclosing::of(&lookup.environment);
     let context = prepare(Context::default(), path, is_found, enclosing.as_ref());
-    let has_module = !path.is_dir() && Listing::read(directory).is_ok_and(|it| it.is_module());
+    let has_module =
+        !path.is_dir() && Listing::read(directory).is_ok_and(|listing| listing.is_module());
     let load = |files: &[PathBuf], workspace: &str| {
         let variables = StateVariables::declared(files.to_vec());
         let context = variables.add_to(context.clone().workspace(workspace));
-        let mut configs = vec![Config::load_in(&context, path, inputs)?];
-        // No state was written in a way that does not load.
-        configs.extend(
-            has_module
-                .then(|| Config::load_in(&context, directory, inputs).ok())
-                .flatten(),
-        );
-        if inputs.encryption.is_some() {
-            let inputs = Inputs {
-                encryption: None,
-                ..inputs.clone()
-            };
-            let sources = [path].into_iter().chain(has_module.then_some(directory));
-            configs.extend(sources.filter_map(|it| Config::load_in(&context, it, &inputs).ok()));
-        }
-        Ok(configs)
+        load_each_way(&context, path, has_module.then_some(directory), inputs)
     };
+
     let mut all: Vec<Evaluated> = Vec::new();
     for ((var_files, workspace), is_used) in known {
         // One evaluation serves every workspace, unless the configuration depends on it.
-        if let Some(last) = all
-            .last_mut()
-            .filter(|it| it.var_files == var_files && it.workspace.is_none())
+        if let Some(last) = all.last_mut()
+            && last.var_files == var_files
+            && last.workspace.is_none()
         {
             last.is_used |= is_used;
             continue;
         }
-        let configs: Result<Vec<_>> = load(&var_files, &workspace);
+
+        let configs = load(&var_files, &workspace);
         let depends = configs.iter().flatten().any(Config::depends_on_workspace);
         all.push(Evaluated {
             var_files,
@@ -99,6 +87,31 @@ pub fn environments(path: &Path, is_found: bool, inputs: &Inputs) -> Vec<Evaluat
     all
 }
 
+/// Loads [`Evaluated::configs`]. `module` is the directory of `path`, if that has a module.
+fn load_each_way(
+    context: &Context,
+    path: &Path,
+    module: Option<&Path>,
+    inputs: &Inputs,
+) -> Result<Vec<Config>> {
+    let mut configs = vec![Config::load_in(context, path, inputs)?];
+
+    // No state was written in a way that does not load.
+    if let Some(module) = module {
+        configs.extend(Config::load_in(context, module, inputs).ok());
+    }
+    if inputs.encryption.is_some() {
+        let inputs = Inputs {
+            encryption: None,
+            ..inputs.clone()
+        };
+        for source in [path].into_iter().chain(module) {
+            configs.extend(Config::load_in(context, source, &inputs).ok());
+        }
+    }
+    Ok(configs)
+}
+
 /// The `var_files` and workspace of each state below `directory`, and whether the configuration at
 /// `path` is the nearest for one of them. It may apply to the others too.
 fn known_states(
@@ -106,26 +119,34 @@ fn known_states(
     path: &Path,
     directory: &Path,
 ) -> BTreeMap<(Vec<PathBuf>, String), bool> {
-    let mut known = BTreeMap::new();
     let found = search(lookup, directory);
-    let modules = found.values().filter_map(Found::candidate);
-    for module in
-        modules.filter(|it| it.listing.is_unit() || it.is_root_module(&lookup.environment))
-    {
+    let modules = found
+        .values()
+        .filter_map(Found::candidate)
+        .filter(|module| module.listing.is_unit() || module.is_root_module(&lookup.environment));
+
+    let mut known = BTreeMap::new();
+    for module in modules {
         let nearest = lookup.candidates(&module.source).into_iter().next();
         let is_used = matches!(nearest, Some(Ok(nearest)) if identity(&nearest) == identity(path));
+
         let mut workspaces = Backend::implicit(&module.source).local_workspaces();
         workspaces.extend([
             workspace::DEFAULT.to_owned(),
             workspace::chosen(&module.source),
         ]);
+
         let undeclared = module
             .declared
             .locations
             .is_empty()
             .then(Declaration::default);
         for location in module.declared.locations.iter().chain(&undeclared) {
-            let files = Vec::from_iter(location.var_files.iter().map(|it| module.source.join(it)));
+            let files: Vec<_> = location
+                .var_files
+                .iter()
+                .map(|file| module.source.join(file))
+                .collect();
             for name in workspaces.iter().chain(&location.workspaces) {
                 *known.entry((files.clone(), name.clone())).or_default() |= is_used;
             }

@@ -51,74 +51,45 @@ struct Inferred {
     chosen: Option<Backend>,
 }
 
+impl Inferred {
+    /// A result that no input of this command has chosen.
+    fn unchosen(backend: Option<Backend>, uncertainty: Option<String>) -> Self {
+        Self {
+            backend,
+            uncertainty,
+            chosen: None,
+        }
+    }
+}
+
+// Finding the locations.
 impl Evidence<'_> {
     /// Every location of the module. A module without a `backend` block gets the default local one,
     /// even if it has no state. Also returns the signs that it has others.
     pub(crate) fn locations(&self) -> Result<(Vec<Location>, Vec<Gap>)> {
-        let module = &self.module;
-        let declared = &self.declared.locations;
-        let data_directory = self.environment.data_directory(module.working);
-        let saved = Backend::saved(module.working, &data_directory);
-        let mut locations = Vec::new();
-        for declaration in declared {
-            let (backend, _) = module
-                .backend(declaration)
-                .map_err(|error| self.unsettled(declaration, error))?;
-            let mut location = self.location(
-                backend,
-                StateVariables::declared(module.var_files(declaration)),
-            );
-            location.workspaces.clone_from(&declaration.workspaces);
-            location.is_declared = true;
-            locations.push(location);
+        let working = self.module.working;
+        let saved = Backend::saved(working, &self.environment.data_directory(working));
+
+        let mut locations = self.declared_locations()?;
+        let mut inferred = if locations.is_empty() {
+            self.infer(saved.as_ref())?
+        } else {
+            Inferred::default()
+        };
+        if let Some(backend) = inferred.backend.take() {
+            locations.push(self.location(backend, StateVariables::default()));
         }
-        let mut inferred = Inferred::default();
-        if declared.is_empty() {
-            inferred = self.infer(saved.as_ref())?;
-            let backend = inferred.backend.take();
-            locations.extend(backend.map(|it| self.location(it, StateVariables::default())));
-        }
+
         if let Some(saved) = &saved {
             self.apply_saved(&mut locations, saved);
-        }
-        let is_chosen = inferred.chosen.is_some();
-        let is_covered = |saved: &Backend| {
-            locations
-                .iter()
-                .any(|it| it.site.backend.is_at(saved, self.environment))
-        };
-        if let Some(saved) = saved.clone().filter(|saved| !is_covered(saved)) {
-            // Refuse a backend saved by `tofu init` if it contradicts the one that Terragrunt or
-            // this command's inputs select. It may be left over from another environment, branch or
-            // module, which has another key.
-            if inferred
-                .chosen
-                .is_some_and(|chosen| !chosen.agrees_with(&saved))
-            {
-                let location = saved.describe(workspace::DEFAULT, self.environment);
-                return Err(UnitError::StaleBackend { location }.into());
-            }
-            let variables = StateVariables::of(module, declared, Some(&saved))?;
-            locations.push(Location {
-                may_be_stale: true,
-                ..self.location(saved, variables)
-            });
-            let cause = "it is initialized with a location that is not declared";
-            inferred.uncertainty.get_or_insert_with(|| cause.to_owned());
-        }
-        let mut gaps = self.unused_files(&locations);
-        if declared.is_empty() && !is_chosen {
-            gaps.extend(self.undeclared_file(&locations));
-        }
-        if let Some(cause) = inferred.uncertainty {
-            if locations.is_empty() {
-                return Err(self.unknown(cause, self.suggestion()).into());
-            }
-            // An unused file says more precisely what is missing.
-            if gaps.is_empty() {
-                gaps.push(self.other_locations(&locations, cause));
+            if !self.is_covered(&locations, saved) {
+                locations.push(self.saved_location(saved, inferred.chosen.as_ref())?);
+                let cause = "it is initialized with a location that is not declared";
+                inferred.uncertainty.get_or_insert_with(|| cause.to_owned());
             }
         }
+
+        let mut gaps = self.location_gaps(&locations, inferred)?;
         let missing_backend = self.missing_backend();
         let unmigrated = self.unmigrated(&locations, saved.is_some())?;
         if missing_backend.is_none() && unmigrated.is_none() {
@@ -126,74 +97,45 @@ impl Evidence<'_> {
                 location.absence = self.absence(location);
             }
         }
+
         gaps.extend(missing_backend);
         locations.extend(unmigrated);
         Ok((locations, gaps))
     }
 
-    fn apply_saved(&self, locations: &mut [Location], saved: &Backend) {
-        let is_known = locations
-            .iter()
-            .any(|it| it.site.backend.is_at(saved, self.environment));
-        for location in locations {
-            let backend = &mut location.site.backend;
-            if backend.is_at(saved, self.environment) {
-                location.with_saved = backend.with_saved(saved);
-            } else if !is_known
-                && backend.covers(saved)
-                && !backend.is_completed_by(self.environment)
-            {
-                // Nothing else supplies the connection string.
-                *backend = backend.with_saved(saved).unwrap_or_else(|| backend.clone());
-            }
-        }
-    }
-
-    /// The local states beside the module, if `tofu init` has yet to move them to its backend, or
-    /// Terragrunt copies them into each new working directory.
-    fn unmigrated(&self, locations: &[Location], is_initialized: bool) -> Result<Option<Location>> {
+    fn declared_locations(&self) -> Result<Vec<Location>> {
         let module = &self.module;
-        let local = Backend::implicit(self.module.source);
-        let has = |backend: &Backend| {
-            let path = backend.state_path(workspace::DEFAULT);
-            let mut paths = locations
-                .iter()
-                .map(|it| it.site.backend.state_path(workspace::DEFAULT));
-            paths.any(|other| other == path)
-        };
-        let is_live = if self.is_unit {
-            has(&Backend::implicit(module.working))
-        } else {
-            !is_initialized
-        };
-        let has_state = local
-            .local_workspaces()
-            .iter()
-            .any(|name| local.has_local_state(name));
-        if !is_live || !has_state || has(&local) {
-            return Ok(None);
+        let mut locations = Vec::new();
+        for declaration in &self.declared.locations {
+            let (backend, _) = module
+                .backend(declaration)
+                .map_err(|error| self.unsettled(declaration, error))?;
+            let variables = StateVariables::declared(module.var_files(declaration));
+
+            locations.push(Location {
+                workspaces: declaration.workspaces.clone(),
+                is_declared: true,
+                ..self.location(backend, variables)
+            });
         }
-        let variables = StateVariables::of(module, &self.declared.locations, Some(&local))?;
-        Ok(Some(self.location(local, variables)))
+        Ok(locations)
     }
 
+    /// Evaluates the `backend` block of a module that has no declaration.
     fn infer(&self, saved: Option<&Backend>) -> Result<Inferred> {
         let init = self.module.init;
-        let only = |backend: Option<&Backend>, uncertainty| Inferred {
-            backend: backend.cloned(),
-            uncertainty,
-            chosen: None,
-        };
         // Terragrunt ran no `init`, because the backend that an earlier `tofu init` saved is up to
         // date.
         if self.is_unit && saved.is_some() && init.arguments().is_empty() {
-            return Ok(only(saved, None));
+            return Ok(Inferred::unchosen(saved.cloned(), None));
         }
+
         let (backend, variables) = match self.module.backend(&Declaration::default()) {
             Ok(evaluated) => evaluated,
             Err(error) if self.is_unit && saved.is_none() => return Err(error),
-            Err(error) => return Ok(only(None, Some(cause_of(&error)))),
+            Err(error) => return Ok(Inferred::unchosen(None, Some(cause_of(&error)))),
         };
+
         let has_block = self.module.has_block();
         let has_options = has_block && init.has("backend-config");
         let is_chosen = self.is_unit || has_options || self.is_given(&variables);
@@ -201,25 +143,10 @@ impl Evidence<'_> {
             None
         } else if has_options {
             Some("TF_CLI_ARGS_init changes the backend".to_owned())
-        } else if let Some(name) = backend.missing {
-            Some(format!(
-                "the {} backend block has no `{name}`",
-                sanitize(&backend.kind)
-            ))
-        } else if let Some(name) = variables.first() {
-            Some(format!(
-                "the backend depends on the variable {}",
-                sanitize(name)
-            ))
-        } else if let Some(link) = self.link_with_other_backend(&backend) {
-            Some(format!(
-                "the backend depends on the module's path, and {} is another",
-                shown(link)
-            ))
         } else {
-            let file = self.backend_files.first();
-            file.map(|file| format!("{} can change the backend", sanitize(file)))
+            self.reason_to_vary(&backend, &variables)
         };
+
         let is_known = uncertainty.is_none() || is_chosen && backend.missing.is_none();
         Ok(Inferred {
             backend: is_known.then(|| backend.clone()),
@@ -233,15 +160,116 @@ impl Evidence<'_> {
         let Module {
             inputs, context, ..
         } = self.module;
+
         let values = inputs.values.iter().chain(&inputs.module_environment);
         let in_files = inputs
             .files
             .iter()
             .flat_map(|path| context.variables_in(path));
-        let mut names = values
+        values
             .map(|(name, _)| name.clone())
-            .chain(in_files.flatten());
-        names.any(|name| variables.contains(&name))
+            .chain(in_files.flatten())
+            .any(|name| variables.contains(&name))
+    }
+
+    /// Why a `backend` block that depends on `variables` may stand for several locations.
+    fn reason_to_vary(&self, backend: &Backend, variables: &BTreeSet<String>) -> Option<String> {
+        if let Some(name) = backend.missing {
+            let kind = sanitize(&backend.kind);
+            return Some(format!("the {kind} backend block has no `{name}`"));
+        }
+        if let Some(name) = variables.first() {
+            let name = sanitize(name);
+            return Some(format!("the backend depends on the variable {name}"));
+        }
+        if let Some(link) = self.link_with_other_backend(backend) {
+            return Some(format!(
+                "the backend depends on the module's path, and {} is another",
+                shown(link)
+            ));
+        }
+
+        let file = self.backend_files.first()?;
+        Some(format!("{} can change the backend", sanitize(file)))
+    }
+
+    /// `tofu` does not resolve a link in `abspath` and `path.cwd`.
+    fn link_with_other_backend(&self, backend: &Backend) -> Option<&PathBuf> {
+        self.links.iter().find(|working| {
+            let linked = Module {
+                working,
+                ..self.module
+            };
+            linked
+                .backend(&Declaration::default())
+                .is_ok_and(|(other, _)| !backend.covers(&other))
+        })
+    }
+
+    /// Completes the locations with the settings that `tofu init` has saved.
+    fn apply_saved(&self, locations: &mut [Location], saved: &Backend) {
+        let is_known = self.is_covered(locations, saved);
+
+        for location in locations {
+            let backend = &mut location.site.backend;
+            if backend.is_at(saved, self.environment) {
+                location.with_saved = backend.with_saved(saved);
+            } else if !is_known
+                && backend.covers(saved)
+                && !backend.is_completed_by(self.environment)
+                && let Some(completed) = backend.with_saved(saved)
+            {
+                // Nothing else supplies the connection string.
+                *backend = completed;
+            }
+        }
+    }
+
+    fn is_covered(&self, locations: &[Location], backend: &Backend) -> bool {
+        locations
+            .iter()
+            .any(|location| location.site.backend.is_at(backend, self.environment))
+    }
+
+    /// The location of a backend that only `tofu init` has recorded.
+    ///
+    /// It is refused if it contradicts the one that Terragrunt or this command's inputs have
+    /// `chosen`. It may be left over from another environment, branch or module, which has another
+    /// key.
+    fn saved_location(&self, saved: &Backend, chosen: Option<&Backend>) -> Result<Location> {
+        if chosen.is_some_and(|chosen| !chosen.agrees_with(saved)) {
+            let location = saved.describe(workspace::DEFAULT, self.environment);
+            return Err(UnitError::StaleBackend { location }.into());
+        }
+
+        let variables = StateVariables::of(&self.module, &self.declared.locations, Some(saved))?;
+        Ok(Location {
+            may_be_stale: true,
+            ..self.location(saved.clone(), variables)
+        })
+    }
+
+    /// The local states beside the module, if `tofu init` has yet to move them to its backend, or
+    /// Terragrunt copies them into each new working directory.
+    fn unmigrated(&self, locations: &[Location], is_initialized: bool) -> Result<Option<Location>> {
+        let module = &self.module;
+        let local = Backend::implicit(module.source);
+
+        let is_live = if self.is_unit {
+            has_state_path(locations, &Backend::implicit(module.working))
+        } else {
+            !is_initialized
+        };
+        let has_state = local
+            .local_workspaces()
+            .iter()
+            .any(|name| local.has_local_state(name));
+        if !is_live || !has_state || has_state_path(locations, &local) {
+            return Ok(None);
+        }
+
+        let variables = StateVariables::of(module, &self.declared.locations, Some(&local))?;
+        Ok(Some(self.location(local, variables)))
     }
 
     fn location(&self, backend: Backend, variables: StateVariables) -> Location {
@@ -253,77 +281,229 @@ impl Evidence<'_> {
             variables,
         })
     }
+}
 
-    /// `tofu` does not resolve a link in `abspath` and `path.cwd`.
-    fn link_with_other_backend(&self, backend: &Backend) -> Option<&PathBuf> {
-        self.links.iter().find(|working| {
-            let linked = Module {
-                working,
-                ..self.module
+// Finding the signs of other states.
+impl Evidence<'_> {
+    /// The signs that the module has more than these `locations`. Fails if it has an unknown one
+    /// and no other.
+    fn location_gaps(&self, locations: &[Location], inferred: Inferred) -> Result<Vec<Gap>> {
+        let mut gaps = Vec::new();
+        if let Some(first) = self.declared.locations.first() {
+            gaps.extend(self.unused_files(first, locations));
+        } else if inferred.chosen.is_none() {
+            gaps.extend(self.undeclared_file(locations));
+        }
+
+        if let Some(cause) = inferred.uncertainty {
+            if locations.is_empty() {
+                return Err(self.unknown(cause, self.suggestion()).into());
             }
-            .backend(&Declaration::default());
-            linked.is_ok_and(|(other, _)| !backend.covers(&other))
+            // An unused file says more precisely what is missing.
+            if gaps.is_empty() {
+                gaps.push(self.other_locations(locations, cause));
+            }
+        }
+        Ok(gaps)
+    }
+
+    /// Each file is tried on top of the first declaration. One with only credentials or options, or
+    /// with the settings of a declaration, leads nowhere new.
+    fn unused_files(&self, first: &Declaration, locations: &[Location]) -> Vec<Gap> {
+        let variables = self.unused_variables_files(first);
+        let kinds = [
+            (self.backend_files, FileKind::Backend),
+            (self.shared_files, FileKind::Shared),
+            (&variables, FileKind::Variables),
+        ];
+
+        let mut gaps = Vec::new();
+        for (files, kind) in kinds {
+            for file in files {
+                if !self.leads_to_declared(&with_file(first, file, kind), locations) {
+                    let suggestion = self.suggest(block_for_file(first, file, kind));
+                    gaps.push(self.unused_file(file, kind, suggestion));
+                }
+            }
+        }
+        gaps
+    }
+
+    /// The module's own files beside its declared `var_files` that set a variable of the backend.
+    fn unused_variables_files(&self, first: &Declaration) -> Vec<String> {
+        let source = self.module.source;
+        let used: Vec<_> = self
+            .declared
+            .locations
+            .iter()
+            .flat_map(|declaration| &declaration.var_files)
+            .map(|file| absolute(source, file))
+            .collect();
+        let Ok((_, variables)) = self.module.backend(first) else {
+            return Vec::new();
+        };
+        if used.is_empty() || variables.is_empty() {
+            return Vec::new();
+        }
+
+        let mut files = self.beside_var_files(first);
+        files.retain(|file| {
+            let name = file.to_string_lossy();
+            let is_loaded = name.contains("/terraform.tfvars") || name.contains(".auto.tfvars");
+            let mut names = self.module.context.variables_in(file).into_iter().flatten();
+            !(is_loaded || used.contains(file) || self.declared.excludes(file))
+                && names.any(|name| variables.contains(&name))
+        });
+
+        files
+            .iter()
+            .map(|file| relative_to(source, file))
+            .map(|name| name.to_string_lossy().into_owned())
+            .collect()
+    }
+
+    /// The files beside those of a declaration's `var_files` that are inside the module.
+    fn beside_var_files(&self, declaration: &Declaration) -> BTreeSet<PathBuf> {
+        let source = self.module.source;
+        declaration
+            .var_files
+            .iter()
+            .map(|file| absolute(source, file))
+            .filter(|file| file.starts_with(source))
+            .flat_map(|file| siblings(&file))
+            .collect()
+    }
+
+    /// Whether a declaration evaluates to one of the `locations` that are declared already.
+    fn leads_to_declared(&self, declaration: &Declaration, locations: &[Location]) -> bool {
+        let Ok((backend, _)) = self.module.backend(declaration) else {
+            return false;
+        };
+
+        locations
+            .iter()
+            .filter(|location| location.is_declared)
+            .any(|location| location.site.backend.is_at(&backend, self.environment))
+    }
+
+    /// For a module without a declaration, the first backend file that contradicts the location
+    /// with which the module is initialized.
+    fn undeclared_file(&self, locations: &[Location]) -> Option<Gap> {
+        let file = self.backend_files.iter().find(|file| {
+            let declaration = with_file(&Declaration::default(), file, FileKind::Backend);
+            !self.module.backend(&declaration).is_ok_and(|(other, _)| {
+                locations
+                    .iter()
+                    .any(|location| other.is_part_of(&location.site.backend))
+            })
+        })?;
+
+        Some(self.unused_file(file, FileKind::Backend, self.suggestion()))
+    }
+
+    fn unused_file(&self, file: &str, kind: FileKind, suggestion: Suggestion) -> Gap {
+        self.gap(Sign::UnusedFile {
+            file: absolute(self.module.source, file),
+            kind,
+            suggestion,
+        })
+    }
+
+    fn other_locations(&self, locations: &[Location], cause: String) -> Gap {
+        let backends: Vec<_> = locations
+            .iter()
+            .map(|location| &location.site.backend)
+            .collect();
+        let covered = backends
+            .iter()
+            .map(|backend| backend.describe_among(&backends, self.environment))
+            .collect();
+
+        self.gap(Sign::OtherLocations {
+            covered,
+            cause,
+            suggestion: self.suggestion(),
         })
     }
 
     /// A declaration has backend settings, but no `backend` block exists for them.
     fn missing_backend(&self) -> Option<Gap> {
-        let mut declared = self.declared.locations.iter();
-        let is_missing = declared.any(|it| it.backend.is_none() && !it.backend_config.is_empty())
-            && matches!(BackendBlock::read(self.module.working), Ok(None));
-        let sign = || Sign::NoBackend(self.suggest(Block::Empty));
-        is_missing.then(|| Gap::new(self.module.source, sign()))
+        let needs_block = self.declared.locations.iter().any(|declaration| {
+            declaration.backend.is_none() && !declaration.backend_config.is_empty()
+        });
+        let is_missing = needs_block && matches!(BackendBlock::read(self.module.working), Ok(None));
+
+        is_missing.then(|| self.gap(Sign::NoBackend(self.suggest(Block::Empty))))
     }
 
-    /// A local state exists only in some checkouts, so its absence proves nothing. Many modules
-    /// leave the default workspace unused, so a state in any workspace is enough, unless one is
-    /// declared.
+    /// A local state exists only in some checkouts, so its absence proves nothing.
     fn absence(&self, location: &Location) -> Option<Gap> {
-        let backend = &location.site.backend;
         let suggestion = self.suggest(Block::Empty);
-        let workspaces = backend.local_workspaces();
-        let has_none = !workspaces.iter().any(|it| backend.has_local_state(it));
-        let expected = location
-            .workspaces
-            .iter()
-            .chain(workspaces.last().filter(|_| has_none));
-        let absent = expected.filter(|it| !backend.has_local_state(it));
-        let path = absent
-            .filter_map(|it| backend.state_path(it))
-            .find(|it| !self.declared.excludes(it))?;
+        let workspaces = location.site.backend.local_workspaces();
+        let path = self.absent_state(location, &workspaces)?;
+
         // `Suggestion::exclude` says with a declaration that the top module has no state.
         let is_waived = location.is_declared && suggestion.is_top();
         let is_root = self.is_unit
             || self.module.has_block()
             || workspaces.len() + location.workspaces.len() > 1;
-        let advice = if !is_root && (is_waived || !location.is_declared) {
+        if !is_root && (is_waived || !location.is_declared) {
             return None;
-        } else if !self.is_unit && path.starts_with(directory_of(&suggestion.config)) {
+        }
+        if !self.is_unit && path.starts_with(directory_of(&suggestion.config)) {
             return Gap::of_absent_state(self.declared, self.module.source, path);
-        } else if self.declared.locations.len() > 1 || !location.workspaces.is_empty() {
+        }
+
+        let advice = if self.declared.locations.len() > 1 || !location.workspaces.is_empty() {
             "if there is no such state, leave it out of the `states` block".to_owned()
         } else if is_waived {
             return None;
         } else {
             suggestion.exclude()
         };
-        Some(Gap::new(
-            self.module.source,
-            Sign::NoLocalState { path, advice },
-        ))
+        Some(self.gap(Sign::NoLocalState { path, advice }))
     }
 
-    fn other_locations(&self, locations: &[Location], cause: String) -> Gap {
-        let backends = Vec::from_iter(locations.iter().map(|it| &it.site.backend));
-        let covered = backends
-            .iter()
-            .map(|it| it.describe_among(&backends, self.environment));
-        let sign = Sign::OtherLocations {
-            covered: covered.collect(),
-            cause,
-            suggestion: self.suggestion(),
-        };
+    /// The first local state that is expected, but missing. Many modules leave the default
+    /// workspace unused, so a state in any of the local `workspaces` is enough, unless one is
+    /// declared.
+    fn absent_state(&self, location: &Location, workspaces: &[String]) -> Option<PathBuf> {
+        let backend = &location.site.backend;
+        let mut expected: Vec<_> = location.workspaces.iter().collect();
+        if !workspaces.iter().any(|name| backend.has_local_state(name)) {
+            expected.extend(workspaces.last());
+        }
+
+        expected
+            .into_iter()
+            .filter(|name| !backend.has_local_state(name))
+            .filter_map(|name| backend.state_path(name))
+            .find(|path| !self.declared.excludes(path))
+    }
+
+    fn gap(&self, sign: Sign) -> Gap {
         Gap::new(self.module.source, sign)
+    }
+}
+
+// Advising what to declare.
+impl Evidence<'_> {
+    /// The error for a declaration that cannot be evaluated. If the module's own files are at
+    /// fault, it says how to do without them.
+    fn unsettled(&self, declaration: &Declaration, error: Error) -> Error {
+        let mut complete = declaration.clone();
+        complete.backend = Some("local".to_owned());
+        let has_files = declaration
+            .var_files
+            .iter()
+            .all(|file| self.module.source.join(file).exists());
+
+        if has_files && self.module.backend(&complete).is_ok() {
+            self.unknown(cause_of(&error), self.suggest(Block::Everything))
+                .into()
+        } else {
+            error
+        }
     }
 
     fn unknown(&self, cause: String, suggestion: Suggestion) -> UnitError {
@@ -336,27 +516,12 @@ impl Evidence<'_> {
         }
     }
 
-    /// The error for a declaration that cannot be evaluated. If the module's own files are at
-    /// fault, it says how to do without them.
-    fn unsettled(&self, declaration: &Declaration, error: Error) -> Error {
-        let mut complete = declaration.clone();
-        complete.backend = Some("local".to_owned());
-        let has_files = declaration
-            .var_files
-            .iter()
-            .all(|it| self.module.source.join(it).exists());
-        if has_files && self.module.backend(&complete).is_ok() {
-            self.unknown(cause_of(&error), self.suggest(Block::Everything))
-                .into()
-        } else {
-            error
-        }
-    }
-
+    /// The declaration that would supply what the module's `backend` block leaves open.
     fn suggestion(&self) -> Suggestion {
         let placeholder = || PLACEHOLDER.to_owned();
         let evaluated = self.module.backend(&Declaration::default());
-        self.suggest(match (pattern_of(self.backend_files), evaluated) {
+
+        let block = match (pattern_of(self.backend_files), evaluated) {
             (Some(files), _) => Block::BackendFile(files),
             (_, Ok((backend, variables))) if variables.is_empty() => {
                 if backend.is_completed_by(self.environment) {
@@ -370,25 +535,33 @@ impl Evidence<'_> {
             _ => Block::VariablesFile(
                 pattern_of(&self.variables_files()).unwrap_or_else(placeholder),
             ),
-        })
+        };
+        self.suggest(block)
     }
 
     fn has_backend_variables(&self) -> bool {
         let working = self.module.working;
-        let block = BackendBlock::read(self.module.working);
-        block.is_ok_and(|block| block.is_some_and(|it| !it.variables(working).is_empty()))
+        let Ok(Some(block)) = BackendBlock::read(working) else {
+            return false;
+        };
+        !block.variables(working).is_empty()
     }
 
     /// The variables files beside the module that `tofu` does not load by itself.
     fn variables_files(&self) -> Vec<String> {
-        let entries = fs::read_dir(self.module.source).into_iter().flatten();
-        let names = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
-        let mut names = Vec::from_iter(names.filter(|name| name.ends_with(".tfvars")));
+        let mut names: Vec<_> = fs::read_dir(self.module.source)
+            .into_iter()
+            .flatten()
+            .filter_map(|entry| entry.ok()?.file_name().into_string().ok())
+            .filter(|name| name.ends_with(".tfvars"))
+            .collect();
+
         let is_loaded =
             |name: &String| name == "terraform.tfvars" || name.ends_with(".auto.tfvars");
         if names.iter().any(is_loaded) {
             return Vec::new();
         }
+
         names.sort();
         names
     }
@@ -396,102 +569,35 @@ impl Evidence<'_> {
     fn suggest(&self, block: Block) -> Suggestion {
         Suggestion::new(self.declared, self.module.source).with(block)
     }
+}
 
-    /// Each file is tried on top of the first declaration. One with only credentials or options, or
-    /// with the settings of a declaration, leads nowhere new.
-    fn unused_files(&self, locations: &[Location]) -> Vec<Gap> {
-        let Some(first) = self.declared.locations.first() else {
-            return Vec::new();
-        };
-        let leads_elsewhere = |(file, kind): &(&String, FileKind)| {
-            let mut other = first.clone();
-            match kind {
-                FileKind::Variables => other.var_files.push((*file).clone()),
-                _ => other.backend_config.push((*file).clone()),
-            }
-            let mut known = locations.iter().filter(|it| it.is_declared);
-            !self.module.backend(&other).is_ok_and(|(other, _)| {
-                known.any(|it| it.site.backend.is_at(&other, self.environment))
-            })
-        };
-        let gap = |(file, kind): (&String, FileKind)| {
-            let block = match (first.backend_config.len() + first.var_files.len(), kind) {
-                (1, FileKind::Variables) => Block::VariablesFile(file.clone()),
-                (0 | 1, _) if first.var_files.is_empty() && first.backend.is_none() => {
-                    Block::BackendFile(file.clone())
-                }
-                _ => Block::Like(first.place.clone()),
-            };
-            let file = absolute(self.module.source, file);
-            let suggestion = self.suggest(block);
-            Gap::new(
-                self.module.source,
-                Sign::UnusedFile {
-                    file,
-                    kind,
-                    suggestion,
-                },
-            )
-        };
-        let variables = self.unused_variables_files(first);
-        let files = [
-            (self.backend_files, FileKind::Backend),
-            (self.shared_files, FileKind::Shared),
-            (&variables, FileKind::Variables),
-        ];
-        let files = files
-            .iter()
-            .flat_map(|(files, kind)| files.iter().map(|it| (it, *kind)));
-        files.filter(leads_elsewhere).map(gap).collect()
+/// Whether one of the `locations` keeps its default workspace in the same file as `backend`.
+fn has_state_path(locations: &[Location], backend: &Backend) -> bool {
+    let path = backend.state_path(workspace::DEFAULT);
+    locations
+        .iter()
+        .any(|location| location.site.backend.state_path(workspace::DEFAULT) == path)
+}
+
+/// A copy of a declaration that also uses `file`.
+fn with_file(declaration: &Declaration, file: &str, kind: FileKind) -> Declaration {
+    let mut other = declaration.clone();
+    match kind {
+        FileKind::Variables => other.var_files.push(file.to_owned()),
+        FileKind::Backend | FileKind::Shared => other.backend_config.push(file.to_owned()),
     }
+    other
+}
 
-    /// For a module without a declaration, the first backend file that contradicts the location
-    /// with which the module is initialized.
-    fn undeclared_file(&self, locations: &[Location]) -> Option<Gap> {
-        let leads_elsewhere = |file: &&String| {
-            let mut declaration = Declaration::default();
-            declaration.backend_config.push((*file).clone());
-            !self.module.backend(&declaration).is_ok_and(|(other, _)| {
-                locations
-                    .iter()
-                    .any(|it| other.is_part_of(&it.site.backend))
-            })
-        };
-        let sign = Sign::UnusedFile {
-            file: absolute(
-                self.module.source,
-                self.backend_files.iter().find(leads_elsewhere)?,
-            ),
-            kind: FileKind::Backend,
-            suggestion: self.suggestion(),
-        };
-        Some(Gap::new(self.module.source, sign))
-    }
-
-    /// The module's own files beside its declared `var_files` that set a variable of the backend.
-    fn unused_variables_files(&self, first: &Declaration) -> Vec<String> {
-        let source = self.module.source;
-        let context = self.module.context;
-        let paths =
-            |it: &Declaration| Vec::from_iter(it.var_files.iter().map(|it| absolute(source, it)));
-        let used = Vec::from_iter(self.declared.locations.iter().flat_map(paths));
-        let (_, variables) = match self.module.backend(first) {
-            Ok(evaluated) if !used.is_empty() && !evaluated.1.is_empty() => evaluated,
-            _ => return Vec::new(),
-        };
-        let own = paths(first).into_iter().filter(|it| it.starts_with(source));
-        let mut files = Vec::from_iter(own.flat_map(|it| siblings(&it)));
-        files.sort();
-        files.dedup();
-        files.retain(|file| {
-            let name = file.to_string_lossy();
-            let is_loaded = name.contains("/terraform.tfvars") || name.contains(".auto.tfvars");
-            let mut names = context.variables_in(file).into_iter().flatten();
-            !(is_loaded || used.contains(file) || self.declared.excludes(file))
-                && names.any(|name| variables.contains(&name))
-        });
-        let names = files.iter().map(|file| relative_to(source, file));
-        names.map(|it| it.to_string_lossy().into_owned()).collect()
+/// The block that would declare an unused file, in the manner of the `first` declaration.
+fn block_for_file(first: &Declaration, file: &str, kind: FileKind) -> Block {
+    let settings = first.backend_config.len() + first.var_files.len();
+    if settings == 1 && kind == FileKind::Variables {
+        Block::VariablesFile(file.to_owned())
+    } else if settings <= 1 && first.var_files.is_empty() && first.backend.is_none() {
+        Block::BackendFile(file.to_owned())
+    } else {
+        Block::Like(first.place.clone())
     }
 }
 

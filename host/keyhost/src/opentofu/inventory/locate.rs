@@ -48,6 +48,7 @@ pub(super) fn module(
         links: &candidate.links,
         is_unit: false,
     };
+
     let (locations, gaps) = evidence.locations()?;
     Ok(Located {
         locations,
@@ -78,6 +79,7 @@ pub(super) fn unit(
         links: &[],
         is_unit: true,
     };
+
     let (locations, gaps) = evidence.locations()?;
     Ok(Located {
         locations,
@@ -106,6 +108,7 @@ impl<'a> Module<'a> {
             program: None,
             key_versions: CurrentVersions::default(),
         };
+
         let resolver = &server.agent().resolver;
         let source = canonical(directory);
         let candidate = Candidate {
@@ -117,6 +120,7 @@ impl<'a> Module<'a> {
             links: Vec::new(),
             source,
         };
+
         let located = if candidate.listing.is_unit() {
             let outputs = &Outputs::default();
             let rendered = candidate.terragrunt(&runner).render(outputs)?;
@@ -129,6 +133,7 @@ impl<'a> Module<'a> {
         } else {
             module(&runner, &candidate, &resolver.loader.inputs)?
         };
+
         let [location] = located
             .locations
             .try_into()

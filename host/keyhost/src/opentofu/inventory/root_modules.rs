@@ -14,6 +14,9 @@ use crate::opentofu::unit::error::UnitError;
 use crate::opentofu::unit::lookup::Lookup;
 use crate::opentofu::unit::tree::{Listing, Tree, UNIT_FILES};
 
+/// The limit for a file that is searched for `source` arguments.
+const MAXIMUM_FILE_SIZE: usize = 16 << 20;
+
 /// Returns the result of [`find_root_modules`], and `directory` itself if it has module files.
 ///
 /// # Errors
@@ -24,11 +27,11 @@ pub fn find_modules(directory: &Path) -> Result<Vec<PathBuf>> {
     if is_module && !found.iter().any(|path| path == directory) {
         found.insert(0, directory.to_owned());
     }
+
     if found.is_empty() {
-        Err(UnitError::NoModule.into())
-    } else {
-        Ok(found)
+        return Err(UnitError::NoModule.into());
     }
+    Ok(found)
 }
 
 /// Returns every Terragrunt unit and every module with a backend or a local state in or below
@@ -55,8 +58,11 @@ pub fn find_root_modules(directory: &Path) -> Result<Vec<PathBuf>> {
             Found::Failed(error @ Error::Unit(UnitError::Unreadable { .. })) => return Err(error),
             Found::Skipped(_) | Found::Failed(_) => false,
         };
-        modules.extend(is_module.then_some(path));
+        if is_module {
+            modules.push(path);
+        }
     }
+
     modules.reverse();
     Ok(modules)
 }
@@ -68,13 +74,14 @@ pub fn find_root_modules(directory: &Path) -> Result<Vec<PathBuf>> {
 pub fn find_unused_modules(directory: &Path) -> Vec<PathBuf> {
     let lookup = Lookup::new(Environment::current(), None, true);
     let tree = Tree::read(directory);
-    let sources = Vec::from_iter(tree.listings.iter().flat_map(local_sources));
-    let is_unused = |it: &Candidate| {
-        it.listing.is_module()
-            && !it.listing.is_unit()
-            && !it.is_root_module(&lookup.environment)
-            && !sources.contains(&it.source)
+    let sources: Vec<_> = tree.listings.iter().flat_map(local_sources).collect();
+    let is_unused = |candidate: &Candidate| {
+        candidate.listing.is_module()
+            && !candidate.listing.is_unit()
+            && !candidate.is_root_module(&lookup.environment)
+            && !sources.contains(&candidate.source)
     };
+
     let mut found = search(&lookup, directory);
     found.retain(|_, found| found.candidate().is_some_and(is_unused));
     found.into_keys().collect()
@@ -82,27 +89,30 @@ pub fn find_unused_modules(directory: &Path) -> Vec<PathBuf> {
 
 /// The absolute paths in a directory's `source` arguments. Interpolations are not evaluated.
 fn local_sources(listing: &Listing) -> Vec<PathBuf> {
-    let mut sources = Vec::new();
     let names = listing
         .files
         .iter()
-        .filter(|it| is_module_file(it) || it.ends_with(".hcl"));
-    for bytes in names.flat_map(|name| file::read(&listing.path.join(name), 16 << 20)) {
+        .filter(|name| is_module_file(name) || name.ends_with(".hcl"));
+
+    let mut sources = Vec::new();
+    for bytes in names.flat_map(|name| file::read(&listing.path.join(name), MAXIMUM_FILE_SIZE)) {
         let text = String::from_utf8_lossy(&bytes);
-        let lines = text.lines().filter(|line| {
-            !line.trim_start().starts_with(['#', '/'])
-                && line.split([' ', '\t', '"', '=']).any(|it| it == "source")
-        });
-        let strings = lines.flat_map(|line| line.split('"'));
-        let paths = strings.filter(|string| string.starts_with('.'));
+        let paths = text
+            .lines()
+            .filter(|line| {
+                !line.trim_start().starts_with(['#', '/'])
+                    && line.split([' ', '\t', '"', '=']).any(|word| word == "source")
+            })
+            .flat_map(|line| line.split('"'))
+            .filter(|string| string.starts_with('.'));
         sources.extend(paths.map(|path| canonical(&listing.path.join(path))));
     }
     sources
 }
 
 fn mentions_source(unit: &Path) -> bool {
-    let mut texts = UNIT_FILES
+    UNIT_FILES
         .iter()
-        .flat_map(|name| file::read(&unit.join(name), 16 << 20));
-    texts.any(|text| memmem::find(&text, b"source").is_some())
+        .flat_map(|name| file::read(&unit.join(name), MAXIMUM_FILE_SIZE))
+        .any(|text| memmem::find(&text, b"source").is_some())
 }

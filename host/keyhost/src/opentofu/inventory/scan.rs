@@ -16,6 +16,7 @@ use crate::keys::cache::lock;
 use crate::opentofu::paths::{canonical, identity};
 use crate::opentofu::runner::terragrunt::Outputs;
 use crate::opentofu::unit::UnitError;
+use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::gap::{Sign, Suggestion};
 use crate::opentofu::unit::lookup::Lookup;
 use crate::opentofu::unit::resolver::Unit;
@@ -23,9 +24,9 @@ use crate::opentofu::unit::tree::STACK_DIRECTORY;
 
 /// The result of searching one directory.
 struct Searched<'a> {
-    pub(super) top: &'a Path,
-    pub(super) lookup: Lookup,
-    pub(super) found: BTreeMap<PathBuf, Found>,
+    top: &'a Path,
+    lookup: Lookup,
+    found: BTreeMap<PathBuf, Found>,
 }
 
 impl Inventory<'_> {
@@ -39,20 +40,26 @@ impl Inventory<'_> {
             self.generate_stacks(searched);
         }
         let named = named_configuration(&searches);
+
         let mut progress = Progress::default();
         let mut entries = Vec::new();
         for searched in searches {
             let top = searched.top;
             for (path, mut judged) in self.verdicts(searched, &mut progress) {
-                let short = path.strip_prefix(".").ok().filter(|_| path != top);
-                let directory = short.unwrap_or(&path);
-                entries.extend(judged.verdicts.into_iter().map(|verdict| Entry {
-                    directory: directory.to_owned(),
-                    verdict,
-                    gaps: mem::take(&mut judged.gaps),
-                }));
+                let directory = match path.strip_prefix(".") {
+                    Ok(short) if path != top => short,
+                    _ => &path,
+                };
+                for verdict in judged.verdicts {
+                    entries.push(Entry {
+                        directory: directory.to_owned(),
+                        verdict,
+                        gaps: mem::take(&mut judged.gaps),
+                    });
+                }
             }
         }
+
         for server in &self.servers {
             lock(&server.agent().named).clone_from(&named);
         }
@@ -73,6 +80,7 @@ impl Inventory<'_> {
         if self.inputs.values.is_empty() {
             return;
         }
+
         let found = searches.iter().flat_map(|searched| searched.found.values());
         for candidate in found.filter_map(Found::candidate) {
             self.module_variables.extend(candidate.backend_variables());
@@ -87,19 +95,27 @@ impl Inventory<'_> {
         let mut generated = Vec::<&PathBuf>::new();
         let mut others = Vec::new();
         for (path, found) in &searched.found {
-            let stack = found.candidate().filter(|it| it.listing.is_stack());
-            // Terragrunt generates nested stacks together with their parent, so they are skipped.
-            let is_done = generated.iter().any(|parent| path.starts_with(parent));
-            let Some(stack) = stack.filter(|_| !is_done) else {
+            let Some(stack) = found
+                .candidate()
+                .filter(|candidate| candidate.listing.is_stack())
+            else {
                 continue;
             };
-            let server = self.server(path);
-            match server.and_then(|server| stack.terragrunt(&self.runner(server)).generate()) {
+            // Terragrunt generates nested stacks together with their parent, so they are skipped.
+            if generated.iter().any(|parent| path.starts_with(parent)) {
+                continue;
+            }
+
+            let result = self
+                .server(path)
+                .and_then(|server| stack.terragrunt(&self.runner(server)).generate());
+            match result {
                 Ok(true) => generated.push(path),
                 Ok(false) => others.push((path.clone(), Found::Skipped(Skipped::Template))),
                 Err(error) => others.push((path.clone(), Found::Failed(error))),
             }
         }
+
         // Search again, because a stack can generate units anywhere below it. Those units can have
         // configuration files, which the loader would refuse as too new, so move its cutoff time to
         // now.
@@ -118,88 +134,86 @@ impl Inventory<'_> {
         progress: &mut Progress,
     ) -> BTreeMap<PathBuf, Judged> {
         let Searched { top, lookup, found } = searched;
-        let is_unit = |found: &Found| found.candidate().is_some_and(|it| it.listing.is_unit());
-        let (units, others): (Vec<_>, Vec<_>) = found.into_iter().partition(|(_, it)| is_unit(it));
-        // An excluded or unreadable directory may hold units too.
-        let hidden = others.iter().filter(|(_, it)| it.candidate().is_none());
-        let generated = hidden.filter(|(path, _)| path.iter().any(|it| it == STACK_DIRECTORY));
-        let parents = units
-            .iter()
-            .chain(generated)
-            .flat_map(|(path, _)| path.ancestors().skip(1));
-        let parents: BTreeSet<_> = parents.map(Path::to_owned).collect();
-        let mut verdicts = BTreeMap::new();
-        let mut has_root = false;
-        let skipped = |reason| Ok(Judged::from(Verdict::Skipped(reason)));
-        let identify = |it: &Candidate| {
-            if it.listing.is_unit() {
-                it.logical_path(&lookup.environment)
-            } else {
-                it.source.clone()
-            }
-        };
+        let environment = &lookup.environment;
+        let (units, others): (Vec<_>, Vec<_>) = found.into_iter().partition(|(_, found)| {
+            found
+                .candidate()
+                .is_some_and(|candidate| candidate.listing.is_unit())
+        });
+        let parents = parents_of_units(&units, &others);
+
         // Terragrunt units come first, because a module that only serves as a unit's source is
         // skipped.
         let new = units
             .iter()
-            .filter_map(|(path, it)| Some((path, it.candidate()?)));
-        let new = new.filter(|(_, it)| !progress.listed.contains(&identify(it)));
-        let mut evaluated = self.units(top, new.collect(), &parents, progress);
+            .filter_map(|(path, found)| Some((path, found.candidate()?)))
+            .filter(|(_, unit)| !progress.has_listed(unit, environment))
+            .collect();
+        let mut evaluated = self.units(top, new, &parents, progress);
+
+        let mut verdicts = BTreeMap::new();
+        let mut has_root = false;
         for (path, found) in units.into_iter().chain(others) {
-            let source = found.candidate().map(identify);
+            let source = found
+                .candidate()
+                .map(|candidate| listed_path(candidate, environment));
             let result = match found {
-                Found::Skipped(reason) => skipped(reason),
+                Found::Skipped(reason) => Ok(Judged::skipped(reason)),
                 Found::Failed(error) => Err(error),
-                Found::Directory(it) if progress.listed.contains(&identify(&it)) => {
+                Found::Directory(candidate) if progress.has_listed(&candidate, environment) => {
                     Ok(Judged::default())
                 }
                 Found::Directory(_) if let Some(judged) = evaluated.remove(&path) => judged,
-                Found::Directory(it) if !it.listing.is_module() => {
-                    if parents.contains(&path) || !it.declared.locations.is_empty() {
+                Found::Directory(stack) if !stack.listing.is_module() => {
+                    if parents.contains(&path) || !stack.declared.locations.is_empty() {
                         continue;
                     }
-                    skipped(Skipped::EmptyStack)
-                        .map(|judged| judged.with_gap(&it, Sign::EmptyStack))
+                    Ok(Judged::skipped(Skipped::EmptyStack).with_gap(&stack, Sign::EmptyStack))
                 }
-                Found::Directory(it)
-                    if progress.sources.contains(&it.source)
-                        && !it.is_in_use(&lookup.environment) =>
+                Found::Directory(module)
+                    if progress.sources.contains(&module.source)
+                        && !module.is_in_use(environment) =>
                 {
-                    skipped(Skipped::Source)
+                    Ok(Judged::skipped(Skipped::Source))
                 }
-                Found::Directory(it) if !it.is_root_module(&lookup.environment) => {
-                    let judged = if path == top {
-                        self.module(&path, &it)
-                    } else {
-                        skipped(Skipped::NoState)
-                    };
-                    judged.map(|judged| {
-                        if it.encrypts_state() {
-                            judged.with_gap(&it, Sign::NoBackend)
-                        } else {
-                            judged
-                        }
-                    })
+                Found::Directory(module) if !module.is_root_module(environment) => {
+                    self.module_without_state(top, &path, &module)
                 }
-                Found::Directory(it) => self.module(&path, &it),
+                Found::Directory(module) => self.module(&path, &module),
             };
+
             let judged = result.unwrap_or_else(|error| Verdict::Unknown(error).into());
-            match judged.verdicts[..] {
-                [Verdict::Skipped(_)] if !judged.gaps.is_empty() => has_root = true,
-                [Verdict::Skipped(Skipped::NoState | Skipped::Link | Skipped::Repository)] => {}
-                [Verdict::Skipped(_)] => has_root = true,
-                _ => {
-                    has_root = true;
-                    progress.listed.extend(source);
-                }
+            has_root |= judged.counts_as_root();
+            if !judged.is_skipped() {
+                progress.listed.extend(source);
             }
             verdicts.insert(path, judged);
         }
+
         if !has_root {
             let verdict = Verdict::Unknown(UnitError::NoModule.into());
             verdicts.insert(top.to_owned(), verdict.into());
         }
         verdicts
+    }
+
+    /// A module with no backend and no local state is skipped, unless the search starts there.
+    fn module_without_state(
+        &mut self,
+        top: &Path,
+        path: &Path,
+        candidate: &Candidate,
+    ) -> Result<Judged> {
+        let judged = if path == top {
+            self.module(path, candidate)?
+        } else {
+            Judged::skipped(Skipped::NoState)
+        };
+
+        if candidate.encrypts_state() {
+            return Ok(judged.with_gap(candidate, Sign::NoBackend));
+        }
+        Ok(judged)
     }
 
     fn module(&mut self, path: &Path, candidate: &Candidate) -> Result<Judged> {
@@ -221,18 +235,25 @@ impl Inventory<'_> {
         for (path, candidate) in candidates {
             match self.server(path) {
                 Ok(server) => served.push((path, candidate, server)),
-                Err(error) => drop(judged.insert(path.clone(), Err(error))),
+                Err(error) => {
+                    judged.insert(path.clone(), Err(error));
+                }
             }
         }
-        let units = Vec::from_iter(served.iter().map(|&(path, candidate, server)| units::Unit {
-            runner: self.runner(server),
-            candidate,
-            has_units_below: parents.contains(path),
-        }));
+
+        let units: Vec<_> = served
+            .iter()
+            .map(|&(path, candidate, server)| units::Unit {
+                runner: self.runner(server),
+                candidate,
+                has_units_below: parents.contains(path),
+            })
+            .collect();
         let results = units::evaluate(top, &units, self.jobs, &progress.outputs);
+
         for ((path, _, server), result) in served.into_iter().zip(results) {
             let result = result.and_then(|evaluated| match evaluated {
-                Evaluated::Skipped(reason) => Ok(Verdict::Skipped(reason).into()),
+                Evaluated::Skipped(reason) => Ok(Judged::skipped(reason)),
                 Evaluated::Rendered { source, located } => {
                     progress.sources.extend(source);
                     Ok(self.covered(server, (*located)?))
@@ -251,8 +272,10 @@ impl Inventory<'_> {
             gaps,
             launch,
         } = located;
+
         let mut warning = gaps.first().map(Gap::to_string);
-        let verdict = |inner| {
+        let mut verdicts = Vec::new();
+        for inner in locations {
             let location = Location {
                 inner,
                 launch: launch.clone(),
@@ -264,12 +287,11 @@ impl Inventory<'_> {
                     for warning in unit.loaded.config.warnings() {
                         self.servers[server].agent().warn_once(warning);
                     }
-                    Verdict::Covered(Box::new(location))
+                    verdicts.push(Verdict::Covered(Box::new(location)));
                 }
-                Err(error) => Verdict::Unknown(error),
+                Err(error) => verdicts.push(Verdict::Unknown(error)),
             }
-        };
-        let verdicts = locations.into_iter().map(verdict).collect();
+        }
         Judged { verdicts, gaps }
     }
 
@@ -289,17 +311,21 @@ impl Inventory<'_> {
                 });
             }
         }
+
         for (location, users) in users {
             for user in &users {
                 let entry = &mut entries[user.position];
                 let mut others = users.iter().filter(|other| user.shares_location(other));
                 let variant = &user.unit.loaded.variant;
-                if let Some(other) = others.clone().find(|it| it.unit.loaded.variant != *variant) {
+                if let Some(other) = others
+                    .clone()
+                    .find(|other| other.unit.loaded.variant != *variant)
+                {
                     let other = other.unit.site.source().to_owned();
                     let location = location.clone();
                     let error = UnitError::SharedState { other, location };
                     entry.verdict = Verdict::Unknown(error.into());
-                } else if let Some(first) = others.find(|it| it.position < user.position) {
+                } else if let Some(first) = others.find(|other| other.position < user.position) {
                     entry.gaps.extend(user.gap(first, &location));
                 }
             }
@@ -327,8 +353,37 @@ fn named_configuration(searches: &[Searched<'_>]) -> Option<PathBuf> {
         let config = searched.lookup.state_config(&canonical(searched.top), None);
         Some(identity(&config.ok()??))
     };
+
     let mut configs: BTreeSet<_> = searches.iter().map(nearest).collect();
-    configs.pop_first().flatten().filter(|_| configs.is_empty())
+    if configs.len() > 1 {
+        return None;
+    }
+    configs.pop_first().flatten()
+}
+
+/// The directories that have a Terragrunt unit below them.
+fn parents_of_units(units: &[(PathBuf, Found)], others: &[(PathBuf, Found)]) -> BTreeSet<PathBuf> {
+    // An excluded or unreadable directory may hold units too.
+    let generated = others
+        .iter()
+        .filter(|(_, found)| found.candidate().is_none())
+        .filter(|(path, _)| path.iter().any(|part| part == STACK_DIRECTORY));
+
+    units
+        .iter()
+        .chain(generated)
+        .flat_map(|(path, _)| path.ancestors().skip(1))
+        .map(Path::to_owned)
+        .collect()
+}
+
+/// The path that stands for a directory in [`Progress::listed`].
+fn listed_path(candidate: &Candidate, environment: &Environment) -> PathBuf {
+    if candidate.listing.is_unit() {
+        candidate.logical_path(environment)
+    } else {
+        candidate.source.clone()
+    }
 }
 
 /// The intermediate results of one scan.
@@ -342,11 +397,17 @@ struct Progress {
     listed: BTreeSet<PathBuf>,
 }
 
+impl Progress {
+    fn has_listed(&self, candidate: &Candidate, environment: &Environment) -> bool {
+        self.listed.contains(&listed_path(candidate, environment))
+    }
+}
+
 /// The verdicts and gaps of one directory.
 #[derive(Default)]
 struct Judged {
     verdicts: Vec<Verdict>,
-    pub(super) gaps: Vec<Gap>,
+    gaps: Vec<Gap>,
 }
 
 impl From<Verdict> for Judged {
@@ -359,6 +420,24 @@ impl From<Verdict> for Judged {
 }
 
 impl Judged {
+    fn skipped(reason: Skipped) -> Self {
+        Verdict::Skipped(reason).into()
+    }
+
+    fn is_skipped(&self) -> bool {
+        matches!(self.verdicts[..], [Verdict::Skipped(_)])
+    }
+
+    /// Whether a search that finds only this has still found a root module.
+    fn counts_as_root(&self) -> bool {
+        match self.verdicts[..] {
+            [Verdict::Skipped(Skipped::NoState | Skipped::Link | Skipped::Repository)] => {
+                !self.gaps.is_empty()
+            }
+            _ => true,
+        }
+    }
+
     fn with_gap(mut self, candidate: &Candidate, sign: fn(Suggestion) -> Sign) -> Self {
         let suggestion = Suggestion::new(&candidate.declared, &candidate.source);
         self.gaps

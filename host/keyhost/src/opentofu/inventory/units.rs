@@ -43,6 +43,7 @@ impl Unit<'_> {
         if self.has_units_below && !is_own_unit && terragrunt.is_included()? {
             return Ok(Evaluated::Skipped(Skipped::Included));
         }
+
         let Some(rendered) = terragrunt.render(outputs)? else {
             return Ok(Evaluated::Skipped(Skipped::Template));
         };
@@ -60,11 +61,12 @@ pub(super) fn evaluate(
     jobs: NonZeroUsize,
     outputs: &Outputs,
 ) -> Vec<Result<Evaluated>> {
-    let results = Vec::from_iter(units.iter().map(|_| OnceLock::new()));
+    let results: Vec<_> = units.iter().map(|_| OnceLock::new()).collect();
     let run = |index: usize| {
         let result = results[index].get_or_init(|| units[index].evaluate(outputs));
         matches!(result, Ok(Evaluated::Rendered { located, .. }) if located.is_ok())
     };
+
     // Units take turns until one has succeeded, so that a login or a version manager's download
     // happens once.
     let mut remaining = 0..units.len();
@@ -81,6 +83,7 @@ pub(super) fn evaluate(
     for index in remaining {
         run(index);
     }
+
     results
         .into_iter()
         .filter_map(OnceLock::into_inner)
@@ -90,24 +93,27 @@ pub(super) fn evaluate(
 /// For each unit, the indices of its dependencies, or `None` if it may have others. Terragrunt is
 /// started in the `working` unit, where it is known to run.
 fn dependencies(top: &Path, units: &[Unit<'_>], working: &Unit<'_>) -> Vec<Option<Vec<usize>>> {
-    let paths = units
+    let paths: Vec<_> = units
         .iter()
-        .map(|it| it.candidate.listing.path.strip_prefix(top).ok());
+        .map(|unit| unit.candidate.listing.path.strip_prefix(top).ok())
+        .collect();
     let top = canonical(top);
-    let paths = Vec::from_iter(paths);
+
     let terragrunt = working.candidate.terragrunt(&working.runner);
     // After a failure, the units take turns, and each reports its own error.
     let listed = terragrunt
         .list(&top, paths.iter().flatten().copied())
         .unwrap_or_default();
-    let indices = paths
+
+    let indices: BTreeMap<_, _> = paths
         .iter()
-        .zip(0..)
-        .filter_map(|(path, index)| Some((top.join((*path)?), index)));
-    let indices = BTreeMap::<_, usize>::from_iter(indices);
+        .enumerate()
+        .filter_map(|(index, path)| Some((top.join((*path)?), index)))
+        .collect();
     let index = |path: &PathBuf| indices.get(&top.join(path)).copied();
+
     let mut all = vec![None; units.len()];
-    for unit in listed.iter().filter(|it| is_complete(&top, it)) {
+    for unit in listed.iter().filter(|unit| is_complete(&top, unit)) {
         if let Some(own) = index(&unit.path) {
             all[own] = unit.dependencies.iter().map(index).collect();
         }
@@ -120,25 +126,30 @@ fn dependencies(top: &Path, units: &[Unit<'_>], working: &Unit<'_>) -> Vec<Optio
 fn is_complete(top: &Path, unit: &Listed) -> bool {
     let count = |path: &PathBuf| count_dependencies(&top.join(path));
     let config = unit.path.join("terragrunt.hcl");
-    let own = BTreeSet::from_iter(unit.include.values().chain([&config]));
+    let own: BTreeSet<_> = unit.include.values().chain([&config]).collect();
     let declared: Option<usize> = own.iter().copied().map(count).sum();
-    declared.is_some_and(|it| it <= unit.dependencies.len())
+
+    declared.is_some_and(|declared| declared <= unit.dependencies.len())
         && unit
             .reading
             .iter()
-            .all(|it| own.contains(it) || count(it) == Some(0))
+            .all(|path| own.contains(path) || count(path) == Some(0))
 }
 
 /// The sets of units that dependencies connect, except those in which some dependencies are unknown.
 fn groups(dependencies: &[Option<Vec<usize>>]) -> Vec<BTreeSet<usize>> {
     let mut groups = Vec::<BTreeSet<usize>>::new();
     for (unit, own) in dependencies.iter().enumerate() {
-        let own = BTreeSet::from_iter(own.iter().flatten().copied().chain([unit]));
-        let joined = groups.extract_if(.., |group| !group.is_disjoint(&own));
-        let joined = joined.flatten().chain(own.iter().copied()).collect();
+        let own: BTreeSet<_> = own.iter().flatten().copied().chain([unit]).collect();
+        let joined = groups
+            .extract_if(.., |group| !group.is_disjoint(&own))
+            .flatten()
+            .chain(own.iter().copied())
+            .collect();
         groups.push(joined);
     }
-    groups.retain(|group| group.iter().all(|&it| dependencies[it].is_some()));
+
+    groups.retain(|group| group.iter().all(|&unit| dependencies[unit].is_some()));
     groups
 }
 

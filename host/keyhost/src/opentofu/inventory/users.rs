@@ -51,14 +51,19 @@ impl<'a> SelectedFile<'a> {
                     .iter()
                     .any(|named| self.is_used_by(session, named, in_any_variant))
         };
+
         // An invalid configuration might use the file.
-        let decision = own.providers().decide(&TargetName::State);
-        if decision.map_or(true, |it| is_used(&own, &Vec::from_iter(it.own().cloned()))) {
+        let Ok(decision) = own.providers().decide(&TargetName::State) else {
+            return Use::Own;
+        };
+        let methods: Vec<_> = decision.own().cloned().collect();
+        if is_used(&own, &methods) {
             return Use::Own;
         }
         if unit.loaded.config.is_overridden() {
             return Use::Unseen;
         }
+
         let resolver = &agent.resolver;
         let source = canonical(unit.site.source());
         let mut parents = resolver.predecessors(&resolver.lookup, unit);
@@ -66,10 +71,9 @@ impl<'a> SelectedFile<'a> {
             let identity = &other.variant.identity;
             identity != own.identity() && source.starts_with(directory_of(identity))
         });
+
         let is_used_with = |migration: Migration| {
-            let found =
-                relatives_among(agent, &parents, unit, &TargetName::State, &migration, false);
-            found
+            relatives_among(agent, &parents, unit, &TargetName::State, &migration, false)
                 .admitted
                 .iter()
                 .any(|(session, methods)| is_used(session, methods))
@@ -93,7 +97,8 @@ impl<'a> SelectedFile<'a> {
         let config = session.config();
         blocks.team_of_method(named).is_some_and(|team| {
             in_any_variant && config.varying_attributes(&team).contains(&"file")
-                || TeamBlock::evaluate(blocks, &team).map_or(true, |it| self.has_path(&it.path))
+                || TeamBlock::evaluate(blocks, &team)
+                    .map_or(true, |block| self.has_path(&block.path))
         })
     }
 }

@@ -54,7 +54,9 @@ impl Inventory<'_> {
         work: impl Fn(&Module<'_>, &str) -> Result<T> + Sync,
         mut report: impl FnMut(Visited<T>) -> ControlFlow<()> + Send,
     ) {
-        let runners: Vec<_> = (0..self.servers.len()).map(|it| self.runner(it)).collect();
+        let runners: Vec<_> = (0..self.servers.len())
+            .map(|server| self.runner(server))
+            .collect();
         // To use a method that the module declares, `tofu` must run in the module's own directory.
         // All locations share one `.terraform` there, so only one job can run at a time.
         let jobs = if self.migration.uses_module_method() {
@@ -64,7 +66,8 @@ impl Inventory<'_> {
         };
         let can_prompt = runners
             .iter()
-            .any(|it| it.agent().options.callbacks.can_prompt());
+            .any(|runner| runner.agent().options.callbacks.can_prompt());
+
         let visit = Visit {
             slots: Slots::new(jobs),
             runners,
@@ -75,6 +78,7 @@ impl Inventory<'_> {
             work: &work,
             schedule,
         };
+
         let mut batch = Vec::new();
         let mut seen = BTreeSet::new();
         for (number, Entry { verdict, .. }) in entries.into_iter().enumerate() {
@@ -105,7 +109,13 @@ impl Inventory<'_> {
     }
 }
 
-type Opened<'a> = (Module<'a>, Vec<String>, Option<Gap>);
+/// A module whose backend is configured, with the workspaces to visit.
+struct Opened<'a> {
+    module: Module<'a>,
+    workspaces: Vec<String>,
+    gap: Option<Gap>,
+}
+
 type Work<'a, T> = dyn Fn(&Module<'_>, &str) -> Result<T> + Sync + 'a;
 type Report<'a, T> = dyn FnMut(Visited<T>) -> ControlFlow<()> + Send + 'a;
 
@@ -150,18 +160,25 @@ impl<'a, T: Send> Visit<'a, T> {
             Verdict::Skipped(_) => None,
         };
         let position = |part, parts| Position { entry, part, parts };
-        // After an interrupt, a failure to open the backend is not reported, because the signal
-        // itself may have caused it.
-        let (module, workspaces, gap) = match opened.filter(|_| !self.is_stopped()) {
-            Some(Ok(opened)) if !opened.1.is_empty() => opened,
+
+        let Opened {
+            module,
+            workspaces,
+            gap,
+        } = match opened {
+            // After an interrupt, a failure to open the backend is not reported, because the signal
+            // itself may have caused it.
+            Some(_) if self.is_stopped() => return self.report(position(0, 1), None, None, None),
+            Some(Ok(opened)) if !opened.workspaces.is_empty() => opened,
             Some(Err(error)) => return self.report(position(0, 1), None, None, Some(Err(error))),
             Some(Ok(_)) | None => return self.report(position(0, 1), None, None, None),
         };
+
         let workspaces: Vec<_> = workspaces.iter().enumerate().collect();
         threads::map(&workspaces, self.jobs, |&(part, name)| {
             let result = self.state(&module, name);
             self.slots.set_limit(self.jobs);
-            let gap = gap.clone().filter(|_| part == 0);
+            let gap = if part == 0 { gap.clone() } else { None };
             self.report(position(part, workspaces.len()), Some(name), gap, result);
         });
     }
@@ -171,6 +188,7 @@ impl<'a, T: Send> Visit<'a, T> {
         if self.is_stopped() {
             return None;
         }
+
         let runner = self.runners[location.server].clone();
         let module = Module::at(runner, location.inner, location.launch);
         Some(module.and_then(|module| {
@@ -179,11 +197,11 @@ impl<'a, T: Send> Visit<'a, T> {
                 let usage = |unit| file.use_by(module.runner.agent(), &unit, false);
                 workspaces.retain(|name| module.unit(name).map_or(Use::Own, usage) == Use::Own);
             }
-            Ok((
-                module.lock_timeout(self.schedule.lock_timeout),
+            Ok(Opened {
+                module: module.lock_timeout(self.schedule.lock_timeout),
                 workspaces,
                 gap,
-            ))
+            })
         }))
     }
 
@@ -192,6 +210,7 @@ impl<'a, T: Send> Visit<'a, T> {
         if self.is_stopped() {
             return None;
         }
+
         match (self.work)(module, workspace) {
             // The interrupt has cancelled the prompt for a key, so the state counts as not started.
             Err(error) if self.is_interrupted() && !concerns_backend(&error) => None,
@@ -213,6 +232,7 @@ impl<'a, T: Send> Visit<'a, T> {
             gap,
             result,
         });
+
         let (order, report) = &mut *lock(&self.output);
         for visited in order.add(position, visited).into_iter().flatten() {
             if report(visited).is_break() {
@@ -240,8 +260,8 @@ fn concerns_backend(error: &Error) -> bool {
 /// The position of a result: number `part` of the `parts` results of entry `entry`.
 #[derive(Clone, Copy)]
 struct Position {
-    pub(super) entry: usize,
-    pub(super) part: usize,
+    entry: usize,
+    part: usize,
     parts: usize,
 }
 
@@ -254,7 +274,7 @@ struct InOrder<T> {
 }
 
 impl<T> InOrder<T> {
-    pub(super) fn new() -> Self {
+    fn new() -> Self {
         Self {
             next: (0, 0),
             waiting: BTreeMap::new(),
@@ -265,6 +285,7 @@ impl<T> InOrder<T> {
     fn add(&mut self, position: Position, value: T) -> Vec<T> {
         let Position { entry, part, parts } = position;
         self.waiting.insert((entry, part), (value, parts));
+
         let mut ready = Vec::new();
         while let Some((value, parts)) = self.waiting.remove(&self.next) {
             ready.push(value);
@@ -298,10 +319,13 @@ struct Usage {
 }
 
 /// Frees its slot when dropped.
-struct Slot<'a>(&'a Slots, Purpose);
+struct Slot<'a> {
+    slots: &'a Slots,
+    purpose: Purpose,
+}
 
 impl Slots {
-    pub(super) fn new(limit: usize) -> Self {
+    fn new(limit: usize) -> Self {
         let taken = BTreeSet::new();
         Self {
             usage: Mutex::new(Usage { limit, taken }),
@@ -315,20 +339,25 @@ impl Slots {
     }
 
     /// Waits until a slot is free and no other job has the same purpose.
-    pub(super) fn take(&self, purpose: Purpose) -> Slot<'_> {
-        let usage = self.changed.wait_while(lock(&self.usage), |usage| {
-            usage.taken.len() >= usage.limit || usage.taken.contains(&purpose)
-        });
-        let mut usage = usage.unwrap_or_else(PoisonError::into_inner);
+    fn take(&self, purpose: Purpose) -> Slot<'_> {
+        let mut usage = self
+            .changed
+            .wait_while(lock(&self.usage), |usage| {
+                usage.taken.len() >= usage.limit || usage.taken.contains(&purpose)
+            })
+            .unwrap_or_else(PoisonError::into_inner);
         usage.taken.insert(purpose.clone());
-        Slot(self, purpose)
+        Slot {
+            slots: self,
+            purpose,
+        }
     }
 }
 
 impl Drop for Slot<'_> {
     fn drop(&mut self) {
-        lock(&self.0.usage).taken.remove(&self.1);
-        self.0.changed.notify_all();
+        lock(&self.slots.usage).taken.remove(&self.purpose);
+        self.slots.changed.notify_all();
     }
 }
 
