@@ -21,6 +21,7 @@ use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 
+use keyhost_config::KeySecret;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::message::message;
@@ -89,12 +90,14 @@ impl Agent {
         let context = options.context.clone();
         let loader = Loader::new(&lookup, &options.path, inputs, context)?;
         let resolver = Resolver::new(lookup, loader);
+
         let root = Arc::new(new_session(
             &options,
             &resolver,
             &resolver.loader.root,
             None,
         ));
+
         Ok(Self {
             sessions: Mutex::new(
                 [(resolver.loader.root.variant.clone(), Arc::clone(&root))].into(),
@@ -158,8 +161,13 @@ impl Agent {
         if let Some(session) = known.chain([&self.root]).find(is_same) {
             return Arc::clone(session);
         }
-        let session = new_session(&self.options, &self.resolver, loaded, Some(&self.root));
-        let session = Arc::new(session);
+
+        let session = Arc::new(new_session(
+            &self.options,
+            &self.resolver,
+            loaded,
+            Some(&self.root),
+        ));
         sessions.insert(loaded.variant.clone(), Arc::clone(&session));
         session
     }
@@ -193,6 +201,7 @@ impl Agent {
     pub(crate) fn unlock_unit(&self, unit: &Unit) -> Result<()> {
         let session = self.session(&unit.loaded);
         *lock(&self.named) = Some(session.identity().to_owned());
+
         let providers = session.providers();
         let new_keys = || {
             for name in [TargetName::State, TargetName::Plan] {
@@ -207,11 +216,11 @@ impl Agent {
         let stored_key = || {
             let stored = local_metadata(unit)?;
             let decision = providers.decide(&TargetName::State).ok()?;
-            let mut addresses = decision.own_providers();
-            addresses.find_map(|address| {
+            decision.own_providers().find_map(|address| {
                 self.stored_key_or_defer(&session, &TargetName::State, address, &stored)
             })
         };
+
         let (local_key, result) = side_by_side(stored_key, new_keys);
         if result.is_ok() {
             unlock_identities(&session, local_key.is_some());
@@ -264,30 +273,37 @@ impl Agent {
     pub(super) fn check_given_secrets(&self, session: &Session, address: &Address) -> Result<()> {
         let mut results = lock(&session.given_secrets);
         for secret in given_secrets(session.providers(), address)? {
-            let check = || {
-                let source = |loaded: &Loaded| loaded.config.variable_source(&secret.variable);
-                let own = source(session.loaded());
-                let all = self.resolver.all();
-                let other = all
-                    .iter()
-                    .find(|it| source(it).is_some() && source(it) != own)?;
-                let cause = match session.config().matches_source(&secret) {
-                    Some(true) => return None,
-                    None if self.is_selected_by_user(session) => return None,
-                    None => "its own source cannot be read to confirm the value",
-                    Some(false) => "the value differs from that of its own source",
-                };
-                Some(UnitError::AmbiguousVariable {
-                    variable: secret.variable.clone(),
-                    config: session.path().to_owned(),
-                    other: other.path.clone(),
-                    cause,
-                })
-            };
-            let result = results.entry(secret.variable.clone()).or_insert_with(check);
-            result.clone().map_or(Ok(()), Err)?;
+            let result = results
+                .entry(secret.variable.clone())
+                .or_insert_with(|| self.ambiguity(session, &secret));
+            if let Some(error) = result {
+                return Err(error.clone().into());
+            }
         }
         Ok(())
+    }
+
+    /// The error for a supplied secret, if it may be meant for another configuration.
+    fn ambiguity(&self, session: &Session, secret: &KeySecret) -> Option<UnitError> {
+        let source = |loaded: &Loaded| loaded.config.variable_source(&secret.variable);
+        let own = source(session.loaded());
+        let all = self.resolver.all();
+        let other = all
+            .iter()
+            .find(|other| source(other).is_some() && source(other) != own)?;
+
+        let cause = match session.config().matches_source(secret) {
+            Some(true) => return None,
+            None if self.is_selected_by_user(session) => return None,
+            None => "its own source cannot be read to confirm the value",
+            Some(false) => "the value differs from that of its own source",
+        };
+        Some(UnitError::AmbiguousVariable {
+            variable: secret.variable.clone(),
+            config: session.path().to_owned(),
+            other: other.path.clone(),
+            cause,
+        })
     }
 
     /// Whether the user started the command in or below this configuration's directory, or the
@@ -328,6 +344,7 @@ impl Agent {
         if *target == TargetName::Plan {
             providers.check_plan(address, stored)?;
         }
+
         // With a recovery identity, use `shared_decryption_key` even if the agent is not serving,
         // because `decryption_key` does not fall back from that identity to the key provider.
         let is_shared = self.socket.get().is_some() || providers.has_recovery_identity();
@@ -342,6 +359,7 @@ impl Agent {
     pub(crate) fn configure(&self, command: &mut Command) {
         command.envs(self.socket.get().map(|path| (SOCKET_VARIABLE, path)));
         command.env("TG_NO_DEPENDENCY_FETCH_OUTPUT_FROM_STATE", "true");
+
         // Serializing fails only for a path that is not UTF-8. The error is ignored, because a
         // client's JSON request could not contain such a path either.
         let inputs = serde_json::to_string(&enclosing(self));
@@ -393,18 +411,23 @@ fn new_session(
         workspace,
         variables,
     } = &loaded.variant;
+
     // The enclosing agent knows only the backend location that a module is initialized with, so it
     // is not used if the `states` block adds variables for a particular location.
     let is_shared = options.uses_enclosing_agent && *variables == StateVariables::default();
-    let enclosing = Client::from_environment(identity)
-        .filter(|_| is_shared)
-        .map(|client| {
+    let enclosing = match Client::from_environment(identity) {
+        Some(client) if is_shared => {
             let mut caller = Caller::new(&resolver.lookup.environment, loaded.config.directory());
             caller.workspace = workspace.clone().or(caller.workspace);
-            client
-                .calling_as(caller.without_module())
-                .comparing_inputs(true)
-        });
+            Some(
+                client
+                    .calling_as(caller.without_module())
+                    .comparing_inputs(true),
+            )
+        }
+        _ => None,
+    };
+
     Session::new(Arc::clone(loaded), |config| {
         let mut providers = options.key_providers(config);
         if enclosing.is_some() {
@@ -426,13 +449,14 @@ fn unlock_identities(session: &Session, has_state_key: bool) {
         TargetName::State => !has_state_key,
         other => matches!(other, TargetName::Remote(_)),
     });
+
     for decision in names.filter_map(|name| session.providers().decide(&name).ok()) {
-        for address in decision.own_providers().filter(|address| {
-            address.kind() == "age" || session.providers().blocks.is_team(address)
-        }) {
-            // Ignore a failure, because the method may never be needed. If it is needed, `tofu`
-            // reports the error.
-            let _ = session.providers().session_key(address);
+        for address in decision.own_providers() {
+            if address.kind() == "age" || session.providers().blocks.is_team(address) {
+                // Ignore a failure, because the method may never be needed. If it is needed, `tofu`
+                // reports the error.
+                let _ = session.providers().session_key(address);
+            }
         }
     }
 }

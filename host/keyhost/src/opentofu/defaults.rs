@@ -14,14 +14,15 @@ pub const CONFIG: &str = lookup::FILE_NAME;
 
 /// [`named_config`], or else the result of the [lookup], or else [`CONFIG`].
 pub fn config() -> PathBuf {
-    let found = named_config().or_else(|| find_config("".as_ref()).ok()?);
-    found.unwrap_or_else(|| CONFIG.into())
+    named_config()
+        .or_else(|| find_config("".as_ref()).ok()?)
+        .unwrap_or_else(|| CONFIG.into())
 }
 
 /// The compile cache: `$KEYHOST_CACHE_DIR`, `$XDG_CACHE_HOME/keyhost` or
 /// `~/.cache/keyhost`.
 pub fn cache() -> Option<PathBuf> {
-    let default = || Some(env_path::home()?.join(".cache"));
-    let cache_home = env_path::absolute("XDG_CACHE_HOME").or_else(default);
+    let cache_home =
+        env_path::absolute("XDG_CACHE_HOME").or_else(|| Some(env_path::home()?.join(".cache")));
     env_path::get("KEYHOST_CACHE_DIR").or_else(|| Some(cache_home?.join("keyhost")))
 }

@@ -9,7 +9,8 @@ use crate::keys::state::fields::Fields;
 /// rewritten unchanged.
 pub fn loses_own_fields(output: &[u8]) -> bool {
     let fields = find_state(output).and_then(|state| Fields::of(&output[state]));
-    fields.is_some_and(|it| !it.dropped_in(&it).is_empty() || !it.are_among(&it))
+    fields
+        .is_some_and(|fields| !fields.dropped_in(&fields).is_empty() || !fields.are_among(&fields))
 }
 
 /// Whether a module file has a `terraform_remote_state` that `label` names.

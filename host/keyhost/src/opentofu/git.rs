@@ -18,6 +18,7 @@ pub(super) fn staged(file: &Path, stage: u8) -> Result<Option<Vec<u8>>, Message>
     let file = &canonical(file);
     let directory = directory_of(file);
     let name = file.file_name().unwrap_or_default();
+
     let list = ["--literal-pathspecs", "ls-files", "--unmerged", "--"].map(OsStr::new);
     if !is_in_repository(file) || output(&directory, &[&list[..], &[name]].concat())?.is_empty() {
         return Ok(None);
@@ -58,19 +59,22 @@ pub(super) fn versions(root: &Path, suffixes: &BTreeSet<String>) -> Result<Vec<V
             help = "run `git fetch --unshallow`"
         ));
     }
+
     let patterns = suffixes
         .iter()
-        .map(|it| format!("*{}", glob::Pattern::escape(it)));
+        .map(|suffix| format!("*{}", glob::Pattern::escape(suffix)));
     // Most options only keep the user's settings from changing the output.
     let log = "-c log.follow=false -c log.diffMerges=separate log --all --reflog --full-history -m \
         --root --raw --diff-filter=d --no-renames --no-abbrev --no-color --no-show-signature --format= --";
-    let changes = output(
-        root,
-        &Vec::from_iter(log.split(' ').map(str::to_owned).chain(patterns)),
-    )?;
+    let arguments: Vec<_> = log.split(' ').map(str::to_owned).chain(patterns).collect();
+    let changes = output(root, &arguments)?;
+
     // A line starts with the old and new mode, and the old and new object.
     let changes = String::from_utf8_lossy(&changes);
-    let ids = BTreeSet::from_iter(changes.lines().filter_map(|line| line.split(' ').nth(3)));
+    let ids: BTreeSet<_> = changes
+        .lines()
+        .filter_map(|line| line.split(' ').nth(3))
+        .collect();
     ids.iter()
         .map(|id| output(root, &["cat-file", "blob", id]))
         .collect()
@@ -85,8 +89,12 @@ pub(super) fn is_reverting(file: &Path) -> bool {
 /// Whether `git ls-files` with `options` lists `path`. Returns `false` if Git fails.
 pub fn is_listed_by_git(path: &Path, options: &[&str]) -> bool {
     let words = [&["ls-files"], options, &["--"]].concat();
-    let arguments = Vec::from_iter(words.iter().map(OsStr::new).chain(path.file_name()));
-    run(&canonical(path.parent().unwrap_or(path)), &arguments).is_some_and(|it| !it.is_empty())
+    let arguments: Vec<_> = words
+        .iter()
+        .map(OsStr::new)
+        .chain(path.file_name())
+        .collect();
+    run(&canonical(path.parent().unwrap_or(path)), &arguments).is_some_and(|list| !list.is_empty())
 }
 
 /// Git is not installed, or refuses the repository.
@@ -95,8 +103,8 @@ pub(super) struct Unavailable;
 
 /// Finds a module or Terragrunt file that a sparse checkout of `directory` omits.
 pub(super) fn missing_module(directory: &Path) -> Result<Option<String>, Unavailable> {
-    let mut paths = omitted(directory, &[])?.into_iter();
-    Ok(paths
+    Ok(omitted(directory, &[])?
+        .into_iter()
         .find(|path| {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
             is_module_file(&name) || name.starts_with("terragrunt.")
@@ -109,10 +117,13 @@ pub(super) fn missing_module(directory: &Path) -> Result<Option<String>, Unavail
 pub(super) fn omitted(directory: &Path, patterns: &[&str]) -> Result<Vec<PathBuf>, Unavailable> {
     let arguments = [&["ls-files", "-t", "-z", "--"], patterns].concat();
     let list = run(&canonical(directory), &arguments).ok_or(Unavailable)?;
-    let lines = list.split(|byte| *byte == 0);
-    let skipped = lines.filter_map(|line| line.strip_prefix(b"S "));
-    let paths = skipped.map(|path| PathBuf::from(OsStr::from_bytes(path)));
-    Ok(paths.filter(|it| !directory.join(it).exists()).collect())
+
+    Ok(list
+        .split(|byte| *byte == 0)
+        .filter_map(|line| line.strip_prefix(b"S "))
+        .map(|path| PathBuf::from(OsStr::from_bytes(path)))
+        .filter(|path| !directory.join(path).exists())
+        .collect())
 }
 
 fn run(directory: &Path, arguments: &[impl AsRef<OsStr>]) -> Option<Vec<u8>> {

@@ -18,8 +18,9 @@ pub(crate) fn directory_of(config: &Path) -> PathBuf {
 
 /// The root of the Git repository that contains an absolute path.
 pub(crate) fn repository(directory: &Path) -> Option<&Path> {
-    let mut parents = directory.ancestors();
-    parents.find(|parent| parent.join(".git").exists())
+    directory
+        .ancestors()
+        .find(|parent| parent.join(".git").exists())
 }
 
 /// A path for a message, relative to the working directory unless their only common ancestor is

@@ -52,9 +52,13 @@ impl Server {
             directory,
             is_stopped: Arc::default(),
         };
-        let serving = server.agent.socket.set(server.socket());
-        serving.map_err(|_| failure("an agent can have only one server"))?;
+        server
+            .agent
+            .socket
+            .set(server.socket())
+            .map_err(|_| failure("an agent can have only one server"))?;
         server.agent.resolver.loader.refuse_later_files();
+
         // Providers revoke their logins when dropped. The listening thread gets a weak reference,
         // because the process could exit without dropping the agent if that thread owned it.
         let agent = Arc::downgrade(&server.agent);
@@ -96,6 +100,7 @@ fn accept(listener: &UnixListener, agent: &Weak<Agent>, is_stopped: &AtomicBool)
             return;
         }
         let Some(agent) = agent.upgrade() else { return };
+
         let shared = Arc::clone(&agent);
         let started =
             stream.and_then(|stream| thread::Builder::new().spawn(move || serve(&shared, &stream)));
@@ -118,11 +123,13 @@ fn serve(agent: &Agent, stream: &UnixStream) {
         };
         let (request, mut payload) = protocol::read::<Request>(stream).map_err(invalid)?;
         reads_messages = request.reads_messages;
+
         if agent.options.releases_terminal {
             terminal::release_if_in_background()?;
         }
         Ok((handle(agent, request, &mut payload)?, payload))
     };
+
     // Writing fails if the client has exited. It then needs no response, so ignore the error.
     let _ = match respond() {
         Ok((Response::Plaintext, payload)) => {
@@ -146,11 +153,13 @@ impl Encryption {
         let mut words = vec![OsString::from("tofu")];
         words.extend(arguments.into_iter().map(Into::into));
         let invocation = Invocation::new(&words);
+
         let mut command = Command::new(&words[0]);
         command
             .args(&words[1..])
             .env(TF_ENCRYPTION, &*self.render(server.agent(), &invocation)?);
         server.configure(&mut command);
+
         if invocation.is_tofu()
             && self.access != Access::ReadOnly
             && !matches!(self.migration, Migration::To(_))

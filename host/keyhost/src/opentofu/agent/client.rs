@@ -114,6 +114,7 @@ impl Client {
         else {
             return Ok(None);
         };
+
         if let Some(stored) = purpose.stored() {
             let Some(old) =
                 self.decryption_key(Operation::StoredKey(address.to_string(), stored.clone()))?
@@ -178,6 +179,7 @@ impl Client {
         if !self.is_socket_private() || self.config.to_str().is_none() {
             return Ok(None);
         }
+
         let request = Request {
             version: protocol::VERSION,
             config: self.config.clone(),
@@ -204,15 +206,14 @@ impl Client {
     /// Whether only this user has access to the socket's directory. In any other directory, another
     /// user could listen at the socket's path after the agent stops.
     fn is_socket_private(&self) -> bool {
-        let directory = self
-            .socket
+        self.socket
             .parent()
-            .and_then(|parent| fs::symlink_metadata(parent).ok());
-        directory.is_some_and(|directory| {
-            directory.is_dir()
-                && directory.uid() == geteuid().as_raw()
-                && directory.mode() & 0o077 == 0
-        })
+            .and_then(|parent| fs::symlink_metadata(parent).ok())
+            .is_some_and(|directory| {
+                directory.is_dir()
+                    && directory.uid() == geteuid().as_raw()
+                    && directory.mode() & 0o077 == 0
+            })
     }
 
     fn exchange(&self, request: &Request, payload: &[u8]) -> io::Result<(Response, Payload)> {

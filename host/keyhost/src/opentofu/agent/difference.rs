@@ -68,37 +68,55 @@ impl<'a> Comparison<'a> {
         command: Option<&CommandLine>,
         addresses: &[Address],
     ) -> Doubts {
-        let config = self.providers.config;
-        let mut doubts = Doubts::default();
-        let carries_variables = command.is_some_and(CommandLine::evaluates_module);
         // A `tofu` that keyhost starts does not inherit `TF_CLI_ARGS…`.
         let usual = |name: &str| {
             let both = self.theirs.iter().chain(self.own.iter()).collect();
             CommandLine::new(vec![name.to_owned()], &both)
         };
-        let commands = command.map_or_else(
-            || vec![usual("apply"), usual("plan")],
-            |own| vec![own.clone()],
-        );
-        let mut each = commands
+        let commands = match command {
+            Some(own) => vec![own.clone()],
+            None => vec![usual("apply"), usual("plan")],
+        };
+        let differences = commands
             .iter()
-            .map(|command| self.differences(Some((module, command)), addresses));
-        doubts.differences = each.find(|found| !found.is_empty()).unwrap_or_default();
+            .map(|command| self.differences(Some((module, command)), addresses))
+            .find(|found| !found.is_empty())
+            .unwrap_or_default();
 
-        let command = &commands[0];
-        let options = commands[0].assignments();
+        let carries_variables = command.is_some_and(CommandLine::evaluates_module);
+        Doubts {
+            differences,
+            ..self.variable_doubts(module, &commands[0], addresses, carries_variables)
+        }
+    }
+
+    /// The guesses and overrides among the variables that keyhost shares with `module`.
+    /// `carries_variables` says that `command` has all the values that the user gives to `tofu`.
+    fn variable_doubts(
+        &self,
+        module: &Path,
+        command: &CommandLine,
+        addresses: &[Address],
+        carries_variables: bool,
+    ) -> Doubts {
+        let config = self.providers.config;
+        let options = command.assignments();
+
+        let mut doubts = Doubts::default();
         for name in shared_variables(self.providers, module, addresses) {
             let value = self.their_value(&format!("TF_VAR_{name}"));
             let theirs = config.tofu_origin(name, Some(module), value, &options);
             let Some((own, (theirs, differs))) = config.variable_origin(name).zip(theirs) else {
                 continue;
             };
+
             let is_known = match theirs {
                 Origin::ModuleDefault(_) => carries_variables,
                 // The user's other commands may override `terraform.tfvars`.
                 Origin::File(_) => carries_variables || command.has("var-file"),
                 _ => matches!(theirs, Origin::Named(_)),
             };
+
             match own {
                 Origin::Default if !is_known && command.stores_data() => {
                     doubts.has_default = true;
@@ -141,23 +159,35 @@ impl<'a> Comparison<'a> {
             .variables
             .iter()
             .filter_map(|name| self.variable(tofu, name));
-        let mut settings = selection.settings.iter();
-        let setting = settings.find_map(|(address, setting)| self.setting(address, setting));
-        let mut aliases = selection.aliases.iter().filter(|_| tofu.is_none());
-        let account = aliases.find_map(|address| self.account(address));
+        let setting = selection
+            .settings
+            .iter()
+            .find_map(|(address, setting)| self.setting(address, setting));
+        let account = match tofu {
+            Some(_) => None,
+            None => selection
+                .aliases
+                .iter()
+                .find_map(|address| self.account(address)),
+        };
+
         variables.chain(setting).chain(account).collect()
     }
 
     fn variable(&self, tofu: Tofu<'_>, name: &str) -> Option<Message> {
         let config = self.providers.config;
         let variable = format!("TF_VAR_{name}");
-        let own = config.variable_origin(name);
-        let own = own.filter(|it| !matches!(it, Origin::Given(_)))?;
-        let is_hidden = self.hidden.iter().any(|it| it == name);
+        let own = config
+            .variable_origin(name)
+            .filter(|origin| !matches!(origin, Origin::Given(_)))?;
+
+        let is_hidden = self.hidden.iter().any(|hidden| hidden == name);
         let guessing = is_hidden.then(|| lock(&GUESSING));
         let inherited = self.own.value(&variable);
-        let value = self.their_value(&variable);
-        let value = value.or(inherited.filter(|_| is_hidden));
+        let value = match self.their_value(&variable) {
+            None if is_hidden => inherited,
+            value => value,
+        };
         let theirs = match tofu {
             Some((_, command)) if let Some(doubt) = command.doubt() => {
                 Origin::Unknown(format!("its command line, where {doubt}"))
@@ -168,6 +198,7 @@ impl<'a> Comparison<'a> {
             None if value == inherited => return None,
             None => config.conflicting_origin(name, None, value, &[])?,
         };
+
         let verb = match theirs {
             Origin::Unknown(_) if tofu.is_some_and(|(module, _)| !declares(module, name)) => {
                 return None;
@@ -178,13 +209,17 @@ impl<'a> Comparison<'a> {
         if guessing.is_some() {
             thread::sleep(GUESS_DELAY);
         }
+
         let theirs = if theirs == *own {
             format!("the {theirs} that a wrapper or Terragrunt set")
         } else {
             theirs.to_string()
         };
         // Other users can see a command line.
-        let option = if config.sensitive_variables().any(|it| it == name) {
+        let option = if config
+            .sensitive_variables()
+            .any(|sensitive| sensitive == name)
+        {
             "--var-file".to_owned()
         } else {
             format!("--var {name}=VALUE")
@@ -200,13 +235,15 @@ impl<'a> Comparison<'a> {
         let own = effective(setting, |name| self.own.value(name));
         let theirs = effective(setting, |name| self.their_value(name));
         let (name, _) = theirs.or(own)?;
-        (own.map(|it| it.1) != theirs.map(|it| it.1)).then(|| {
-            message!(
-                "{name} differs between keyhost's environment and tofu's",
-                help = "set {} in {address}, or start keyhost with the same {name}",
-                setting.advice
-            )
-        })
+        if own.map(|(_, value)| value) == theirs.map(|(_, value)| value) {
+            return None;
+        }
+
+        Some(message!(
+            "{name} differs between keyhost's environment and tofu's",
+            help = "set {} in {address}, or start keyhost with the same {name}",
+            setting.advice
+        ))
     }
 
     /// Names an environment variable through which an alias may name another key for the client.
@@ -221,14 +258,18 @@ impl<'a> Comparison<'a> {
         }
         let selects =
             |name: &str| name.starts_with("AWS_") && endings.iter().any(|end| name.ends_with(end));
-        let names = self.theirs.iter().chain(self.own.iter());
-        let names = names.filter_map(|(name, _)| name.into_string().ok());
-        let name = names
+
+        let name = self
+            .theirs
+            .iter()
+            .chain(self.own.iter())
+            .filter_map(|(name, _)| name.into_string().ok())
             .filter(|name| selects(name) || name == "HOME")
             .filter(|name| {
                 self.their_value(name).unwrap_or("") != self.own.value(name).unwrap_or("")
             })
             .min()?;
+
         Some(message!(
             "{} differs between keyhost's environment and tofu's",
             sanitize(&name),
@@ -292,7 +333,7 @@ pub(crate) fn effective<'a>(
         // OpenBao's variable replaces Vault's even if it is empty.
         let newer = name
             .strip_prefix("VAULT_")
-            .and_then(|it| get(&format!("BAO_{it}")));
+            .and_then(|suffix| get(&format!("BAO_{suffix}")));
         let value = get(name)?.trim_end_matches('/');
         (newer.is_none() && !value.is_empty()).then_some((*name, value))
     })

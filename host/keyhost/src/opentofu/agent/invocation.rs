@@ -56,6 +56,7 @@ impl Invocation {
         let arguments = command.iter().skip(1).filter_map(|word| word.to_str());
         let environment = Environment::current();
         let line = CommandLine::new(arguments.map(str::to_owned).collect(), &environment);
+
         let is_tofu = command
             .first()
             .is_some_and(|first| program::is_tofu(first, &environment));
@@ -71,14 +72,17 @@ impl Invocation {
             }
             _ => Mode::Wrapper,
         };
-        let mut arguments = line.arguments().iter();
+
         let directory = if is_tofu {
             line.values("chdir").pop()
         } else {
-            arguments.find_map(|word| Some(word.strip_prefix("-chdir=")?.to_owned()))
+            line.arguments()
+                .iter()
+                .find_map(|word| Some(word.strip_prefix("-chdir=")?.to_owned()))
         };
         // A wrapper may create the directory, or start `tofu` somewhere else.
-        let directory = directory.filter(|it| mode != Mode::Wrapper || Path::new(it).is_dir());
+        let directory = directory.filter(|path| mode != Mode::Wrapper || Path::new(path).is_dir());
+
         Self {
             mode,
             directory: directory.unwrap_or_default().into(),
@@ -122,12 +126,11 @@ impl Invocation {
     /// The unit that the command works on. The arguments count only if the command is `tofu`
     /// itself.
     pub(crate) fn unit(&self, agent: &Agent) -> Result<Unit> {
-        let caller = agent.caller(&self.directory);
-        agent.resolve(&if self.is_tofu() {
-            caller.running(self.command.clone())
-        } else {
-            caller
-        })
+        let mut caller = agent.caller(&self.directory);
+        if self.is_tofu() {
+            caller = caller.running(self.command.clone());
+        }
+        agent.resolve(&caller)
     }
 
     /// Like [`Agent::module`], for the workspace and the backend that the command names.
@@ -156,6 +159,7 @@ impl Invocation {
         let providers = session.providers();
         let module = self.directory.join(".");
         let address = writer(providers, &TargetName::State);
+
         let mut names = plain_variables(providers, address.as_slice());
         // A wrapper can start `tofu` in any module.
         names.retain(|name| !self.is_tofu() || declares(&module, name));
@@ -181,8 +185,11 @@ impl Invocation {
     /// current workspace's key for it.
     #[doc(hidden)]
     pub fn only_manages_workspaces(&self, agent: &Agent) -> bool {
+        if !self.is_tofu() {
+            return false;
+        }
+
         match self.command.words()[..] {
-            _ if !self.is_tofu() => false,
             ["workspace", "list"] => true,
             ["workspace", _, name] => self.unit(agent).is_ok_and(|unit| unit.workspace != name),
             _ => false,
@@ -213,6 +220,7 @@ fn tofu_mode(line: &CommandLine) -> Mode {
     {
         return Mode::Stateless;
     }
+
     match line.words()[..] {
         ["init", ..] if line.flag("backend") == Some(false) => Mode::Stateless,
         []

@@ -36,14 +36,13 @@ impl Journal {
     }
 
     pub(crate) fn emit(&self, caller: &Caller, target: &TargetName, kind: EventKind) {
-        let directory = caller.directory().to_owned();
-        let workspace = caller.workspace().to_owned();
         let event = Event {
-            directory,
-            workspace,
+            directory: caller.directory().to_owned(),
+            workspace: caller.workspace().to_owned(),
             target: target.clone(),
             kind,
         };
+
         let mut events = lock(&self.events);
         events.retain(|other| *other != event);
         if events.len() == MAXIMUM_EVENTS {
@@ -67,13 +66,10 @@ impl Journal {
 
     /// Returns and forgets the refusals for one directory and workspace.
     pub(crate) fn take_refusals(&self, directory: &Path, workspace: &str) -> Refusals {
-        let (mut all, key) = (
-            lock(&self.activity),
-            (directory.to_owned(), workspace.to_owned()),
-        );
-        let activity = all.get_mut(&key);
-        activity
-            .map(|it| mem::take(&mut it.refusals))
+        let key = (directory.to_owned(), workspace.to_owned());
+        lock(&self.activity)
+            .get_mut(&key)
+            .map(|activity| mem::take(&mut activity.refusals))
             .unwrap_or_default()
     }
 
@@ -104,6 +100,7 @@ impl Journal {
         let Some(fields) = Fields::of(state.expose()) else {
             return Ok(());
         };
+
         let is_withheld = match lock(&self.watches).get_mut(&key) {
             Some(Watch::Record(recorded)) => {
                 *recorded = Some(fields);
@@ -145,14 +142,19 @@ impl Activity {
         // providers of the default.
         let default = TargetName::Remote(String::new());
         let is_named = matches!(target, TargetName::Remote(_)) && *target != default;
-        let of = |name: &TargetName| {
-            let entries = self.stored.iter().filter(|(other, _)| other == name);
-            Vec::from_iter(entries.map(|(_, metadata)| metadata.clone()))
+        let of = |name: &TargetName| -> Vec<_> {
+            self.stored
+                .iter()
+                .filter(|(other, _)| other == name)
+                .map(|(_, metadata)| metadata.clone())
+                .collect()
         };
-        match of(target) {
-            own if own.is_empty() && is_named => of(&default),
-            own => own,
+
+        let own = of(target);
+        if own.is_empty() && is_named {
+            return of(&default);
         }
+        own
     }
 }
 

@@ -66,8 +66,14 @@ pub(super) fn remember(agent: &Agent, invocation: &Invocation) {
 }
 
 fn remote_state(agent: &Agent, invocation: &Invocation) -> Option<RemoteState> {
-    let unit = invocation.is_tofu().then(|| invocation.unit(agent))?;
-    let unit = unit.ok().filter(|unit| !unit.site.backend.is_local())?;
+    if !invocation.is_tofu() {
+        return None;
+    }
+    let unit = invocation.unit(agent).ok()?;
+    if unit.site.backend.is_local() {
+        return None;
+    }
+
     let caller = agent.caller(&invocation.directory);
     let session = agent.session(&unit.loaded);
     let decision = session.providers().decide(&TargetName::State).ok()?;
@@ -94,13 +100,17 @@ fn latest_metadata(
             .keys
             .session_metadata(&state.provider);
     }
+
     let key = (
         state.caller.directory().to_owned(),
         state.caller.workspace().to_owned(),
     );
     let activity = lock(&agent.journal.activity);
-    let mut stored = activity.get(&key)?.stored.iter();
-    let (_, metadata) = stored.find(|(target, _)| *target == TargetName::State)?;
+    let (_, metadata) = activity
+        .get(&key)?
+        .stored
+        .iter()
+        .find(|(target, _)| *target == TargetName::State)?;
     Some(metadata.clone())
 }
 

@@ -293,8 +293,9 @@ impl HexKey {
     }
 
     pub(crate) fn decode(self) -> Result<Secret> {
-        let key = hex::decode(self.0.as_bytes()).map(Secret::new);
-        key.map_err(|_| unexpected_response())
+        hex::decode(self.0.as_bytes())
+            .map(Secret::new)
+            .map_err(|_| unexpected_response())
     }
 }
 
@@ -323,6 +324,7 @@ pub(crate) fn read<T: DeserializeOwned>(stream: impl Read) -> io::Result<(T, Pay
     if length > MAXIMUM_HEADER_SIZE {
         return Err(invalid(message!("the message is too long")));
     }
+
     if let Ok(Versioned { version }) = serde_json::from_slice(&bytes[..length])
         && version > VERSION
     {
@@ -331,6 +333,7 @@ pub(crate) fn read<T: DeserializeOwned>(stream: impl Read) -> io::Result<(T, Pay
             help = "use the same version of keyhost inside and outside `keyhost exec`"
         )));
     }
+
     // Discard the parser's error message, because it could quote a secret.
     let header = serde_json::from_slice(&bytes[..length]).map_err(|error| {
         if error.is_eof() {
@@ -386,13 +389,14 @@ pub(crate) fn listen(check: fn(&Path) -> io::Result<()>) -> io::Result<(TempDir,
         let listener = UnixListener::bind(directory.path().join(SOCKET_NAME))?;
         Ok((directory, listener))
     };
+
     let runtime = env::var_os("XDG_RUNTIME_DIR").map(PathBuf::from);
-    let mut parents = runtime
+    runtime
         .filter(|path| path.is_absolute())
         .into_iter()
-        .chain([env::temp_dir()]);
-    let found = parents.find_map(|parent| listen_in(&parent).ok());
-    found.map_or_else(|| listen_in(Path::new("/tmp")), Ok)
+        .chain([env::temp_dir()])
+        .find_map(|parent| listen_in(&parent).ok())
+        .map_or_else(|| listen_in(Path::new("/tmp")), Ok)
 }
 
 /// A call from `tofu`, made because of the settings that
@@ -419,11 +423,10 @@ impl Callback {
     /// # Errors
     /// If the option is present but its value is invalid.
     pub fn from_arguments(arguments: impl IntoIterator<Item = OsString>) -> Result<Option<Self>> {
-        let value = arguments
+        arguments
             .into_iter()
             .skip_while(|word| word != OPTION)
-            .nth(1);
-        value
+            .nth(1)
             .map(|value| value.to_string_lossy().parse())
             .transpose()
     }

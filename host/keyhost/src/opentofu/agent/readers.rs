@@ -32,15 +32,19 @@ pub(crate) fn access_changes(stored: &StoredMetadata, new: &StoredMetadata) -> V
     let mut after = Readers::of(new);
     // A team key's members do not count, because it refuses a state that is newer than its key file.
     if before.generation.and(after.generation).is_some() {
-        (before, after) = (before.split_team().1, after.split_team().1);
+        (_, before) = before.split_team();
+        (_, after) = after.split_team();
     }
     let mut changes = before.changes(&after);
+
     let parse = |entry: &str| serde_json::from_str::<Value>(entry).unwrap_or_default();
     for (name, entry) in new.iter().filter(|(name, _)| stored.contains_key(*name)) {
         let before = parse(&stored[name]);
         let after = parse(entry);
-        let fields = CONTEXTS.iter().map(|(_, field)| field);
-        let changed = fields.filter(|field| before[field] != after[field]);
+        let changed = CONTEXTS
+            .iter()
+            .map(|(_, field)| field)
+            .filter(|field| before[field] != after[field]);
         changes.extend(changed.map(|field| format!("changed the {field} of {name}")));
     }
     changes
@@ -58,6 +62,7 @@ pub(crate) fn warn_about_readers(
     if changes.is_empty() {
         return;
     }
+
     let suffix = module_suffix(unit);
     agent.warn_once(
         &message!(
@@ -79,16 +84,21 @@ pub(crate) fn check_readers(
     stored: &StoredMetadata,
 ) -> Result<()> {
     let session = agent.session(&unit.loaded);
-    let address = writer(session.providers(), &TargetName::State);
-    let Some(address) = address.filter(|_| call.target == TargetName::State) else {
+    let Some(address) = writer(session.providers(), &TargetName::State) else {
         return Ok(());
     };
-    let new = || Ok(agent.encryption_key(&session, &address)?.metadata);
-    match call.is_rekey {
-        true if session.has_team() => check_rekey(stored, &new()?),
-        true => Ok(()),
-        false => refuse_reader_changes(session.providers(), &address, caller, stored, new),
+    if call.target != TargetName::State {
+        return Ok(());
     }
+
+    let new = || Ok(agent.encryption_key(&session, &address)?.metadata);
+    if !call.is_rekey {
+        return refuse_reader_changes(session.providers(), &address, caller, stored, new);
+    }
+    if session.has_team() {
+        check_rekey(stored, &new()?)?;
+    }
+    Ok(())
 }
 
 /// Refuses a rekey that drops a reader without changing the team key's generation. A member who was
@@ -131,6 +141,7 @@ impl KeyProviders<'_> {
         if !(self.config.depends_on_location() && command().applies_saved_plan("".as_ref())) {
             return Ok(());
         }
+
         // The block of an earlier release does not say whether a request is for the plan. So the
         // plan's stricter rule applies, unless the plan itself has the current generation.
         let plan = command()
@@ -164,6 +175,7 @@ fn refuse_reader_changes(
     if stored.is_empty() || caller.command.only_reads_state() {
         return Ok(());
     }
+
     let mut is_on = false;
     for block in blocks_with_setting(providers, address) {
         is_on |= providers.blocks.plain_attributes(&block)?.get(SETTING) == Some(&true.into());
@@ -171,17 +183,21 @@ fn refuse_reader_changes(
     if !is_on {
         return Ok(());
     }
-    match Readers::of(stored).changes(&Readers::of(&new()?)) {
-        changes if changes.is_empty() => Ok(()),
-        changes => Err(UnitError::ReaderChange(changes).into()),
+
+    let changes = Readers::of(stored).changes(&Readers::of(&new()?));
+    if !changes.is_empty() {
+        return Err(UnitError::ReaderChange(changes).into());
     }
+    Ok(())
 }
 
 fn blocks_with_setting(providers: &KeyProviders<'_>, address: &Address) -> Vec<Address> {
-    let chain = providers.config.providers_behind(address).into_iter();
-    let blocks = chain.filter(|it| providers.blocks.is_age(it));
-    blocks
-        .filter(|it| providers.config.has_attribute(it, SETTING))
+    providers
+        .config
+        .providers_behind(address)
+        .into_iter()
+        .filter(|block| providers.blocks.is_age(block))
+        .filter(|block| providers.config.has_attribute(block, SETTING))
         .collect()
 }
 
@@ -198,11 +214,14 @@ pub(crate) fn check_saved_plan(
         let cause = "the configuration has no `plan` block, so the plan has no key to compare";
         return Err(UnitError::SavedPlan(cause.to_owned()).into());
     }
+
     let mut stored = stored.map(Readers::of);
     let new = Readers::of(new);
     // The plan's generation identifies the key file, so its state may still have an earlier one.
     if *target == TargetName::State
-        && let Some(generation) = stored.as_mut().and_then(|it| it.generation.as_mut())
+        && let Some(generation) = stored
+            .as_mut()
+            .and_then(|readers| readers.generation.as_mut())
         && let Some(team) = providers.blocks.team_of(&TargetName::Plan)
         && let contents = &Team::load(providers, &team)?.file.contents
         && contents.has(generation)
@@ -210,9 +229,10 @@ pub(crate) fn check_saved_plan(
     {
         *generation = contents.current().reference;
     }
+
     if stored.is_some_and(|stored| stored.differs_from(&new)) {
-        Err(UnitError::SavedPlan("the plan or its state has other readers".to_owned()).into())
-    } else {
-        Ok(())
+        let cause = "the plan or its state has other readers";
+        return Err(UnitError::SavedPlan(cause.to_owned()).into());
     }
+    Ok(())
 }

@@ -33,12 +33,16 @@ pub(crate) fn relatives_among(
 ) -> Relatives {
     let session = agent.session(&unit.loaded);
     let own = &unit.loaded.variant;
-    let others = Vec::from_iter(others.iter().map(|other| agent.session(other)));
-    let relatives = Vec::from_iter(others.iter().map(|other| Relative {
-        providers: other.providers(),
-        is_own: other.identity() == own.identity
-            && other.loaded().variant.variables == own.variables,
-    }));
+    let others: Vec<_> = others.iter().map(|other| agent.session(other)).collect();
+    let relatives: Vec<_> = others
+        .iter()
+        .map(|other| Relative {
+            providers: other.providers(),
+            is_own: other.identity() == own.identity
+                && other.loaded().variant.variables == own.variables,
+        })
+        .collect();
+
     let circumstances = Circumstances {
         relatives: &relatives,
         is_dependency: unit.site.origin == Origin::Dependency,
@@ -48,25 +52,36 @@ pub(crate) fn relatives_among(
     let Ok(decision) = decide(session.providers(), target, &circumstances, migration) else {
         return Relatives::default();
     };
-    let methods_of = |position: usize| {
-        Vec::from_iter(decision.readers.iter().filter_map(|key| match key {
-            Key::Relative(other, named) if *other == position => Some(named.clone()),
-            _ => None,
-        }))
-    };
-    let all = others.iter().enumerate();
-    let admitted = all.map(|(position, other)| (Arc::clone(other), methods_of(position)));
-    let mut excluded = decision.excluded.iter().map(|position| &others[*position]);
+
+    let mut admitted = Vec::new();
+    for (position, other) in others.iter().enumerate() {
+        let methods: Vec<_> = decision
+            .readers
+            .iter()
+            .filter_map(|key| match key {
+                Key::Relative(index, named) if *index == position => Some(named.clone()),
+                _ => None,
+            })
+            .collect();
+        if !methods.is_empty() {
+            admitted.push((Arc::clone(other), methods));
+        }
+    }
+
     let is_other_workspace = |other: &Session| {
         other.config().depends_on_workspace()
             && agent.environment().workspace(other.config().directory()) != unit.workspace
     };
+    let excludes_parent = decision
+        .excluded
+        .iter()
+        .map(|position| &others[*position])
+        .any(|other| {
+            other.has_targets() && (other.identity() != own.identity || is_other_workspace(other))
+        });
+
     Relatives {
-        admitted: admitted
-            .filter(|(_, methods)| !methods.is_empty())
-            .collect(),
-        excludes_parent: excluded.any(|it| {
-            it.has_targets() && (it.identity() != own.identity || is_other_workspace(it))
-        }),
+        admitted,
+        excludes_parent,
     }
 }

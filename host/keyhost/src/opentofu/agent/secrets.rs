@@ -49,10 +49,10 @@ fn sensitive_variable<'a>(configs: &[&Config], environment_name: &'a str) -> Opt
 }
 
 fn is_sensitive(configs: &[&Config], variable: &str) -> bool {
-    let mut names = configs
+    configs
         .iter()
-        .flat_map(|config| config.sensitive_variables());
-    names.any(|name| name == variable)
+        .flat_map(|config| config.sensitive_variables())
+        .any(|name| name == variable)
 }
 
 /// The variables whose `TF_VAR_…` value [`Agent::remove_secrets`] removes.
@@ -89,12 +89,14 @@ pub(crate) fn check_hidden(
                 Some((Origin::Default | Origin::ModuleDefault(_), _))
             )
     };
+
     let is_applied = |kind: &str, _| !matches!(kind, "locals" | "terraform" | "variable");
     let is_lost = |name: &String| {
         command.evaluates_module()
             && takes_default(name)
             && used_variables(module, is_applied).is_some_and(|used| used.contains(name))
     };
+
     let Some(name) = agent.hidden_variables().into_iter().find(is_lost) else {
         return Ok(());
     };
@@ -113,6 +115,7 @@ pub(crate) fn enclosing(agent: &Agent) -> Enclosing {
     let root = agent.root();
     let inputs = &resolver.loader.inputs;
     let outer = resolver.loader.enclosing.clone().unwrap_or_default();
+
     let loaded = resolver.loader.loaded();
     let configs: Vec<_> = loaded.iter().map(|loaded| &loaded.config).collect();
     let is_inherited = |name: &str, rank: Rank| match rank {
@@ -121,6 +124,7 @@ pub(crate) fn enclosing(agent: &Agent) -> Enclosing {
         }
         _ => rank == Rank::Environment && agent.options.shares_environment,
     };
+
     let mut variables = outer.variables;
     let mut outranked = outer.outranked;
     for (name, mut sources) in given_values(inputs, root.config()) {
@@ -128,15 +132,17 @@ pub(crate) fn enclosing(agent: &Agent) -> Enclosing {
         let Some((rank, value)) = winner.filter(|(rank, _)| !is_inherited(&name, *rank)) else {
             continue;
         };
+
         // Only the processes that `tofu` starts get the variables files.
         let loser = sources.into_iter().rfind(|(other, _)| {
             *other < rank && (*other == Rank::File || is_inherited(&name, *other))
         });
-        if let Some((loser, _)) = loser.filter(|(_, it)| it.is_none() || *it != value) {
+        if let Some((loser, _)) = loser.filter(|(_, other)| other.is_none() || *other != value) {
             outranked.insert(name.clone(), loser);
         }
         variables.insert(name);
     }
+
     Enclosing {
         config: root.identity().to_owned(),
         variables,
@@ -164,6 +170,7 @@ fn given_values<'a>(
         .chain(of(Rank::Environment, &inputs.environment))
         .chain(in_files.flatten().map(|name| (name, (Rank::File, None))))
         .chain(of(Rank::Value, &inputs.values));
+
     let mut sources = BTreeMap::<_, Vec<_>>::new();
     for (name, source) in all {
         sources.entry(name).or_default().push(source);

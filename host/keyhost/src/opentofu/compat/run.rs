@@ -74,9 +74,8 @@ pub struct Run(Client);
 impl Run {
     /// See [`Client::from_environment`].
     pub fn from_environment(config: &Path) -> Option<Self> {
-        Client::from_environment(config)
-            .filter(|_| config.exists())
-            .map(Self)
+        let client = Client::from_environment(config)?;
+        config.exists().then_some(Self(client))
     }
 
     /// See [`Client::new`].
@@ -120,7 +119,8 @@ impl KeyProviders<'_> {
 
 /// Converts between a deprecated message type and its replacement, which have the same JSON form.
 fn convert<T: DeserializeOwned>(message: impl Serialize) -> Result<T> {
-    let json = serde_json::to_vec(&message).map(Zeroizing::new);
-    json.and_then(|json| serde_json::from_slice(&json))
+    serde_json::to_vec(&message)
+        .map(Zeroizing::new)
+        .and_then(|json| serde_json::from_slice(&json))
         .map_err(|_| unexpected_response())
 }

@@ -13,6 +13,7 @@ use zeroize::Zeroizing;
 use super::request::{call_directly, explain_outdated};
 use crate::error::{Result, failure, plain_failure};
 use crate::keys::external_key_provider::{self, read_request};
+use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::output::Output;
 use crate::opentofu::agent::protocol::{
     self, Callback, HexKey, MAXIMUM_SIZE, Operation, Payload, Response, Role, unexpected_response,
@@ -47,70 +48,101 @@ impl Callback {
         mut output: impl Write,
         new_agent: impl FnOnce(&Path) -> Result<Agent>,
     ) -> Result<()> {
-        let mut print = |bytes: &[u8]| {
-            let written = output.write_all(bytes).and_then(|()| output.flush());
-            written.map_err(|error| failure(format!("failed to respond to tofu: {error}")))
-        };
         if let Role::Relay(socket) = &self.call.role {
-            return print(&relay::send(socket)?);
+            return print(&mut output, &relay::send(socket)?);
         }
-        // The header is printed first, because `tofu` shows why a program failed only if it has
-        // seen the header.
-        let (stored, mut payload) = if matches!(self.call.role, Role::Decrypt | Role::Encrypt) {
-            print(METHOD_HEADER.as_bytes())?;
-            (None, read_payload(input)?)
-        } else {
-            print(external_key_provider::HEADER.as_bytes())?;
-            let stored = match read_request(input) {
-                Ok(purpose) => purpose.stored().cloned(),
-                // For `Copy` and `Record`, stored metadata is only an extra candidate for
-                // decryption, and another program may have stored its own data under the same
-                // metadata key. So unreadable metadata is ignored.
-                Err(_) if matches!(self.call.role, Role::Copy | Role::Record) => None,
-                Err(error) => return Err(failure(error)),
-            };
-            (stored, Payload::default())
+
+        let (stored, mut payload) = self.read_call(input, &mut output)?;
+        let response = self.forward(stored, &mut payload, new_agent)?;
+        print_response(&mut output, response, &payload)
+    }
+
+    /// Reads a key provider's stored metadata, or a method's data.
+    ///
+    /// The header is printed first, because `tofu` shows why a program failed only if it has seen
+    /// the header.
+    fn read_call(
+        &self,
+        input: impl Read,
+        output: &mut impl Write,
+    ) -> Result<(Option<StoredMetadata>, Payload)> {
+        if matches!(self.call.role, Role::Decrypt | Role::Encrypt) {
+            print(output, METHOD_HEADER.as_bytes())?;
+            return Ok((None, read_payload(input)?));
+        }
+
+        print(output, external_key_provider::HEADER.as_bytes())?;
+        let stored = match read_request(input) {
+            Ok(purpose) => purpose.stored().cloned(),
+            // For `Copy` and `Record`, stored metadata is only an extra candidate for
+            // decryption, and another program may have stored its own data under the same
+            // metadata key. So unreadable metadata is ignored.
+            Err(_) if matches!(self.call.role, Role::Copy | Role::Record) => None,
+            Err(error) => return Err(failure(error)),
         };
+        Ok((stored, Payload::default()))
+    }
+
+    /// Has the server handle the call, or else a new agent in this process.
+    fn forward(
+        &self,
+        stored: Option<StoredMetadata>,
+        payload: &mut Payload,
+        new_agent: impl FnOnce(&Path) -> Result<Agent>,
+    ) -> Result<Response> {
         let operation = Operation::Tofu(self.call.clone(), stored.clone());
         // A `tofu` that encrypts nothing needs the check of hidden variables too.
         let is_checked = self.call.is_first(stored.as_ref())
             || matches!(self.call.role, Role::Probe | Role::Read { .. });
-        let client = Client::from_environment(&self.config)
-            .map(|client| client.started_by_tofu().comparing_inputs(is_checked));
-        let response = client.map(|client| client.send_with(operation, &mut payload));
-        let response = response.transpose()?.flatten();
-        let call_directly =
-            || call_directly(&new_agent(&self.config)?, &self.call, stored, &mut payload);
-        let response = match response {
-            Some(Response::Outdated(file)) => {
-                call_directly().map_err(|error| explain_outdated(&error, file.as_ref()))?
-            }
-            Some(response) => response,
-            None => call_directly()?,
+        let response = match Client::from_environment(&self.config) {
+            Some(client) => client
+                .started_by_tofu()
+                .comparing_inputs(is_checked)
+                .send_with(operation, payload)?,
+            None => None,
         };
+
+        let call_directly =
+            || call_directly(&new_agent(&self.config)?, &self.call, stored, payload);
         match response {
-            Response::KeyPair {
-                encryption,
-                decryption,
-                metadata,
-            } => {
-                let keys = KeyPair {
-                    encryption_key: encryption.decode()?,
-                    decryption_key: decryption.map(HexKey::decode).transpose()?,
-                };
-                print(
-                    &external_key_provider::answer(Output { keys, metadata })
-                        .map_err(plain_failure)?,
-                )
+            Some(Response::Outdated(file)) => {
+                call_directly().map_err(|error| explain_outdated(&error, file.as_ref()))
             }
-            Response::Plaintext => {
-                print(b"{\"payload\":\"")?;
-                print(Zeroizing::new(STANDARD.encode(&payload)).as_bytes())?;
-                print(b"\"}\n")
-            }
-            _ => Err(unexpected_response()),
+            Some(response) => Ok(response),
+            None => call_directly(),
         }
     }
+}
+
+fn print_response(output: &mut impl Write, response: Response, payload: &[u8]) -> Result<()> {
+    match response {
+        Response::KeyPair {
+            encryption,
+            decryption,
+            metadata,
+        } => {
+            let keys = KeyPair {
+                encryption_key: encryption.decode()?,
+                decryption_key: decryption.map(HexKey::decode).transpose()?,
+            };
+            let answer =
+                external_key_provider::answer(Output { keys, metadata }).map_err(plain_failure)?;
+            print(output, &answer)
+        }
+        Response::Plaintext => {
+            print(output, b"{\"payload\":\"")?;
+            print(output, Zeroizing::new(STANDARD.encode(payload)).as_bytes())?;
+            print(output, b"\"}\n")
+        }
+        _ => Err(unexpected_response()),
+    }
+}
+
+fn print(output: &mut impl Write, bytes: &[u8]) -> Result<()> {
+    output
+        .write_all(bytes)
+        .and_then(|()| output.flush())
+        .map_err(|error| failure(format!("failed to respond to tofu: {error}")))
 }
 
 fn read_payload(input: impl Read) -> Result<Payload> {
@@ -119,12 +151,12 @@ fn read_payload(input: impl Read) -> Result<Payload> {
         payload: &'a str,
     }
 
-    let bytes = file::read_from(input, MAXIMUM_SIZE);
-    let bytes =
-        bytes.map_err(|error| failure(format!("failed to read the data from tofu: {error}")))?;
-    let input = serde_json::from_slice::<Input<'_>>(&bytes).ok();
-    let payload = input.and_then(|input| STANDARD.decode(input.payload).ok());
-    payload
+    let bytes = file::read_from(input, MAXIMUM_SIZE)
+        .map_err(|error| failure(format!("failed to read the data from tofu: {error}")))?;
+
+    serde_json::from_slice::<Input<'_>>(&bytes)
+        .ok()
+        .and_then(|input| STANDARD.decode(input.payload).ok())
         .map(Payload::new)
         .ok_or_else(|| failure("expected a JSON object with a base64 `payload` from tofu"))
 }

@@ -8,8 +8,8 @@ use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 
 use crate::error::Result;
-use crate::opentofu::agent::Agent;
 use crate::opentofu::agent::protocol::{Call, NewPlans, Plaintext, RemoteDefault};
+use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::caller::Caller;
 use crate::opentofu::unit::loader::Loaded;
@@ -27,10 +27,9 @@ pub(super) fn check_dependency(agent: &Agent, unit: &Unit) -> Result<()> {
         && !has_team(&unit.loaded)
         && agent.resolver.all().iter().any(has_team)
     {
-        Err(UnitError::UnknownDependency.into())
-    } else {
-        Ok(())
+        return Err(UnitError::UnknownDependency.into());
     }
+    Ok(())
 }
 
 pub(super) fn check_backend(agent: &Agent, unit: &Unit) -> Result<()> {
@@ -42,6 +41,7 @@ pub(super) fn check_backend(agent: &Agent, unit: &Unit) -> Result<()> {
     if !backend.receives_plaintext() || !unit.loaded.config.has_target(&TargetName::State) {
         return Ok(());
     }
+
     let error = UnitError::PlaintextBackend {
         kind: backend.kind.clone(),
     };
@@ -61,12 +61,18 @@ pub(super) fn check_plaintext(
     call: &Call,
 ) -> Result<()> {
     let session = agent.session(&unit.loaded);
-    let allowed = &call.plaintext;
-    let error = |rule: String| UnitError::Unencrypted {
-        config: unit.loaded.path.clone(),
-        rule,
-        start: agent.root().path().to_owned(),
-    };
+    check_own_data(agent, &session, unit, caller, &call.plaintext)?;
+    check_remote_states(agent, &session, unit, call)
+}
+
+/// The part of [`check_plaintext`] for the unit's state and plan.
+fn check_own_data(
+    agent: &Agent,
+    session: &Session,
+    unit: &Unit,
+    caller: &Caller,
+    allowed: &Plaintext,
+) -> Result<()> {
     for (name, is_allowed) in [
         (TargetName::State, allowed.states),
         (TargetName::Plan, allowed.plans),
@@ -74,11 +80,13 @@ pub(super) fn check_plaintext(
         if !is_allowed {
             continue;
         }
+
         let decision = session.providers().decide(&name)?;
-        let error = |verb: &str| error(format!("{verb} the {name}"));
+        let error = |verb: &str| unencrypted(agent, unit, format!("{verb} the {name}"));
         if decision.enforced {
             return Err(error("enforces encryption of").into());
         }
+
         let is_written = || match name {
             TargetName::State => allowed.writes_states,
             _ => saves_unencrypted_plan(unit, caller, allowed),
@@ -86,6 +94,7 @@ pub(super) fn check_plaintext(
         if !decision.writer().is_plaintext() && is_written() {
             return Err(error("encrypts").into());
         }
+
         if !decision.accepts_plaintext() && !allowed.is_migration {
             if session.has_team() {
                 return Err(error("has a team key for").into());
@@ -93,6 +102,11 @@ pub(super) fn check_plaintext(
             agent.warn_once(&error("encrypts").to_string());
         }
     }
+    Ok(())
+}
+
+/// The part of [`check_plaintext`] for the unit's `terraform_remote_state` data sources.
+fn check_remote_states(agent: &Agent, session: &Session, unit: &Unit, call: &Call) -> Result<()> {
     for name in unencrypted_sources(agent, unit, call) {
         // An exception for one data source is never meant for another configuration's modules.
         let is_exception = !name.is_empty()
@@ -100,10 +114,11 @@ pub(super) fn check_plaintext(
                 .root()
                 .config()
                 .targets()
-                .any(|it| it == TargetName::Remote(name.clone()));
+                .any(|target| target == TargetName::Remote(name.clone()));
+
         let decision = session.providers().decide(&TargetName::Remote(name))?;
         if !decision.accepts_plaintext() {
-            let error = error("requires encrypted remote states".to_owned());
+            let error = unencrypted(agent, unit, "requires encrypted remote states".to_owned());
             if is_exception || session.has_team() || decision.team.is_some() {
                 return Err(error.into());
             }
@@ -113,22 +128,36 @@ pub(super) fn check_plaintext(
     Ok(())
 }
 
+fn unencrypted(agent: &Agent, unit: &Unit, rule: String) -> UnitError {
+    UnitError::Unencrypted {
+        config: unit.loaded.path.clone(),
+        rule,
+        start: agent.root().path().to_owned(),
+    }
+}
+
 /// The module's remote states that `TF_ENCRYPTION` would read unencrypted, by the names of
 /// their targets.
 fn unencrypted_sources(agent: &Agent, unit: &Unit, call: &Call) -> Vec<String> {
     let allowed = &call.plaintext;
-    let named = allowed.sources.iter().filter(|(_, accepts)| **accepts);
-    let mut names = Vec::from_iter(named.map(|(name, _)| name.clone()));
+    let mut names: Vec<_> = allowed
+        .sources
+        .iter()
+        .filter(|(_, accepts)| **accepts)
+        .map(|(name, _)| name.clone())
+        .collect();
     if allowed.is_migration || names.is_empty() && allowed.remote_states == RemoteDefault::Encrypted
     {
         return Vec::new();
     }
+
     let module = Survey::of_module(&unit.site.working, agent.environment());
     let uses_default = match allowed.remote_states {
         RemoteDefault::Encrypted => false,
         RemoteDefault::Unencrypted => true,
         RemoteDefault::Absent => !module.has_remote_default,
     };
+
     let has_all_sources = call.role.lists_sources(&call.target);
     if uses_default && has_all_sources {
         names.extend(unit.loaded.config.targets().filter_map(|name| match name {
@@ -137,7 +166,9 @@ fn unencrypted_sources(agent: &Agent, unit: &Unit, call: &Call) -> Vec<String> {
         }));
     }
     names.retain(|name| module.sources.contains(name));
-    names.extend((uses_default && module.reads_remote_state).then(String::new));
+    if uses_default && module.reads_remote_state {
+        names.push(String::new());
+    }
     names
 }
 
@@ -150,9 +181,13 @@ pub(crate) fn check_own_block(
     written_keys: Option<&[String]>,
 ) -> Result<()> {
     let outline = Outline::read(&unit.site.working, &Inputs::default());
-    let (Some(own), Some(method)) = (outline.state_provider, outline.state.first()) else {
+    let Some(own) = outline.state_provider else {
         return Ok(());
     };
+    let Some(method) = outline.state.first() else {
+        return Ok(());
+    };
+
     let cause = match own.keyhost_address {
         Some(address) if address != provider.to_string() => {
             format!("it uses {address}, and the configuration encrypts with {provider}")
@@ -171,6 +206,7 @@ pub(crate) fn check_own_block(
             _ => return Ok(()),
         },
     };
+
     Err(UnitError::OwnBlock {
         module: unit.site.source().to_owned(),
         method: method.clone(),
@@ -183,11 +219,12 @@ pub(crate) fn check_own_block(
 /// assumes that it saves a plan.
 fn saves_unencrypted_plan(unit: &Unit, caller: &Caller, allowed: &Plaintext) -> bool {
     let is_encrypted_by_module = || {
-        let methods = Outline::read(&unit.site.working, &Inputs::default()).plan;
-        methods
+        Outline::read(&unit.site.working, &Inputs::default())
+            .plan
             .first()
             .is_some_and(|method| !method.starts_with("method.unencrypted."))
     };
+
     (caller.command.has("out") || caller.command.words().is_empty())
         && match allowed.new_plans {
             NewPlans::AsRequested => false,

@@ -54,6 +54,7 @@ pub(crate) fn decrypt_local(
         needs_backup: false,
         expected: None,
     };
+
     let caller = agent.caller(directory).in_workspace(workspace);
     let resolved = Resolved {
         call: &call,
@@ -81,71 +82,41 @@ pub(super) fn decrypt(
     let candidates = agent
         .journal
         .record(caller, |activity| activity.candidates(&call.target));
-    let report = |source: &Session, named: &NamedMethod, is_current: bool| {
-        let target = &call.target;
-        let method = &named.address;
-        let text = format!(
-            "{method} of {} decrypted the {target}",
-            shown(source.path())
-        );
-        source
-            .providers()
-            .blocks
-            .components
-            .log
-            .decision(&shown(unit.site.source()), &text);
-        let event = EventKind::Decrypted {
-            method: named.address.clone(),
-            config: source.path().to_owned(),
-            is_current,
-        };
-        agent.journal.emit(caller, &call.target, event);
-    };
+
     // The module's own keys come first, so that the other configurations are loaded only if
     // those fail.
     let own = session.keys_for(&call.target);
-    let methods = Vec::from_iter(own.iter().flat_map(Decision::own));
+    let methods: Vec<_> = own.iter().flat_map(Decision::own).collect();
     let mut causes = match try_methods(agent, session, &methods, call, &candidates, data) {
         Ok((position, plaintext)) => {
-            report(session, methods[position], position == 0);
+            report_success(agent, resolved, session, methods[position], position == 0);
             return Ok(plaintext);
         }
         Err(causes) => causes,
     };
-    causes.extend(own.err().map(|error| (String::new(), error)));
-    let subject = subject(unit, &call.target);
-    let config = shown_text::path(session.path());
+    if let Err(error) = own {
+        causes.push((String::new(), error));
+    }
+
     let relatives = relatives(agent, resolved);
     for (other, methods) in &relatives.admitted {
         let methods = Vec::from_iter(methods);
-        let (position, plaintext) =
-            match try_methods(agent, other, &methods, call, &candidates, data) {
-                Ok(found) => found,
-                Err(more) => {
-                    let parent = shown_text::path(other.path());
-                    let more = more.into_iter().filter(|_| call.keys == Keys::WithParents);
-                    causes
-                        .extend(more.map(|(method, error)| (format!("{parent}: {method}"), error)));
-                    continue;
+        match try_methods(agent, other, &methods, call, &candidates, data) {
+            Ok((position, plaintext)) => {
+                warn_about_relative(agent, resolved, session, other);
+                report_success(agent, resolved, other, methods[position], false);
+                return Ok(plaintext);
+            }
+            Err(more) if call.keys == Keys::WithParents => {
+                let parent = shown_text::path(other.path());
+                for (method, error) in more {
+                    causes.push((format!("{parent}: {method}"), error));
                 }
-            };
-        if call.target == TargetName::State && unit.site.origin != Origin::Dependency {
-            let owner = match other.identity() == session.identity() {
-                true if other.config().depends_on_workspace() => "another workspace".to_owned(),
-                true => "an earlier secret".to_owned(),
-                false => shown_text::path(other.path()),
-            };
-            agent.warn_once(
-                &message!(
-                    "{subject} was encrypted with the key of {owner}",
-                    help = "the next write re-encrypts it with its own key from {config}"
-                )
-                .to_string(),
-            );
+            }
+            Err(_) => {}
         }
-        report(other, methods[position], false);
-        return Ok(plaintext);
     }
+
     let attempt = Undecryptable {
         resolved,
         session,
@@ -153,14 +124,66 @@ pub(super) fn decrypt(
         causes,
         excludes_parent: relatives.excludes_parent,
     };
-    let message = attempt.describe(message!("{config} cannot decrypt {subject}"));
-    agent
-        .journal
-        .record(caller, |activity| activity.failure = Some(message.clone()));
-    agent
-        .journal
-        .emit(caller, &call.target, EventKind::Failed(message.to_string()));
-    Err(failure(message))
+    Err(attempt.report(agent))
+}
+
+/// Logs and records that a method of the configuration `source` has decrypted the data.
+fn report_success(
+    agent: &Agent,
+    resolved: &Resolved<'_>,
+    source: &Session,
+    named: &NamedMethod,
+    is_current: bool,
+) {
+    let Resolved {
+        call, caller, unit, ..
+    } = resolved;
+
+    let target = &call.target;
+    let method = &named.address;
+    let text = format!(
+        "{method} of {} decrypted the {target}",
+        shown(source.path())
+    );
+    source
+        .providers()
+        .blocks
+        .components
+        .log
+        .decision(&shown(unit.site.source()), &text);
+
+    let event = EventKind::Decrypted {
+        method: named.address.clone(),
+        config: source.path().to_owned(),
+        is_current,
+    };
+    agent.journal.emit(caller, &call.target, event);
+}
+
+/// Warns if a module's state has the key of `other`, instead of that of its own `session`.
+fn warn_about_relative(agent: &Agent, resolved: &Resolved<'_>, session: &Session, other: &Session) {
+    let Resolved { call, unit, .. } = resolved;
+    if call.target != TargetName::State || unit.site.origin == Origin::Dependency {
+        return;
+    }
+
+    let subject = subject(unit, &call.target);
+    let config = shown_text::path(session.path());
+    let owner = if other.identity() != session.identity() {
+        shown_text::path(other.path())
+    } else if other.config().depends_on_workspace() {
+        "another workspace".to_owned()
+    } else {
+        "an earlier secret".to_owned()
+    };
+
+    agent.warn_once(
+        &message!(
+            "{subject} was encrypted with the key of {owner}",
+            help = "the next write re-encrypts it with its own key from {config}"
+        )
+        .to_string(),
+    );
 }
 
 /// Returns the first key that another configuration recovers from the `stored` metadata.
@@ -175,12 +198,14 @@ pub(super) fn other_key(
 ) -> Option<DecryptionKey> {
     let admitted = relatives(agent, resolved).admitted;
     admitted.iter().find_map(|(other, methods)| {
-        let mut addresses = methods.iter().filter_map(|it| it.method.key_provider());
-        addresses.find_map(|address| {
-            agent
-                .stored_key(other, &resolved.call.target, address, stored)
-                .ok()
-        })
+        methods
+            .iter()
+            .filter_map(|named| named.method.key_provider())
+            .find_map(|address| {
+                agent
+                    .stored_key(other, &resolved.call.target, address, stored)
+                    .ok()
+            })
     })
 }
 
@@ -201,6 +226,7 @@ fn try_methods(
             .enumerate()
             .filter(|(_, named)| matches!(named.method, Method::AesGcm { .. }))
     };
+
     let mut causes = Vec::new();
     for stored in candidates {
         let find = |address: &Address| match call.keys {
@@ -219,6 +245,7 @@ fn try_methods(
             }
         }
     }
+
     causes.truncate(ciphers().count());
     Err(causes)
 }
@@ -234,6 +261,7 @@ fn relatives(agent: &Agent, resolved: &Resolved<'_>) -> Relatives {
         Keys::WithParents => Migration::From(OtherMethod::Parent),
         Keys::Usual | Keys::Recovery => Migration::None,
     };
+
     let others = agent.resolver.predecessors(lookup, unit);
     let may_be_elsewhere = unit.may_use_other_location(caller);
     relatives_among(
@@ -256,26 +284,47 @@ fn subject(unit: &Unit, target: &TargetName) -> String {
 
 /// An attempt to decrypt in which every key failed.
 struct Undecryptable<'a> {
-    pub(super) resolved: &'a Resolved<'a>,
-    pub(super) session: &'a Session,
+    resolved: &'a Resolved<'a>,
+    session: &'a Session,
     /// The metadata that may belong to the data.
     candidates: &'a [StoredMetadata],
     /// Each error, after a prefix that names the method.
-    pub(super) causes: Vec<(String, Error)>,
+    causes: Vec<(String, Error)>,
     /// Whether a parent configuration has a key that was not tried.
     excludes_parent: bool,
 }
 
 impl Undecryptable<'_> {
+    /// Records the failure in the journal, and returns its error.
+    fn report(&self, agent: &Agent) -> Error {
+        let Resolved {
+            call, caller, unit, ..
+        } = self.resolved;
+        let subject = subject(unit, &call.target);
+        let config = shown_text::path(self.session.path());
+        let message = self.describe(message!("{config} cannot decrypt {subject}"));
+
+        agent
+            .journal
+            .record(caller, |activity| activity.failure = Some(message.clone()));
+        agent
+            .journal
+            .emit(caller, &call.target, EventKind::Failed(message.to_string()));
+        failure(message)
+    }
+
     /// Adds the causes and the advice to `summary`.
-    pub(super) fn describe(&self, summary: Message) -> Message {
-        let causes = self.causes.iter();
-        let mut message =
-            summary.causes(causes.map(|(prefix, error)| message!("{prefix}", then = error)));
+    fn describe(&self, summary: Message) -> Message {
+        let mut message = summary.causes(
+            self.causes
+                .iter()
+                .map(|(prefix, error)| message!("{prefix}", then = error)),
+        );
         if self.causes.is_empty() {
             message =
                 message.cause("it has no metadata under the names that this configuration uses");
         }
+
         let call = self.resolved.call;
         match &call.target {
             _ if call.keys == Keys::Recovery => {
@@ -311,11 +360,11 @@ impl Undecryptable<'_> {
 
     /// For a `terraform_remote_state` that has no method of its own.
     fn for_unnamed_source(&self, message: Message) -> Message {
-        let is_named = |name| matches!(name, TargetName::Remote(it) if !it.is_empty());
+        let is_named = |name| matches!(name, TargetName::Remote(label) if !label.is_empty());
         let has_team_key = self
             .candidates
             .iter()
-            .any(|it| GenerationRef::of(it).is_some());
+            .any(|stored| GenerationRef::of(stored).is_some());
         let help = if self.session.config().targets().any(is_named) {
             "no `remote_state_data_source` applied; give the block the data source's exact name, such as `NAME[0]` or `MODULE.NAME`, and if it has that name, start `keyhost exec` in the module's directory"
         } else if has_team_key {
@@ -323,6 +372,7 @@ impl Undecryptable<'_> {
         } else {
             "check the passphrase or key; if the other module has another key, declare it here, set its `encrypted_metadata_alias` to the other provider's address, and give the data source its method in `remote_state_data_sources`"
         };
+
         if self.has_other_key() {
             message.without_help().help(help)
         } else {
@@ -343,12 +393,15 @@ impl Undecryptable<'_> {
     }
 
     fn for_state(&self, message: Message) -> Message {
-        if let Some(moved) = self.has_other_key().then(|| self.other_team()).flatten() {
+        if self.has_other_key()
+            && let Some(moved) = self.other_team()
+        {
             return message.without_help().cause(&moved);
         }
         if let Some(advice) = self.lost_conversion() {
             return message.without_help().help(advice);
         }
+
         let is_migration = self.resolved.call.plaintext.is_migration;
         let message = message.or_help(Some(match (self.causes.is_empty(), is_migration) {
             (true, true) => "the migration's method failed too; `--migrate-from method.TYPE.NAME` must name the module's method that encrypted the state, and that method needs its original secret",
@@ -356,6 +409,7 @@ impl Undecryptable<'_> {
             (false, true) => "check the passphrase or key; if it was changed, add the old method as a fallback",
             (false, false) => "check the passphrase or key; if it was changed, add the old method as a fallback, or run `keyhost rekey --migrate-from method.TYPE.NAME` for a method of the module",
         }));
+
         let lacks_own_key = self
             .causes
             .iter()
@@ -363,6 +417,7 @@ impl Undecryptable<'_> {
         if !self.excludes_parent || lacks_own_key || self.resolved.call.keys != Keys::Usual {
             return message;
         }
+
         let reason = if self.session.has_team() {
             "has a team key"
         } else {
@@ -375,9 +430,12 @@ impl Undecryptable<'_> {
 
     /// The advice if the configuration has no team key, and the state's key file survives as a copy.
     fn lost_conversion(&self) -> Option<String> {
-        let generation = self.candidates.iter().find_map(GenerationRef::of);
-        let generation = generation.filter(|_| !self.session.has_team())?;
-        let copy = KeptCopy::with(&generation).filter(|it| it.has_lost(&generation))?;
+        let generation = self.candidates.iter().find_map(GenerationRef::of)?;
+        if self.session.has_team() {
+            return None;
+        }
+
+        let copy = KeptCopy::with(&generation).filter(|copy| copy.has_lost(&generation))?;
         Some(format!(
             "the state has a team key, so update your checkout; if that key was never committed, run `keyhost team convert`, then `{}`",
             copy.restore_command(&self.session.path().with_extension("team"))
@@ -393,17 +451,22 @@ impl Undecryptable<'_> {
                 GenerationRef::of(&[(key.clone(), text.clone())].into())?,
             ))
         })?;
+
         let tree = self.resolved.lookup.tree();
         let module = self.resolved.unit.site.source();
         // The key files above the module are its own, or those that `--migrate-from parent` tries.
-        let listings = tree
+        let file = tree
             .listings
             .iter()
-            .filter(|it| !module.starts_with(&it.path));
-        let file = listings
-            .flat_map(|it| it.files.iter().map(|name| it.path.join(name)))
-            .filter(|path| path.extension().is_some_and(|it| it == "team") && path.is_file())
-            .find(|path| KeyFile::read(path).is_ok_and(|it| it.contents.has(&generation)))?;
+            .filter(|listing| !module.starts_with(&listing.path))
+            .flat_map(|listing| listing.files.iter().map(|name| listing.path.join(name)))
+            .filter(|path| {
+                path.extension()
+                    .is_some_and(|extension| extension == "team")
+                    && path.is_file()
+            })
+            .find(|path| KeyFile::read(path).is_ok_and(|file| file.contents.has(&generation)))?;
+
         let from_config = relative_to(&canonical(self.session.path().parent()?), &file);
         let literal = |text: &str| quote(&sanitize(text));
         Some(message!(

@@ -35,6 +35,7 @@ pub(super) fn doubts(
 ) -> Result<Doubts> {
     let providers = comparison.providers;
     let mut doubts = comparison.doubts(working, command, addresses);
+
     match command.and_then(|command| plan_changes(providers, working, command, addresses)) {
         None => {}
         Some((_, changes)) if changes.is_empty() => doubts.guesses.clear(),
@@ -47,12 +48,33 @@ pub(super) fn doubts(
             help = "give keyhost the plan's value, with `--var {name}=VALUE` or `KEYHOST_VAR_{name}`, or create the plan again"
         )),
     }
+
+    add_alias_doubts(&mut doubts, comparison, working, command, addresses);
+
+    if providers.config.has_other_cwd(source) {
+        doubts.overrides.push(message!(
+            "`path.cwd` is the directory of keyhost's configuration, not the one in which tofu starts",
+            help = "write `abspath(path.module)` to keep this key, or give the module its own keyhost.hcl"
+        ));
+    }
+    Ok(doubts)
+}
+
+/// Asks a `tofu` in `working` whether each KMS alias names the same key as it does for keyhost.
+fn add_alias_doubts(
+    doubts: &mut Doubts,
+    comparison: &Comparison<'_>,
+    working: &Path,
+    command: Option<&CommandLine>,
+    addresses: &[Address],
+) {
     let writes = command.is_none_or(CommandLine::stores_data);
-    for address in selection::of(providers, addresses).aliases {
+    for address in selection::of(comparison.providers, addresses).aliases {
         let variable = comparison.account(&address);
         if !writes && variable.is_none() {
             continue;
         }
+
         let help = format!("set `kms_key_id` in {address} to the ARN of the right key");
         match (is_same_key(comparison, working, &address), variable) {
             (Some(true), _) => {}
@@ -67,13 +89,6 @@ pub(super) fn doubts(
             )),
         }
     }
-    if providers.config.has_other_cwd(source) {
-        doubts.overrides.push(message!(
-            "`path.cwd` is the directory of keyhost's configuration, not the one in which tofu starts",
-            help = "write `abspath(path.module)` to keep this key, or give the module its own keyhost.hcl"
-        ));
-    }
-    Ok(doubts)
 }
 
 /// A variable that selects the key, and how that key differs from that of the saved plan that the
@@ -84,14 +99,19 @@ fn plan_changes<'a>(
     command: &CommandLine,
     addresses: &[Address],
 ) -> Option<(&'a str, Vec<String>)> {
-    let address =
-        writer(providers, &TargetName::Plan).filter(|_| command.applies_saved_plan(module))?;
+    let address = writer(providers, &TargetName::Plan)?;
+    if !command.applies_saved_plan(module) {
+        return None;
+    }
+
     let mut names = plain_variables(providers, addresses);
     names.retain(|name| !providers.config.is_set_by_location(name));
     let used = plain_variables(providers, slice::from_ref(&address));
-    let first = names
-        .first()
-        .filter(|_| names.iter().all(|name| used.contains(name)))?;
+    let first = names.first()?;
+    if !names.iter().all(|name| used.contains(name)) {
+        return None;
+    }
+
     let bytes = file::read(&module.join(command.words().last()?), MAXIMUM_STATE_SIZE).ok()?;
     let Ok(Contents::Encrypted(mut plan)) = Contents::of(bytes) else {
         return None;
@@ -100,10 +120,9 @@ fn plan_changes<'a>(
     let own = &providers.config.target(&TargetName::Plan).ok()?.methods[0].method;
     let find = |address: &Address| providers.shared_provider_key(address, &stored);
     method::open(own, &mut plan.encrypted_data, &find).ok()?;
-    Some((
-        first,
-        access_changes(&stored, &providers.session_key(&address).ok()?.metadata),
-    ))
+
+    let new = providers.session_key(&address).ok()?;
+    Some((first, access_changes(&stored, &new.metadata)))
 }
 
 pub(super) fn refusal(module: &Path, causes: Vec<Message>, obstacle: Option<Message>) -> Error {
@@ -118,8 +137,10 @@ pub(super) fn warnings(module: &Path, doubts: Doubts) -> impl Iterator<Item = St
             .without_help()
             .help(help + "; if that changes the state's key, add the old one as a fallback")
     });
-    let all = differences.chain(doubts.guesses).chain(doubts.overrides);
-    all.map(|cause| different_keys(module, [cause]).to_string())
+    differences
+        .chain(doubts.guesses)
+        .chain(doubts.overrides)
+        .map(|cause| different_keys(module, [cause]).to_string())
 }
 
 pub(crate) fn different_keys(module: &Path, causes: impl IntoIterator<Item = Message>) -> Message {

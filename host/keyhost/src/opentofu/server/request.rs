@@ -26,7 +26,6 @@ use crate::keys::credentials::action::CredentialsAction;
 use crate::keys::credentials::{Credentials, helper_address};
 use crate::keys::key_provider::checks::round_trip::Recovery;
 use crate::keys::key_provider::metadata::StoredMetadata;
-use crate::keys::key_provider::output::Output;
 use crate::keys::storage;
 use crate::opentofu::agent::journal::Overridden;
 use crate::opentofu::agent::protocol::{Call, HexKey, Operation, Payload, Request, Response, Role};
@@ -62,6 +61,7 @@ pub(super) fn handle(agent: &Agent, request: Request, payload: &mut Payload) -> 
         Operation::Tofu(call, _) if !matches!(call.role, Role::Encrypt) => request.caller.clone(),
         _ => return respond(agent, request, payload),
     };
+
     respond(agent, request, payload).map_err(|error| {
         let message = error.explain().or_help(error.help());
         agent.journal.record(&caller, |activity| {
@@ -72,6 +72,7 @@ pub(super) fn handle(agent: &Agent, request: Request, payload: &mut Payload) -> 
             }
             activity.errors.insert(message.clone());
         });
+
         if agent.options.defers_errors && !caller.command.has("json") {
             failure(format!(
                 "see keyhost's message below: {}",
@@ -93,6 +94,7 @@ fn respond(agent: &Agent, request: Request, payload: &mut Payload) -> Result<Res
     {
         return Ok(response);
     }
+
     let loaded = served_config(agent, &request);
     if !matches!(
         (&loaded, &request.operation),
@@ -104,100 +106,146 @@ fn respond(agent: &Agent, request: Request, payload: &mut Payload) -> Result<Res
         report_change(agent, &request.config);
         return Ok(Response::Declined);
     };
+
+    perform(agent, loaded, request, payload)
+}
+
+/// Performs a request for a configuration that the agent serves.
+fn perform(
+    agent: &Agent,
+    loaded: Arc<Loaded>,
+    request: Request,
+    payload: &mut Payload,
+) -> Result<Response> {
     let session = agent.session(&loaded);
     let caller = &request.caller;
     let providers = session.providers();
     let parse = |address: String| address.parse::<Address>().map_err(plain_failure);
-    let new = |output: Output| (output.keys.encryption_key, output.metadata);
-    let (key, metadata) = match request.operation {
-        Operation::Presence | Operation::Warning(_) => {
-            return Ok(Response::Text(Zeroizing::default()));
-        }
-        Operation::Tofu(call, stored) => {
-            let lookup = agent
-                .resolver
-                .lookup
-                .starting_with(&loaded.path, call.lookup);
-            let unit = match agent.resolver.resolve(&lookup, caller) {
-                Ok(unit) if !is_overridden(agent, &unit.loaded, caller) => unit,
-                Err(error @ Error::Unit(_)) => return Err(error),
-                Ok(_) => return Ok(Response::Declined),
-                Err(_) => {
-                    let configs = agent.resolver.configs_for(&lookup, caller);
-                    return Ok(
-                        match configs.iter().find_map(|it| report_change(agent, it)) {
-                            Some(file) => Response::Outdated(file.into()),
-                            None => Response::Declined,
-                        },
-                    );
-                }
-            };
-            lock(&agent.outdated).remove(&unit.loaded.variant.identity);
-            let resolved = Resolved {
-                call: &call,
-                caller,
-                lookup: &lookup,
-                unit,
-            };
-            let response = respond_to_tofu(agent, &resolved, stored, payload);
-            if let Err(error) = &response {
-                agent.journal.record(caller, |activity| {
-                    activity.source = Some(resolved.unit.site.source().to_owned());
-                    if call.is_rekey {
-                        let message = || error.explain().or_help(error.help());
-                        activity.refusals.rekey.get_or_insert_with(message);
-                    }
-                });
-            }
-            return response;
-        }
+
+    match request.operation {
+        Operation::Presence | Operation::Warning(_) => Ok(Response::Text(Zeroizing::default())),
+        Operation::Tofu(call, stored) => serve_call(agent, &loaded, caller, &call, stored, payload),
         Operation::Credentials { helper, action } => {
-            return credentials(agent, &session, caller, helper.as_deref(), &action);
+            credentials(agent, &session, caller, helper.as_deref(), &action)
         }
         Operation::SkippedRecipients(address) => {
             let reasons = providers.skipped_recipients(&parse(address)?)?;
-            return Ok(Response::Text(reasons.join("\n").into()));
+            Ok(Response::Text(reasons.join("\n").into()))
         }
         Operation::SharedKey(address, _) => {
-            let address = parse(address)?;
-            if caller.is_tofu && caller.environment.is_some() {
-                let site = agent.resolver.site(&agent.resolver.lookup, caller)?;
-                let unit = Unit {
-                    workspace: site.workspace(caller).to_owned(),
-                    site,
-                    loaded,
-                };
-                check_inputs(agent, &unit, caller, slice::from_ref(&address), None)?;
-            }
-            new(agent.encryption_key(&session, &address)?)
+            shared_key(agent, &session, loaded, caller, &parse(address)?)
         }
-        Operation::NewKey(address) => {
-            let address = parse(address)?;
-            agent.check_given_secrets(&session, &address)?;
-            let (output, recovery) =
-                providers.confirmed(&address, |address| providers.generate(address))?;
-            // Decline if the key is encrypt-only. The caller then generates a key itself,
-            // decides whether to accept it, and warns about it.
-            if !matches!(recovery, Recovery::Verified) {
-                return Ok(Response::Declined);
-            }
-            new(output)
-        }
+        Operation::NewKey(address) => new_key(agent, &session, &parse(address)?),
         // This provider serves only as a member of a team key. A caller could send the member's
         // metadata from the key file, and the returned key would reveal the team's secret.
         Operation::StoredKey(address, _) | Operation::LastingKey(address, _)
             if providers.is_only_member(&parse(address.clone())?) =>
         {
-            return Ok(Response::Declined);
+            Ok(Response::Declined)
         }
-        Operation::StoredKey(address, stored) => providers
-            .shared_decryption_key(&parse(address)?, &stored)?
-            .with_used_metadata(stored),
-        Operation::LastingKey(address, stored) => providers
-            .lasting_key(&parse(address)?, &stored)?
-            .with_used_metadata(stored),
+        Operation::StoredKey(address, stored) => {
+            let (key, metadata) = providers
+                .shared_decryption_key(&parse(address)?, &stored)?
+                .with_used_metadata(stored);
+            Ok(Response::Key(HexKey::new(&key), metadata))
+        }
+        Operation::LastingKey(address, stored) => {
+            let (key, metadata) = providers
+                .lasting_key(&parse(address)?, &stored)?
+                .with_used_metadata(stored);
+            Ok(Response::Key(HexKey::new(&key), metadata))
+        }
+    }
+}
+
+/// Finds the unit that a call from `tofu` concerns, and responds unless the agent declines it.
+fn serve_call(
+    agent: &Agent,
+    loaded: &Loaded,
+    caller: &Caller,
+    call: &Call,
+    stored: Option<StoredMetadata>,
+    payload: &mut Payload,
+) -> Result<Response> {
+    let lookup = agent
+        .resolver
+        .lookup
+        .starting_with(&loaded.path, call.lookup);
+    let unit = match agent.resolver.resolve(&lookup, caller) {
+        Ok(unit) if !is_overridden(agent, &unit.loaded, caller) => unit,
+        Err(error @ Error::Unit(_)) => return Err(error),
+        Ok(_) => return Ok(Response::Declined),
+        Err(_) => {
+            let configs = agent.resolver.configs_for(&lookup, caller);
+            let changed = configs
+                .iter()
+                .find_map(|config| report_change(agent, config));
+            return Ok(match changed {
+                Some(file) => Response::Outdated(file.into()),
+                None => Response::Declined,
+            });
+        }
     };
-    Ok(Response::Key(HexKey::new(&key), metadata))
+    lock(&agent.outdated).remove(&unit.loaded.variant.identity);
+
+    let resolved = Resolved {
+        call,
+        caller,
+        lookup: &lookup,
+        unit,
+    };
+    let response = respond_to_tofu(agent, &resolved, stored, payload);
+    if let Err(error) = &response {
+        agent.journal.record(caller, |activity| {
+            activity.source = Some(resolved.unit.site.source().to_owned());
+            if call.is_rekey {
+                let message = || error.explain().or_help(error.help());
+                activity.refusals.rekey.get_or_insert_with(message);
+            }
+        });
+    }
+    response
+}
+
+fn shared_key(
+    agent: &Agent,
+    session: &Session,
+    loaded: Arc<Loaded>,
+    caller: &Caller,
+    address: &Address,
+) -> Result<Response> {
+    if caller.is_tofu && caller.environment.is_some() {
+        let site = agent.resolver.site(&agent.resolver.lookup, caller)?;
+        let unit = Unit {
+            workspace: site.workspace(caller).to_owned(),
+            site,
+            loaded,
+        };
+        check_inputs(agent, &unit, caller, slice::from_ref(address), None)?;
+    }
+
+    let output = agent.encryption_key(session, address)?;
+    Ok(Response::Key(
+        HexKey::new(&output.keys.encryption_key),
+        output.metadata,
+    ))
+}
+
+fn new_key(agent: &Agent, session: &Session, address: &Address) -> Result<Response> {
+    agent.check_given_secrets(session, address)?;
+
+    let providers = session.providers();
+    let (output, recovery) = providers.confirmed(address, |address| providers.generate(address))?;
+    // Decline if the key is encrypt-only. The caller then generates a key itself,
+    // decides whether to accept it, and warns about it.
+    if !matches!(recovery, Recovery::Verified) {
+        return Ok(Response::Declined);
+    }
+
+    Ok(Response::Key(
+        HexKey::new(&output.keys.encryption_key),
+        output.metadata,
+    ))
 }
 
 /// Refuses a caller that differs from [`Call::expected`], and responds to [`Role::Check`].
@@ -213,6 +261,7 @@ fn check_expected(agent: &Agent, call: &Call, caller: &Caller) -> Result<Option<
         });
         return Err(failure(format!("a wrapper of tofu overrides {setting}")));
     }
+
     if !matches!(call.role, Role::Check) {
         return Ok(None);
     }
@@ -234,20 +283,26 @@ fn served_config(agent: &Agent, request: &Request) -> Result<Option<Arc<Loaded>>
         ..
     } = request;
     let resolver = &agent.resolver;
+
     let is_root = *config == agent.root().identity();
     if is_root && matches!(operation, Operation::Tofu(..)) {
         return Ok(Some(Arc::clone(&resolver.loader.root)));
     }
+
     let is_helper = matches!(operation, Operation::Credentials { .. });
     if !(is_root || config.is_file() && (is_helper || is_in_repository(agent, config))) {
         return Ok(None);
     }
-    let site = caller
-        .has_module()
-        .then(|| resolver.site(&resolver.lookup, caller));
-    let Ok(site) = site.transpose() else {
-        return Ok(None);
+
+    let site = if caller.has_module() {
+        let Ok(site) = resolver.site(&resolver.lookup, caller) else {
+            return Ok(None);
+        };
+        Some(site)
+    } else {
+        None
     };
+
     let loaded = match &site {
         Some(site) => resolver
             .loader
@@ -259,6 +314,7 @@ fn served_config(agent: &Agent, request: &Request) -> Result<Option<Arc<Loaded>>
     let Ok(loaded) = loaded else {
         return Ok(None);
     };
+
     if is_overridden(agent, &loaded, caller)
         || !is_helper && selects_other_keys(agent, &loaded, caller)
         || !(is_root || needs_agent_inputs(agent, &loaded, is_helper))
@@ -281,30 +337,46 @@ fn is_in_repository(agent: &Agent, config: &Path) -> bool {
 /// Whether the caller has its own value for a variable of the configuration.
 fn is_overridden(agent: &Agent, loaded: &Loaded, caller: &Caller) -> bool {
     let is_inherited = |name: &str, value: &str| {
-        let mut own = agent.resolver.loader.inputs.environment.iter();
-        agent.options.shares_environment && own.any(|own| own.0 == name && own.1 == value)
+        let own = &agent.resolver.loader.inputs.environment;
+        agent.options.shares_environment
+            && own
+                .iter()
+                .any(|(own_name, own_value)| own_name == name && own_value == value)
     };
-    let mut variables = caller.variables.iter();
-    variables.any(|(name, value)| loaded.config.has_variable(name) && !is_inherited(name, value))
+
+    caller
+        .variables
+        .iter()
+        .any(|(name, value)| loaded.config.has_variable(name) && !is_inherited(name, value))
 }
 
 /// Whether the caller is a keyhost command whose own environment selects other keys.
 fn selects_other_keys(agent: &Agent, loaded: &Arc<Loaded>, caller: &Caller) -> bool {
-    let environment = caller.environment.as_ref().filter(|_| !caller.is_tofu);
-    environment.is_some_and(|environment| {
-        let session = agent.session(loaded);
-        let all = loaded.config.addresses(PluginKind::KeyProvider);
-        let used = all.filter(|it| !session.providers().is_only_member(it));
-        let comparison = agent.comparison(session.providers(), environment);
-        let differs = !comparison.differences(None, &Vec::from_iter(used.cloned())).is_empty();
-        if differs && needs_agent_inputs(agent, loaded, false) {
-            agent.warn_once(&message!(
-                "an inner keyhost command selects another key, so it does not get the variables of this `exec`",
-                help = "give it those variables too"
-            ).to_string());
-        }
-        differs
-    })
+    let Some(environment) = &caller.environment else {
+        return false;
+    };
+    if caller.is_tofu {
+        return false;
+    }
+
+    let session = agent.session(loaded);
+    let comparison = agent.comparison(session.providers(), environment);
+    let used: Vec<_> = loaded
+        .config
+        .addresses(PluginKind::KeyProvider)
+        .filter(|address| !session.providers().is_only_member(address))
+        .cloned()
+        .collect();
+    let differs = !comparison.differences(None, &used).is_empty();
+
+    if differs && needs_agent_inputs(agent, loaded, false) {
+        let warning = message!(
+            "an inner keyhost command selects another key, so it does not get the variables of this `exec`",
+            help = "give it those variables too"
+        );
+        agent.warn_once(&warning.to_string());
+    }
+    differs
 }
 
 /// Whether a configuration needs a variable that the agent has and its clients did not inherit.
@@ -361,10 +433,11 @@ pub(super) fn call_directly(
         .loader
         .enclosing
         .as_ref()
-        .is_some_and(|it| it.is_overridden);
+        .is_some_and(|enclosing| enclosing.is_overridden);
     if is_overridden && matches!(call.role, Role::Write { .. }) {
         return Err(UnitError::LostEncryption.into());
     }
+
     let caller = Caller::started_by_tofu(agent.environment()).with_environment(agent.environment());
     let resolved = Resolved {
         call,
@@ -389,6 +462,7 @@ fn respond_to_tofu(
     for warning in unit.loaded.config.warnings() {
         agent.warn_once(warning);
     }
+
     let has_own_block = || {
         let outline = Outline::read(&unit.site.working, &Inputs::default());
         // The module's own `encryption` block encrypts the state only if `TF_ENCRYPTION` has no
@@ -401,11 +475,12 @@ fn respond_to_tofu(
     check_dependency(agent, unit)?;
     if call.is_first(stored.as_ref()) {
         check_first_call(agent, unit, resolved.caller, call)?;
-    } else if let (Role::Probe | Role::Read { .. }, Some(theirs)) =
-        (&call.role, &resolved.caller.environment)
+    } else if matches!(call.role, Role::Probe | Role::Read { .. })
+        && let Some(theirs) = &resolved.caller.environment
     {
         check_hidden(agent, &unit.site.working, &resolved.caller.command, theirs)?;
     }
+
     match call.role {
         Role::Encrypt => {
             agent
@@ -417,6 +492,7 @@ fn respond_to_tofu(
             let plaintext = decrypt(agent, resolved, payload)?;
             agent.journal.apply_watch(resolved.caller, &plaintext)?;
             *payload = plaintext.into_bytes();
+
             if call.target == TargetName::State {
                 let size = Some(payload.len() as u64);
                 agent
@@ -440,6 +516,7 @@ fn credentials(
     let Some(address) = helper_address(config, helper)? else {
         return Ok(Response::Declined);
     };
+
     // `Credentials` takes ownership of its key providers, so it cannot borrow the session's. It
     // reaches the session's cached keys through the socket instead.
     let client = agent.socket.get().map(|socket| {

@@ -66,14 +66,19 @@ pub(super) fn check_first_call(
 ) -> Result<()> {
     let session = agent.session(&unit.loaded);
     let state = writer(session.providers(), &TargetName::State);
-    let plan = writer(session.providers(), &TargetName::Plan).filter(|_| caller.command.has("out"));
+    let mut plan = writer(session.providers(), &TargetName::Plan);
+    if !caller.command.has("out") {
+        plan = None;
+    }
+
     let exported = match (&call.role, &call.target) {
         (Role::Write { .. }, TargetName::State) => None,
         (Role::Write { .. }, _) if state.is_none() => None,
         (Role::Export(variant), _) => Some(variant),
         _ => return Ok(()),
     };
-    let mut addresses = Vec::from_iter(state.into_iter().chain(plan));
+
+    let mut addresses: Vec<_> = state.into_iter().chain(plan).collect();
     addresses.dedup();
     check_inputs(agent, unit, caller, &addresses, exported)
 }
@@ -95,6 +100,7 @@ pub(super) fn check_inputs(
     if is_own && caller.command.words().starts_with(&["state", "push"]) {
         return Ok(());
     }
+
     let session = agent.session(&unit.loaded);
     let providers = session.providers();
     log_selection(agent, unit, providers, addresses);
@@ -102,6 +108,7 @@ pub(super) fn check_inputs(
     let Some(backend) = written_backend(unit, caller) else {
         return Ok(());
     };
+
     let site = &unit.site;
     let command = &caller.command;
     let typed = (!is_own).then_some(command);
@@ -112,44 +119,62 @@ pub(super) fn check_inputs(
         typed,
         addresses,
     )?;
-    let refuse = |causes, obstacle: Message| Err(refusal(site.source(), causes, Some(obstacle)));
+
     if let Some(exported) = exported {
-        let differences = &mut doubts.differences;
-        differences.extend((*exported != unit.loaded.variant).then(|| {
-            message!(
+        if *exported != unit.loaded.variant {
+            doubts.differences.push(message!(
                 "tofu has the key of the module and workspace in which `keyhost exec` started",
                 help = "run `keyhost rekey --migrate-to opentofu` instead"
-            )
-        }));
-        differences.extend(lost_namespace(providers, addresses, theirs));
-        if !differences.is_empty() {
-            return refuse(
-                doubts.differences,
-                message!("the migration could use the wrong key"),
-            );
+            ));
+        }
+        doubts
+            .differences
+            .extend(lost_namespace(providers, addresses, theirs));
+        if !doubts.differences.is_empty() {
+            let cause = message!("the migration could use the wrong key");
+            return Err(refusal(site.source(), doubts.differences, Some(cause)));
         }
     }
+
     if !(doubts.differences.is_empty() && doubts.guesses.is_empty()) {
         let edits = doubts.has_default
             && !is_own
             && matches!(command.words()[..], ["state" | "taint" | "untaint", ..]);
-        let obstacle = obstacle(agent, unit, &backend, theirs, command);
-        match obstacle.unwrap_or_else(|error| Some(Obstacle::Unconfirmed(error.explain()))) {
-            None => doubts.guesses.clear(),
-            Some(Obstacle::Changes(cause) | Obstacle::Unconfirmed(cause))
-                if !doubts.differences.is_empty() =>
-            {
-                return refuse(doubts.differences, cause);
-            }
-            Some(Obstacle::Changes(cause)) if edits => return refuse(doubts.guesses, cause),
-            Some(_) => {}
-        }
+        let obstacle = obstacle(agent, unit, &backend, theirs, command)
+            .unwrap_or_else(|error| Some(Obstacle::Unconfirmed(error.explain())));
+        doubts = pass_gate(site.source(), doubts, obstacle, edits)?;
     }
+
     // Commands such as `init` and `output` rarely get the variables, even in a correct setup.
     if plans_or_writes(command) || command.stores_data() {
-        warnings(site.source(), doubts).for_each(|warning| agent.warn_once(&warning));
+        for warning in warnings(site.source(), doubts) {
+            agent.warn_once(&warning);
+        }
     }
     Ok(())
+}
+
+/// Returns the doubts that remain as warnings, or refuses. With `edits`, the command edits the
+/// state under a key that a variable's default has selected, so it must not change the readers.
+fn pass_gate(
+    module: &Path,
+    mut doubts: Doubts,
+    obstacle: Option<Obstacle>,
+    edits: bool,
+) -> Result<Doubts> {
+    match obstacle {
+        None => doubts.guesses.clear(),
+        Some(Obstacle::Changes(cause) | Obstacle::Unconfirmed(cause))
+            if !doubts.differences.is_empty() =>
+        {
+            return Err(refusal(module, doubts.differences, Some(cause)));
+        }
+        Some(Obstacle::Changes(cause)) if edits => {
+            return Err(refusal(module, doubts.guesses, Some(cause)));
+        }
+        Some(_) => {}
+    }
+    Ok(doubts)
 }
 
 /// The state and its metadata, if the method that encrypts also decrypts it. It is read with the
@@ -167,31 +192,39 @@ fn read_with_own_key(
         let server = Server::start(Agent::new(agent.options.clone())?)?;
         return read_with_own_key(server.agent(), unit, backend, environment);
     }
-    let program = agent.callback_program.get().cloned().map(Encryption::new);
+
+    let encryption = match agent.callback_program.get() {
+        Some(program) => Encryption::new(program.clone()),
+        None => Encryption::with_current_exe()?,
+    };
     let runner = Runner {
         agent,
-        encryption: program.map_or_else(Encryption::with_current_exe, Ok)?,
+        encryption,
         migration: Migration::None,
         program: None,
         key_versions: CurrentVersions::default(),
     };
+
     let mut launch = Launch::direct(&runner);
     launch.program = program::chosen(None, environment);
     launch.environment = environment.clone();
     let mut site = unit.site.clone();
-    (site.backend, site.next_backend) = (backend.clone(), None);
+    site.backend = backend.clone();
+    site.next_backend = None;
     let module = Module::at(runner, Location::new(site), launch)?;
+
     let read = module.observe(
         &unit.workspace,
         &module.read_only(),
         &["state", "pull"],
         Duration::ZERO,
     )?;
+
     let is_answered = read.process.succeeded || read.reached_agent();
     match read.method {
         Some((_, true)) => Ok(serde_json::from_slice(&read.process.stdout)
             .ok()
-            .zip(Some(read.stored))),
+            .map(|contents| (contents, read.stored))),
         _ if is_answered || read.has_no_state() || read.has_unencrypted_state() => Ok(None),
         _ => Err(read.error("tofu failed to read the state").into()),
     }
@@ -202,10 +235,12 @@ fn log_selection(agent: &Agent, unit: &Unit, providers: &KeyProviders<'_>, addre
     if !log.shows_decisions() {
         return;
     }
+
     let note = |text: String| log.decision(&shown(unit.site.source()), &text);
     let config = shown(&unit.loaded.path);
     let workspace = &unit.workspace;
     note(format!("configuration {config}, workspace {workspace}"));
+
     let selection = selection::of(providers, addresses);
     for name in selection.variables {
         if let Some(origin) = providers.config.variable_origin(name) {
@@ -235,19 +270,26 @@ pub(crate) fn warn_about_inputs(
     let agent = module.runner.agent();
     let site = &module.location.site;
     let launch = &module.launch;
+
     let tofu = [(program::VARIABLE.into(), launch.program.clone())];
     let environment = tofu.into_iter().chain(launch.environment.iter()).collect();
     let comparison = agent.comparison(providers, &environment);
+
     let address = writer(providers, &TargetName::State);
-    let doubts = doubts(
+    let mut doubts = doubts(
         &comparison,
         [&site.working, site.source()],
         None,
         address.as_slice(),
-    );
-    let mut doubts = doubts.unwrap_or_default();
-    doubts.guesses.retain(|_| changes_key);
-    warnings(site.source(), doubts).for_each(|warning| agent.warn_once(&warning));
+    )
+    .unwrap_or_default();
+    if !changes_key {
+        doubts.guesses.clear();
+    }
+
+    for warning in warnings(site.source(), doubts) {
+        agent.warn_once(&warning);
+    }
 }
 
 impl KeyProviders<'_> {
@@ -272,14 +314,22 @@ impl KeyProviders<'_> {
         let environment = Environment::current();
         let comparison = Comparison::within(self, &environment);
         let mut doubts = doubts(&comparison, [module; 2], None, address.as_slice())?;
-        let own = |metadata: &StoredMetadata| unwrap(metadata.clone()).0;
+
+        let own = |metadata: &StoredMetadata| {
+            let (stored, _) = unwrap(metadata.clone());
+            stored
+        };
         if metadata.is_some_and(|(old, new)| access_changes(&own(old), &own(new)).is_empty()) {
             doubts.guesses.clear();
         } else if !doubts.differences.is_empty() {
             return Err(refusal(module, doubts.differences, None));
         }
-        let new = warnings(module, doubts).filter(|text| self.user.is_new_warning(text.clone()));
-        new.for_each(|warning| self.user.callbacks.warn(&warning));
+
+        for warning in warnings(module, doubts) {
+            if self.user.is_new_warning(warning.clone()) {
+                self.user.callbacks.warn(&warning);
+            }
+        }
         Ok(())
     }
 
@@ -303,6 +353,7 @@ impl KeyProviders<'_> {
         {
             return Ok(());
         }
+
         // The agent collects the doubts again, because only it knows a Terragrunt unit's source.
         let agent = Agent::new(options()?.context(self.config.context().clone()))?;
         check_inputs(&agent, &agent.resolve(&caller)?, &caller, addresses, None)
@@ -328,30 +379,33 @@ fn obstacle(
             "the state of the workspace {workspace} does not have keyhost's key yet"
         ))));
     };
-    if let Some(address) =
-        writer(session.providers(), &TargetName::State).filter(|_| command.stores_data())
-        && let changes =
-            access_changes(&stored, &agent.encryption_key(&session, &address)?.metadata)
-        && !changes.is_empty()
+
+    if let Some(address) = writer(session.providers(), &TargetName::State)
+        && command.stores_data()
     {
-        let cause = message!(
-            "the command would change who can read the state of the workspace {workspace}",
-            causes = changes
-        );
-        return Ok(Some(Obstacle::Changes(cause.nested())));
+        let changes = access_changes(&stored, &agent.encryption_key(&session, &address)?.metadata);
+        if !changes.is_empty() {
+            let cause = message!(
+                "the command would change who can read the state of the workspace {workspace}",
+                causes = changes
+            );
+            return Ok(Some(Obstacle::Changes(cause.nested())));
+        }
     }
+
     // `init` and `workspace new` can create an empty state, and rarely get the variables.
     let adds_nothing = matches!(
         command.words()[..],
         ["destroy" | "force-unlock", ..] | ["state", "rm", ..]
     ) || !plans_or_writes(command);
     let is_empty = state.resources.is_empty() && state.outputs.is_empty();
-    Ok((is_empty && !adds_nothing).then(|| {
-        Obstacle::Unconfirmed(message!(
+    if is_empty && !adds_nothing {
+        return Ok(Some(Obstacle::Unconfirmed(message!(
             "the state of the workspace {workspace} is empty, but already has keyhost's key",
             help = "before you select another key, delete that state, for example with `tofu workspace delete`"
-        ))
-    }))
+        ))));
+    }
+    Ok(None)
 }
 
 /// The backend whose state a command may encrypt, or plans to. `None` if it encrypts nothing.
@@ -360,6 +414,7 @@ fn written_backend(unit: &Unit, caller: &Caller) -> Option<Backend> {
     let command = &caller.command;
     let next = site.next_backend.as_ref().unwrap_or(&site.backend);
     let is_default = unit.workspace == keyhost_config::workspace::DEFAULT;
+
     let writes = match command.words()[..] {
         ["init", ..] => {
             let copies =
@@ -371,27 +426,36 @@ fn written_backend(unit: &Unit, caller: &Caller) -> Option<Backend> {
         _ => false,
     };
     if writes || plans_or_writes(command) {
-        let file = [command.values("state"), command.values("state-out")]
-            .concat()
-            .pop();
-        let Some(file) = file.filter(|_| site.backend.is_local()) else {
-            return Some(site.backend.clone());
-        };
-        // Only the default workspace has a `path`. In another one, no state is found.
-        let name = if is_default { "path" } else { "workspace_dir" };
-        let settings = [(name.to_owned(), file.into())];
-        return Some(Backend::new(
-            "local",
-            settings.into_iter().collect(),
-            &site.working,
-        ));
+        return Some(state_file_backend(unit, command).unwrap_or_else(|| site.backend.clone()));
     }
+
     // Most backends write an empty state when they open a missing one.
     match next.kind.as_str() {
         "http" | "local" => None,
         "consul" | "s3" if is_default => None,
         _ => Some(next.clone()),
     }
+}
+
+/// The backend that `-state` or `-state-out` selects in place of a local one.
+fn state_file_backend(unit: &Unit, command: &CommandLine) -> Option<Backend> {
+    let site = &unit.site;
+    let file = [command.values("state"), command.values("state-out")]
+        .concat()
+        .pop()?;
+    if !site.backend.is_local() {
+        return None;
+    }
+
+    // Only the default workspace has a `path`. In another one, no state is found.
+    let is_default = unit.workspace == keyhost_config::workspace::DEFAULT;
+    let name = if is_default { "path" } else { "workspace_dir" };
+    let settings = [(name.to_owned(), file.into())];
+    Some(Backend::new(
+        "local",
+        settings.into_iter().collect(),
+        &site.working,
+    ))
 }
 
 /// OpenTofu's `openbao` has no `namespace`, so its environment has to name the same one.
@@ -401,11 +465,10 @@ fn lost_namespace(
     environment: &Environment,
 ) -> Option<Message> {
     let (_, theirs) = effective(&BAO_NAMESPACE, |name| environment.value(name)).unwrap_or_default();
-    let chains = addresses
+    addresses
         .iter()
-        .flat_map(|it| providers.config.providers_behind(it));
-    chains
-        .filter(|it| it.kind() == "openbao")
+        .flat_map(|address| providers.config.providers_behind(address))
+        .filter(|address| address.kind() == "openbao")
         .find_map(|address| {
             let own = selection::plain_value(providers, &address, "namespace")?;
             (own.as_str()?.trim_end_matches('/') != theirs).then(|| {

@@ -28,6 +28,7 @@ pub(super) fn release_if_in_background() -> Result<()> {
     if !tcgetpgrp(&device).is_ok_and(|foreground| Some(foreground) != process_group::current()) {
         return Ok(());
     }
+
     // A session leader must not detach, because that would send `SIGHUP` to the shell. It also does
     // not need to: its process group is orphaned, so the kernel fails its reads instead of stopping
     // it.
