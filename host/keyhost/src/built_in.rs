@@ -19,6 +19,7 @@ impl Default for Registry {
                 });
             registry.0.insert(native.name.to_owned(), provider);
         }
+
         registry.register(external::NAME, external::attributes(), external::configure);
         registry
             .0

@@ -414,6 +414,7 @@ fn explain_attempts(attempts: &[(String, Error)], keys: &[String]) -> Message {
         .iter()
         .map(|(method, error)| message!("{method}: ", then = error));
     let message = message!("no configured method can decrypt the data", causes = causes);
+
     let lists_keys = attempts.iter().any(|(_, error)| {
         matches!(
             error,

@@ -42,9 +42,12 @@ impl<K: Clone + PartialEq, V: Clone> Cache<K, V> {
 
     fn slot(&self, key: &K) -> Slot<V> {
         let mut entries = lock(&self.0);
-        let position = entries.iter().rposition(|(other, _)| other == key);
-        let entry = position.and_then(|position| entries.remove(position));
-        let (key, slot) = entry.unwrap_or_else(|| (key.clone(), Slot::default()));
+        let (key, slot) = entries
+            .iter()
+            .rposition(|(other, _)| other == key)
+            .and_then(|position| entries.remove(position))
+            .unwrap_or_else(|| (key.clone(), Slot::default()));
+
         if entries.len() == CAPACITY {
             entries.pop_front();
         }

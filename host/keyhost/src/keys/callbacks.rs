@@ -115,9 +115,10 @@ impl User {
         secret: &KeySecret,
         confirm: impl FnOnce() -> Result<(), ConfigError>,
     ) -> Result<(), ConfigError> {
-        let mut results = lock(&self.confirmations);
-        let result = results.entry(secret.variable.clone());
-        result.or_insert_with(confirm).clone()
+        lock(&self.confirmations)
+            .entry(secret.variable.clone())
+            .or_insert_with(confirm)
+            .clone()
     }
 
     /// Records a warning, and returns whether it has yet to be shown.

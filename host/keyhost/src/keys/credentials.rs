@@ -16,6 +16,7 @@ use keyhost_policy::kind::PluginKind;
 use keyhost_sandbox::plugins::credentials_helper::{Answer, Change};
 use keyhost_sandbox::plugins::error::CallError;
 use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::secret::Secret;
 use keyhost_storage::Storage;
 use zeroize::Zeroizing;
 
@@ -38,9 +39,11 @@ pub fn helper_address(config: &Config, named: Option<&str>) -> Result<Option<Add
     if let Some(kind) = named {
         return Ok(Some(Address::new(plugin, kind, "")));
     }
+
     let mut addresses = config.addresses(plugin);
-    let missing = || ConfigError::new("the configuration has no credentials_helper block");
-    let first = addresses.next().ok_or_else(missing)?;
+    let first = addresses
+        .next()
+        .ok_or_else(|| ConfigError::new("the configuration has no credentials_helper block"))?;
     Ok(addresses.next().is_none().then(|| first.clone()))
 }
 
@@ -74,11 +77,10 @@ impl<'a> Credentials<'a> {
     /// decrypts the store's key, or creates it if there is none and the helper has no tokens.
     pub fn check(&self) -> Result<()> {
         self.services.load(self.address)?;
-        if self.services.config().has_target(&TargetName::Storage) {
-            self.services.sealed_for_reading(&self.bucket).map(drop)
-        } else {
-            Ok(())
+        if self.has_encrypted_store() {
+            self.services.sealed_for_reading(&self.bucket)?;
         }
+        Ok(())
     }
 
     /// Performs an action and returns the output for the client.
@@ -109,8 +111,11 @@ impl<'a> Credentials<'a> {
     /// Returns a host's credentials. Stored credentials are returned byte for byte.
     pub fn get(&self, host: &HostName) -> Result<Option<CredentialsObject>> {
         let helper = self.services.load(self.address)?;
-        let response = helper.component.get(&helper.given(), host);
-        let response = response.map_err(|cause| self.refused("get", host, cause))?;
+        let response = helper
+            .component
+            .get(&helper.given(), host)
+            .map_err(|cause| self.refused("get", host, cause))?;
+
         let unusable = |problem: Message| Error::Token {
             host: host.clone(),
             problem: problem.to_string(),
@@ -137,13 +142,17 @@ impl<'a> Credentials<'a> {
                 token.as_ref().map(CredentialsObject::from_token)
             }
             Answer::Fetched(text) => {
-                let token = helper.secret_strings(response.made).compute(text);
-                let token = token.map_err(|cause| unusable(message!("computed", cause = cause)))?;
+                let token = helper
+                    .secret_strings(response.made)
+                    .compute(text)
+                    .map_err(|cause| unusable(message!("computed", cause = cause)))?;
                 Some(CredentialsObject::from_token(&token))
             }
         };
-        let object = object.transpose();
-        object.map_err(|cause| unusable(message!("used\n  {cause}")))
+
+        object
+            .transpose()
+            .map_err(|cause| unusable(message!("used\n  {cause}")))
     }
 
     /// Stores a host's credentials, replacing any previous ones.
@@ -160,12 +169,12 @@ impl<'a> Credentials<'a> {
             // helper.
             let is_absent = matches!(self.get(host), Ok(None))
                 && !(self.has_encrypted_store() && self.has_token(host)?);
-            return is_absent.then_some(()).ok_or(refusal);
+            return if is_absent { Ok(()) } else { Err(refusal) };
         }
+
         if self.has_encrypted_store() {
             self.legacy(legacy::DEFAULT_NAME).delete(host)?;
-            let storage = &self.services.storage;
-            storage.delete(&self.bucket, host.as_str())?;
+            self.services.storage.delete(&self.bucket, host.as_str())?;
         }
         Ok(())
     }
@@ -177,18 +186,22 @@ impl<'a> Credentials<'a> {
         if !configured.is_empty() {
             let helper = self.services.load(self.address)?;
             for host in configured.keys() {
-                let response = helper.component.get(&helper.given(), host);
-                let response = response.map_err(|cause| self.refused("get", host, cause))?;
+                let response = helper
+                    .component
+                    .get(&helper.given(), host)
+                    .map_err(|cause| self.refused("get", host, cause))?;
                 if matches!(response.answer, Answer::Configured) {
                     hosts.insert(host.to_string());
                 }
             }
         }
+
         if self.has_encrypted_store() {
             for bucket in [&self.bucket, &self.legacy(legacy::DEFAULT_NAME).bucket()] {
                 hosts.extend(self.hosts_in(bucket)?.iter().map(HostName::to_string));
             }
         }
+
         Ok(hosts)
     }
 
@@ -211,32 +224,47 @@ impl<'a> Credentials<'a> {
         if hosts.is_empty() {
             return Ok(Vec::new());
         }
+
         let keys = legacy.keys(key)?;
-        let migrate = |host: &HostName| {
-            // Decrypting comes first, so that a wrong passphrase never creates the storage key.
-            let Some(object) = legacy.get(host, &keys)? else {
-                return Ok(false);
-            };
-            self.authorize("store", host, Change::Store)?;
-            let tokens = self.services.sealed()?.bucket(&self.bucket);
-            let is_new = tokens.set_if_absent(host.as_str(), object.secret().expose())?;
-            if self.get(host)?.is_none() {
-                let problem = "migrated\n  this helper does not return stored tokens".to_owned();
-                let host = host.clone();
-                return Err(Error::Token { host, problem });
-            }
-            legacy.delete(host)?;
-            Ok(is_new)
+        let mut results = Vec::new();
+        for host in hosts {
+            let result = self.migrate_token(&legacy, &host, &keys);
+            results.push((host, result));
+        }
+        Ok(results)
+    }
+
+    /// Moves one token, and returns whether it was stored.
+    fn migrate_token(
+        &self,
+        legacy: &LegacyTokens<'_, '_>,
+        host: &HostName,
+        keys: &[Secret],
+    ) -> Result<bool> {
+        // Decrypting comes first, so that a wrong passphrase never creates the storage key.
+        let Some(object) = legacy.get(host, keys)? else {
+            return Ok(false);
         };
-        Ok(hosts
-            .iter()
-            .map(|host| (host.clone(), migrate(host)))
-            .collect())
+
+        self.authorize("store", host, Change::Store)?;
+        let tokens = self.services.sealed()?.bucket(&self.bucket);
+        let is_new = tokens.set_if_absent(host.as_str(), object.secret().expose())?;
+        if self.get(host)?.is_none() {
+            return Err(Error::Token {
+                host: host.clone(),
+                problem: "migrated\n  this helper does not return stored tokens".to_owned(),
+            });
+        }
+
+        legacy.delete(host)?;
+        Ok(is_new)
     }
 
     fn legacy<'b>(&'b self, name: &'b str) -> LegacyTokens<'b, 'a> {
-        let services = &self.services;
-        LegacyTokens { services, name }
+        LegacyTokens {
+            services: &self.services,
+            name,
+        }
     }
 
     /// Lists the hosts in a bucket. Names that are not normalized host names are skipped, because
@@ -265,8 +293,10 @@ impl<'a> Credentials<'a> {
 
     fn authorize(&self, action: &str, host: &HostName, change: Change) -> Result<()> {
         let helper = self.services.load(self.address)?;
-        let allowed = helper.component.allows(&helper.given(), host, change);
-        allowed.map_err(|cause| self.refused(action, host, cause))
+        helper
+            .component
+            .allows(&helper.given(), host, change)
+            .map_err(|cause| self.refused(action, host, cause))
     }
 
     fn refused(&self, action: &str, host: &HostName, cause: CallError) -> Error {

@@ -71,29 +71,10 @@ pub(crate) fn decide(
     migration: &Migration,
 ) -> Result<Decision, ConfigError> {
     let mut decision = configured(providers, name, unit.needs_key)?;
-    // Outsiders can forge data for a parent's key if it is, say, a list of public keys. An earlier
-    // load of a team's configuration may still accept a retired generation.
-    let has_team = decision.team.is_some() || has_team(providers);
-    let relatives = unit.relatives.iter().enumerate();
-    for (position, relative) in relatives.filter(|_| !unit.may_be_elsewhere) {
-        let is_admitted = match (migration, has_team) {
-            (Migration::From(OtherMethod::Parent), _) => true,
-            (_, true) => {
-                unit.is_dependency && !relative.is_own && self::has_team(relative.providers)
-            }
-            (_, false) => !decision.enforced || unit.is_dependency,
-        };
-        if !is_admitted {
-            decision.excluded.push(position);
-        } else if let Ok(theirs) = configured(relative.providers, name, true) {
-            let ciphers = theirs
-                .own()
-                .filter(|it| matches!(it.method, Method::AesGcm { .. }));
-            decision
-                .readers
-                .extend(ciphers.map(|it| Key::Relative(position, it.clone())));
-        }
+    if !unit.may_be_elsewhere {
+        add_relatives(&mut decision, providers, name, unit, migration);
     }
+
     match (migration, name) {
         (Migration::To(_), TargetName::Plan) => {
             decision.readers = vec![Key::Other(OtherMethod::Unencrypted)];
@@ -105,6 +86,39 @@ pub(crate) fn decide(
     Ok(decision)
 }
 
+/// Adds the keys of the relatives that may read the target, and records the others as excluded.
+fn add_relatives(
+    decision: &mut Decision,
+    providers: &KeyProviders<'_>,
+    name: &TargetName,
+    unit: &Circumstances<'_>,
+    migration: &Migration,
+) {
+    // Outsiders can forge data for a parent's key if it is, say, a list of public keys. An earlier
+    // load of a team's configuration may still accept a retired generation.
+    let uses_team = decision.team.is_some() || has_team(providers);
+
+    for (position, relative) in unit.relatives.iter().enumerate() {
+        let is_admitted = if matches!(migration, Migration::From(OtherMethod::Parent)) {
+            true
+        } else if uses_team {
+            unit.is_dependency && !relative.is_own && has_team(relative.providers)
+        } else {
+            !decision.enforced || unit.is_dependency
+        };
+
+        if !is_admitted {
+            decision.excluded.push(position);
+        } else if let Ok(theirs) = configured(relative.providers, name, true) {
+            let ciphers = theirs
+                .own()
+                .filter(|named| matches!(named.method, Method::AesGcm { .. }))
+                .map(|named| Key::Relative(position, named.clone()));
+            decision.readers.extend(ciphers);
+        }
+    }
+}
+
 /// The decision from one configuration alone.
 fn configured(
     providers: &KeyProviders<'_>,
@@ -114,23 +128,29 @@ fn configured(
     let config = providers.config;
     let is_remote = matches!(name, TargetName::Remote(_));
     let has_block = config.has_target(name);
-    let target = match has_block {
-        true => Some(config.target(name)?),
-        false if needs_key || is_remote && config.has_target(&TargetName::State) => {
-            Some(config.target(&TargetName::State)?)
-        }
-        false => None,
+    let target = if has_block {
+        Some(config.target(name)?)
+    } else if needs_key || is_remote && config.has_target(&TargetName::State) {
+        Some(config.target(&TargetName::State)?)
+    } else {
+        None
     };
-    let enforced = target.as_ref().is_some_and(|it| it.enforced);
-    let methods = target.map(|it| it.methods).unwrap_or_default();
+
+    let enforced = target.as_ref().is_some_and(|target| target.enforced);
+    let methods = target.map(|target| target.methods).unwrap_or_default();
     let team = methods
         .first()
-        .and_then(|it| providers.blocks.team_of_method(it));
+        .and_then(|method| providers.blocks.team_of_method(method));
+
     // Without a block, OpenTofu reads unencrypted remote states. Only a team key changes that.
     let is_plaintext_implied = methods.is_empty() || is_remote && !has_block && team.is_none();
-    let implied = is_plaintext_implied.then_some(Key::Other(OtherMethod::Unencrypted));
+    let mut readers: Vec<_> = methods.into_iter().map(Key::Own).collect();
+    if is_plaintext_implied {
+        readers.push(Key::Other(OtherMethod::Unencrypted));
+    }
+
     Ok(Decision {
-        readers: methods.into_iter().map(Key::Own).chain(implied).collect(),
+        readers,
         enforced,
         team,
         excluded: Vec::new(),

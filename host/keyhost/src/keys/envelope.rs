@@ -111,10 +111,12 @@ impl Envelope {
         kind: Kind,
     ) -> Result<Option<Identity>, EnvelopeError> {
         if kind == Kind::Plan {
-            return is_plan(plaintext)
-                .then_some(None)
-                .ok_or(EnvelopeError::Content(kind));
+            if !is_plan(plaintext) {
+                return Err(EnvelopeError::Content(kind));
+            }
+            return Ok(None);
         }
+
         let decrypted = Identity::of_state(plaintext)?;
         // Every release of OpenTofu writes both fields, so a missing field was removed later. It is
         // compared as zero or empty rather than skipped.
@@ -125,6 +127,7 @@ impl Envelope {
         if decrypted.lineage != claimed.lineage {
             return Err(EnvelopeError::Mismatch("lineage"));
         }
+
         Ok(Some(decrypted))
     }
 
@@ -134,15 +137,17 @@ impl Envelope {
             serial: identity.serial,
             lineage: &identity.lineage,
         });
-        let entries = self.metadata.iter();
         let envelope = SerializedEnvelope {
             identity,
-            meta: entries
+            meta: self
+                .metadata
+                .iter()
                 .map(|(key, text)| (key.as_str(), Base64(text.as_bytes())))
                 .collect(),
             encrypted_data: Base64(&self.encrypted_data),
             encryption_version: VERSION,
         };
+
         let mut writer = io::BufWriter::with_capacity(BUFFER_SIZE, writer);
         let mut serializer = serde_json::Serializer::with_formatter(&mut writer, GoFormatter);
         envelope.serialize(&mut serializer)?;
@@ -163,7 +168,8 @@ pub enum Contents {
 impl Contents {
     /// Parses the bytes of a file.
     pub fn of(bytes: Zeroizing<Vec<u8>>) -> Result<Self, EnvelopeError> {
-        Ok(Self::with_identity(bytes)?.0)
+        let (contents, _) = Self::with_identity(bytes)?;
+        Ok(contents)
     }
 
     /// Like [`Contents::of`], and also returns the identity of an unencrypted state, so that
@@ -300,6 +306,7 @@ impl Formatter for GoFormatter {
         while let Some(position) = rest.bytes().position(may_need_escape) {
             let (before, from) = rest.split_at(position);
             CompactFormatter.write_string_fragment(writer, before)?;
+
             let mut after = from.chars();
             match after.next() {
                 Some(character @ ('<' | '>' | '&' | '\u{2028}' | '\u{2029}')) => {
@@ -310,6 +317,7 @@ impl Formatter for GoFormatter {
             }
             rest = after.as_str();
         }
+
         CompactFormatter.write_string_fragment(writer, rest)
     }
 }

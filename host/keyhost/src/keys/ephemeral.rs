@@ -74,8 +74,8 @@ impl<'a> EphemeralResources<'a> {
 
     /// Returns every ephemeral resource component with its descriptor.
     pub fn types(&self) -> Result<Vec<(&'a ComponentConfig, Descriptor)>> {
-        let components = self.components(|_| true)?.into_iter();
-        components
+        self.components(|_| true)?
+            .into_iter()
             .map(|configured| {
                 self.services.config().require_pin(configured)?;
                 let components = &self.services.providers.blocks.components;
@@ -90,10 +90,13 @@ impl<'a> EphemeralResources<'a> {
     pub fn components(&self, filter: impl Fn(&str) -> bool) -> Result<Vec<&'a ComponentConfig>> {
         let config = self.services.config();
         let mut components = Vec::new();
-        for configured in config.components().filter(|one| filter(&one.name)) {
-            let kind = kind_of(&request(configured)).map_err(|cause| {
-                let place = config.place(configured);
-                Error::Refused { place, cause }
+        for configured in config
+            .components()
+            .filter(|component| filter(&component.name))
+        {
+            let kind = kind_of(&request(configured)).map_err(|cause| Error::Refused {
+                place: config.place(configured),
+                cause,
             })?;
             if kind == PluginKind::EphemeralResource {
                 components.push(configured);

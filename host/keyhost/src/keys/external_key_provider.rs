@@ -113,6 +113,7 @@ pub fn read_request(input: impl Read) -> Result<Purpose, ExternalError> {
     if bytes.is_empty() {
         return Err(ExternalError::Empty);
     }
+
     let shape = "expected null, or an object containing only external_data";
     let request: Option<Request<'_>> =
         serde_json::from_slice(bytes).map_err(|error| match error.classify() {
@@ -126,6 +127,7 @@ pub fn read_request(input: impl Read) -> Result<Purpose, ExternalError> {
     if bytes.trim_ascii_start().starts_with(b"[") {
         return Err(ExternalError::Shape(shape));
     }
+
     match request.and_then(|request| request.external_data) {
         None => Ok(Purpose::Encrypt),
         Some(data) if data.get().starts_with('{') => stored(data.get()).map(Purpose::Decrypt),
@@ -138,11 +140,14 @@ fn stored(data: &str) -> Result<StoredMetadata, ExternalError> {
     if serde_json::from_str(data).is_ok_and(|metadata: StoredMetadata| metadata.is_empty()) {
         return Ok(StoredMetadata::new());
     }
-    let version = serde_json::from_str(data).map(|version: Version| version.format_version);
-    if version.is_ok_and(|version| version.is_some_and(|version| version != FORMAT_VERSION)) {
+
+    if let Ok(Version { format_version }) = serde_json::from_str(data)
+        && format_version.is_some_and(|version| version != FORMAT_VERSION)
+    {
         let message = format!("unsupported format_version; expected {FORMAT_VERSION}");
         return Err(ExternalError::Foreign(message));
     }
+
     let data: ExternalData = serde_json::from_str(data)
         .map_err(|_| ExternalError::Foreign("unexpected or missing fields".to_owned()))?;
     Ok(data.metadata)
@@ -151,14 +156,14 @@ fn stored(data: &str) -> Result<StoredMetadata, ExternalError> {
 /// Serializes a response body: the keys in standard base64 with padding, and the metadata.
 pub fn answer(output: Output) -> Result<Zeroizing<Vec<u8>>, serde_json::Error> {
     let encode = |bytes: &[u8]| Zeroizing::new(STANDARD.encode(bytes));
-    let decryption_key = output.keys.decryption_key;
     let response = Response {
         keys: Keys {
             encryption_key: encode(output.keys.encryption_key.expose()),
-            decryption_key: decryption_key.map(|key| encode(key.expose())),
+            decryption_key: output.keys.decryption_key.map(|key| encode(key.expose())),
         },
         meta: wrapped(&output.metadata),
     };
+
     let mut body = Zeroizing::new(serde_json::to_vec(&response)?);
     body.push(b'\n');
     Ok(body)

@@ -36,6 +36,7 @@ pub fn replace(path: &Path, content: Content<'_>, access: Access) -> io::Result<
     if path.is_symlink() {
         return Err(io::Error::other("the path is a dangling symbolic link"));
     }
+
     let mode = match access {
         Access::OwnerOnly => OWNER_ONLY,
         Access::Kept(mode) => mode,
@@ -101,10 +102,12 @@ impl LockedFile {
         if !fs::metadata(&path)?.is_file() {
             return Err(io::Error::other("not a regular file"));
         }
+
         let file = stale::open(&path)?;
         if !try_lock(&file) {
             return Ok(None);
         }
+
         let metadata = file.metadata()?;
         Ok(Some(Self {
             path,
@@ -147,7 +150,8 @@ impl LockedFile {
     /// # Errors
     /// If writing fails or the file changed since it was opened. It is then left as it is.
     pub fn replace(&self, content: Content<'_>, access: Access) -> io::Result<Vec<Warning>> {
-        Ok(self.swap(content, access)?.1)
+        let (_, warnings) = self.swap(content, access)?;
+        Ok(warnings)
     }
 
     fn swap(&self, content: Content<'_>, access: Access) -> io::Result<(File, Vec<Warning>)> {
@@ -155,13 +159,14 @@ impl LockedFile {
             let created = new.metadata()?;
             let uid = self.metadata.uid();
             let gid = self.metadata.gid();
-            if (created.uid(), created.gid()) != (uid, gid) {
+            if created.uid() != uid || created.gid() != gid {
                 fchown(new, Some(uid), Some(gid)).map_err(|error| {
                     io::Error::other(format!(
                         "cannot preserve the file's owner or group: {error}"
                     ))
                 })?;
             }
+
             let mode = match access {
                 Access::OwnerOnly => OWNER_ONLY,
                 Access::Kept(_) => self.mode()?,
@@ -169,11 +174,13 @@ impl LockedFile {
             // This comes after `fchown`, which clears the setuid and setgid bits.
             new.set_permissions(Permissions::from_mode(mode))
         };
+
         let (new, unsynced) =
             atomic::replace(&self.path, content, keep_access, || self.refuse_changed())?;
         let mut warnings = Vec::from_iter(unsynced);
         if !self.is_descriptor {
-            warnings.extend(stale::invalidate(&self.file, warnings.is_empty()));
+            let is_durable = warnings.is_empty();
+            warnings.extend(stale::invalidate(&self.file, is_durable));
         }
         Ok((new, warnings))
     }
@@ -188,7 +195,9 @@ impl LockedFile {
         let kept = self
             .mode()
             .and_then(|mode| new.set_permissions(Permissions::from_mode(mode)));
-        warnings.extend(kept.err().map(Warning::ModeChanged));
+        if let Err(error) = kept {
+            warnings.push(Warning::ModeChanged(error));
+        }
         Ok(warnings)
     }
 
@@ -216,6 +225,7 @@ impl LockedFile {
         let is_touched = |now: &Metadata| {
             changed_at(now) != changed_at(&self.metadata) && now.nlink() == self.metadata.nlink()
         };
+
         match fs::metadata(&self.path) {
             Ok(now) if fingerprint(&now) == fingerprint(&self.metadata) && !is_touched(&now) => {
                 Ok(())
@@ -267,15 +277,18 @@ mod tests {
             },
             &|| fs::set_permissions(&path, Permissions::from_mode(0o640)).expect("chmod"),
         ];
+
         for change in changes {
             fs::write(&path, "old").expect("write");
             let original = LockedFile::open(&path).expect("open");
             assert_eq!(*original.read(10).expect("read"), b"old");
+
             // Wait so that the change gets a later timestamp, because file system timestamps are
             // coarse.
             std::thread::sleep(std::time::Duration::from_millis(20));
             change();
             let now = fs::read(&path).ok();
+
             let error = original
                 .replace(&|writer: &mut dyn Write| writer.write_all(b"ours"), KEPT)
                 .expect_err("changed");

@@ -16,13 +16,16 @@ pub(super) fn on_default_branches(file: &Path) -> Option<String> {
     if !is_in_worktree(directory) {
         return None;
     }
+
     let show = "show --ignore-missing --no-patch --no-show-signature --format=";
-    let mut arguments = Vec::from_iter(show.split(' ').map(String::from));
+    let mut arguments: Vec<_> = show.split(' ').map(String::from).collect();
     for remote in ["refs/remotes/origin", "refs/remotes/upstream"] {
         // Only a clone is sure to have recorded the remote's `HEAD`.
-        let branches = ["HEAD", "main", "master"];
-        arguments.extend(branches.map(|branch| format!("{remote}/{branch}:./{name}")));
+        for branch in ["HEAD", "main", "master"] {
+            arguments.push(format!("{remote}/{branch}:./{name}"));
+        }
     }
+
     String::from_utf8(output(directory, &arguments).ok()?).ok()
 }
 
@@ -43,17 +46,16 @@ pub(crate) fn output(
     if env::var_os("GIT_WORK_TREE").is_none() && is_in_worktree(directory) {
         git.env_remove("GIT_DIR");
     }
+
     let output = git
         .current_dir(directory)
         .stdin(Stdio::null())
         .output()
         .map_err(|error| message!("cannot run git: {error}"))?;
-    let error = String::from_utf8_lossy(&output.stderr);
-    if output.status.success() {
-        Ok(output.stdout)
-    } else {
-        Err(Message::new(shown_text::sanitize(
-            error.lines().next().unwrap_or("git failed"),
-        )))
+    if !output.status.success() {
+        let error = String::from_utf8_lossy(&output.stderr);
+        let first_line = error.lines().next().unwrap_or("git failed");
+        return Err(Message::new(shown_text::sanitize(first_line)));
     }
+    Ok(output.stdout)
 }

@@ -60,10 +60,12 @@ impl<'a> Components<'a> {
     ) -> Result<Arc<Loaded>> {
         // The lock is held during loading, so that two threads never compile the same component.
         let mut all = self.loaded.lock().unwrap_or_else(PoisonError::into_inner);
-        let loaded = all.get(&configured.name);
-        if let Some(loaded) = loaded.filter(|loaded| loaded.component.kind() == kind) {
+        if let Some(loaded) = all.get(&configured.name)
+            && loaded.component.kind() == kind
+        {
             return Ok(Arc::clone(loaded));
         }
+
         let loaded = Arc::new(self.load_with(configured, kind, configured.grants.clone())?);
         all.insert(configured.name.clone(), Arc::clone(&loaded));
         Ok(loaded)
@@ -100,11 +102,14 @@ impl<'a> Components<'a> {
         };
         let name = &configured.name;
         let log = Arc::clone(&self.log);
-        let component = Component::load(self.engine()?, &self.cache, name, &request, log);
-        let component = component.map_err(|cause| Error::Refused {
-            place: self.config.place(configured),
-            cause,
-        })?;
+        let component =
+            Component::load(self.engine()?, &self.cache, name, &request, log).map_err(|cause| {
+                Error::Refused {
+                    place: self.config.place(configured),
+                    cause,
+                }
+            })?;
+
         let descriptor = component.describe().map_err(|cause| Error::Unusable {
             user: format!("the component \"{name}\""),
             cause,

@@ -24,6 +24,7 @@ const MAXIMUM_SIZE: u64 = 1 << 20;
 /// process is passed to `warn`.
 pub fn append(text: &str, warn: impl FnOnce(&str)) {
     static WARNED: Once = Once::new();
+
     let Some(path) = env_path::get(VARIABLE) else {
         return;
     };
@@ -36,19 +37,21 @@ pub fn append(text: &str, warn: impl FnOnce(&str)) {
 fn write(path: &Path, text: &str) -> io::Result<()> {
     let text = Message::parse(text).one_line();
     let line = format!("{} {} {text}\n", time(), process::id());
+
     let mut file = open(path)?;
     if file.metadata()?.len() + line.len() as u64 > MAXIMUM_SIZE {
         // Rename the log only if it is still the file that was opened, because another process may
         // have rotated it in the meantime.
         let full = file.metadata()?;
         let current = fs::symlink_metadata(path)?;
-        if (full.dev(), full.ino()) == (current.dev(), current.ino()) {
+        if full.dev() == current.dev() && full.ino() == current.ino() {
             let mut old = path.as_os_str().to_owned();
             old.push(".old");
             fs::rename(path, old)?;
         }
         file = open(path)?;
     }
+
     file.write_all(line.as_bytes())
 }
 
@@ -59,6 +62,7 @@ fn open(path: &Path) -> io::Result<fs::File> {
         .mode(0o600)
         .custom_flags((OFlags::NOFOLLOW | OFlags::NONBLOCK).bits().cast_signed())
         .open(path)?;
+
     let metadata = file.metadata()?;
     if !metadata.is_file() || metadata.uid() != rustix::process::geteuid().as_raw() {
         return Err(io::Error::other("not a regular file that you own"));
@@ -71,10 +75,11 @@ fn open(path: &Path) -> io::Result<fs::File> {
 
 /// The current time in RFC 3339 format, in UTC.
 fn time() -> String {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH);
-    let seconds = since.map_or(0, |since| since.as_secs());
-    let time = i64::try_from(seconds)
+    let seconds = SystemTime::now()
+        .duration_since(UNIX_EPOCH)
+        .map_or(0, |since| since.as_secs());
+    i64::try_from(seconds)
         .ok()
-        .and_then(|seconds| DateTime::from_timestamp(seconds, 0));
-    time.map_or_else(String::new, |time| format!("{time:?}"))
+        .and_then(|seconds| DateTime::from_timestamp(seconds, 0))
+        .map_or_else(String::new, |time| format!("{time:?}"))
 }

@@ -76,12 +76,14 @@ impl<'a> LoneComponent<'a> {
             Some(_) => decryption_key,
         };
         let block = self.block(settings, key, &mut graph)?;
+
         let stored = stored
             .map(|text| metadata::for_component("given", text, self.component.limits()))
             .transpose()
             .map_err(|error| guest_error(ErrorKind::InvalidMetadata, error.to_string()))?;
         let is_new = stored.is_none();
         let response = block.provide(self.component, &graph, is_new, stored.as_deref())?;
+
         let chooses_keys = self.component.grants().choose_keys;
         let key = graph.add_result(&response.recipe, response.key, &block.keys, chooses_keys);
         Ok(Provided {
@@ -110,9 +112,13 @@ impl<'a> LoneComponent<'a> {
         let Answer::Fetched(text) = response.answer else {
             return Ok((response.answer, None));
         };
-        let token = configured.secret_strings(response.made).compute(text);
-        let token = token.map_err(|cause| CallError::contract(cause.to_string()))?;
-        CredentialsObject::from_token(&token).map_err(|it| CallError::contract(it.to_string()))?;
+
+        let token = configured
+            .secret_strings(response.made)
+            .compute(text)
+            .map_err(|cause| CallError::contract(cause.to_string()))?;
+        CredentialsObject::from_token(&token)
+            .map_err(|cause| CallError::contract(cause.to_string()))?;
         Ok((response.answer, Some(token)))
     }
 
@@ -155,16 +161,16 @@ impl<'a> LoneComponent<'a> {
         let response = self.component.open(&configured.given(), now)?;
         let mut opened = response.answer;
         let made = response.made;
+
         let lease = opened.lease.clone();
         opened.lease.private = own_state(&lease.private).to_owned();
-        let concealed = made
+        let concealed: Vec<_> = made
             .concealed
             .iter()
-            .map(|secret| Digest::of(secret.expose()));
-        let text = format!(
-            "{:?}",
-            (&opened, &made.steps, &made.texts, Vec::from_iter(concealed))
-        );
+            .map(|secret| Digest::of(secret.expose()))
+            .collect();
+        let text = format!("{:?}", (&opened, &made.steps, &made.texts, concealed));
+
         Outputs::of(self.descriptor, opened, &configured.secret_strings(made))
             .map_err(CallError::contract)?;
         Ok((text, lease))
@@ -183,17 +189,19 @@ impl<'a> LoneComponent<'a> {
         key_of: fn(&KeyPair) -> Option<&Secret>,
         graph: &mut DerivationGraph,
     ) -> Result<Block, CallError> {
-        let secrets = &settings.secrets;
-        let keys = block::read_secrets(graph, self.descriptor, secrets, str::to_owned);
-        let mut keys = keys.map_err(|(name, problem)| {
-            guest_error(ErrorKind::InvalidConfiguration, format!("{name} {problem}"))
-        })?;
+        let mut keys =
+            block::read_secrets(graph, self.descriptor, &settings.secrets, str::to_owned).map_err(
+                |(name, problem)| {
+                    guest_error(ErrorKind::InvalidConfiguration, format!("{name} {problem}"))
+                },
+            )?;
         for (name, pair) in &settings.keys {
-            let missing =
-                || guest_error(ErrorKind::Failure, format!("{name} has no decryption key"));
-            let key = key_of(pair).ok_or_else(missing)?;
+            let key = key_of(pair).ok_or_else(|| {
+                guest_error(ErrorKind::Failure, format!("{name} has no decryption key"))
+            })?;
             keys.push((name.clone(), graph.add_key(key.clone(), name.clone())));
         }
+
         Ok(Block {
             attributes: settings.attributes.clone(),
             keys,

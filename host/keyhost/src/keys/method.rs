@@ -28,8 +28,7 @@ pub(crate) fn open(method: &Method, data: &mut Vec<u8>, find: KeyLookup<'_>) -> 
         Method::External(external) => {
             let key = external.keys.as_ref().map(key).transpose()?;
             let key = key.as_ref().map(|(key, _)| key);
-            let opened = external::run(&external.decrypt_command, key, data);
-            opened.map_err(Error::Method)
+            external::run(&external.decrypt_command, key, data).map_err(Error::Method)
         }
     }
 }
@@ -49,6 +48,7 @@ pub(crate) fn seal(
         Method::AesGcm { aad, .. } => seal_aes_gcm(plaintext, new_key, aad),
         Method::External(external) => external::seal(&plaintext, new_key, external),
     };
+
     let method = address.clone();
     match sealed {
         Ok(Some(sealed)) => Ok(sealed),
@@ -115,9 +115,10 @@ pub(crate) type KeyLookup<'a> = &'a dyn Fn(&Address) -> Result<DecryptionKey>;
 fn stored_key(source: &KeySource, find: KeyLookup<'_>) -> Result<(Secret, String)> {
     match source {
         KeySource::Literal(pair) => {
-            let key = pair.decryption_key.clone();
-            let missing = || Error::Method("the literal keys have no decryption_key".to_owned());
-            Ok((key.ok_or_else(missing)?, "the literal key".to_owned()))
+            let key = pair.decryption_key.clone().ok_or_else(|| {
+                Error::Method("the literal keys have no decryption_key".to_owned())
+            })?;
+            Ok((key, "the literal key".to_owned()))
         }
         KeySource::Provider(address) => {
             let found = find(address)?;
@@ -148,6 +149,7 @@ fn open_aes_gcm(
             .to_string(),
         ));
     }
+
     let (key, name) = key()?;
     aead::open_in_place(&key, data, aad).map_err(|error| {
         Error::Method(match error {
@@ -167,10 +169,14 @@ fn seal_aes_gcm(
     new_key: &NewKey,
     aad: &[u8],
 ) -> std::result::Result<Option<Vec<u8>>, String> {
-    let key = new_key.key.as_ref();
-    let Some(key) = key.filter(|key| new_key.decryption_key.as_ref() == Some(key)) else {
+    let Some(key) = &new_key.key else {
         return Ok(None);
     };
-    let sealed = aead::seal_in_place(key, plaintext.into_bytes(), aad);
-    sealed.map(Some).map_err(|cause| cause.to_string())
+    if new_key.decryption_key.as_ref() != Some(key) {
+        return Ok(None);
+    }
+
+    aead::seal_in_place(key, plaintext.into_bytes(), aad)
+        .map(Some)
+        .map_err(|cause| cause.to_string())
 }

@@ -95,6 +95,7 @@ impl<T> Protocol<T> {
     ) -> Result<T, ProgramError> {
         let name = shown_text::path(command.get_program().as_ref());
         let invalid = |reason| ProgramError::Invalid(name.clone(), self.name, self.magic, reason);
+
         let mut output = Zeroizing::new(Vec::new());
         let receive = |bytes: &[u8]| {
             if output.len() + bytes.len() > maximum {
@@ -104,31 +105,25 @@ impl<T> Protocol<T> {
             // Check the header as it arrives, so that a wrong one stops the program at once.
             self.body(&output).map(drop).map_err(invalid)
         };
-        let command = command.stdin(Stdio::piped());
-        match program::run(
+        command.stdin(Stdio::piped());
+        let result = program::run(
             command,
             timeout,
             request,
             receive,
             program::show_on_terminal,
-        ) {
+        );
+
+        match result {
             Ok(status) if status.success() => self.parse(&output).map_err(invalid),
             Ok(status) if terminal::is_released() => {
                 Err(ProgramError::FailedWithoutTerminal(name, status))
             }
             Ok(status) => Err(ProgramError::Failed(name, status)),
-            // A word that is neither a path nor a program may be the secret itself.
-            Err(Failure::Start(cause))
-                if ![".", "/", "[redacted"]
-                    .iter()
-                    .any(|it| name.starts_with(it))
-                    && !program::is_installed(&name) =>
-            {
-                Err(ProgramError::Start(
-                    "that the block names".to_owned(),
-                    cause,
-                ))
-            }
+            Err(Failure::Start(cause)) if may_be_secret(&name) => Err(ProgramError::Start(
+                "that the block names".to_owned(),
+                cause,
+            )),
             Err(Failure::Start(cause)) => Err(ProgramError::Start(name, cause)),
             Err(Failure::Pipe(cause)) => Err(ProgramError::Pipe(name, cause)),
             Err(Failure::TimeLimit) => Err(ProgramError::Timeout(name, timeout.as_secs())),
@@ -138,7 +133,8 @@ impl<T> Protocol<T> {
 
     /// Parses a program's complete output.
     pub(crate) fn parse(&self, output: &[u8]) -> Result<T, &'static str> {
-        (self.parse_body)(self.body(output)?.ok_or("missing header line")?)
+        let body = self.body(output)?.ok_or("missing header line")?;
+        (self.parse_body)(body)
     }
 
     /// Checks the header and returns what follows it, or `None` if the header is incomplete.
@@ -149,6 +145,7 @@ impl<T> Protocol<T> {
             None if start.len() < MAXIMUM_HEADER_LENGTH => return Ok(None),
             None => return Err("the header line is too long"),
         };
+
         let header: Header = serde_json::from_slice(&start[..end])
             .map_err(|_| "expected a header with `magic` and `version` on the first line")?;
         if header.magic != self.magic {
@@ -157,8 +154,15 @@ impl<T> Protocol<T> {
         if header.version != VERSION {
             return Err("unsupported version in header, expected 1");
         }
+
         Ok(Some(&output[end + 1..]))
     }
+}
+
+/// A command's first word that is neither a path nor a program may be the secret itself.
+fn may_be_secret(name: &str) -> bool {
+    let is_path = name.starts_with(['.', '/']);
+    !is_path && !name.starts_with("[redacted") && !program::is_installed(name)
 }
 
 /// Appends `bytes`, and wipes the old allocation if the buffer has to grow.

@@ -52,8 +52,9 @@ pub struct Readers {
 /// The names of the providers do not count.
 impl PartialEq for Readers {
     fn eq(&self, other: &Self) -> bool {
-        (&self.recipients, &self.recovery, self.generation)
-            == (&other.recipients, &other.recovery, other.generation)
+        self.recipients == other.recipients
+            && self.recovery == other.recovery
+            && self.generation == other.generation
     }
 }
 
@@ -64,9 +65,10 @@ impl Readers {
             generation: GenerationRef::of(metadata),
             team_providers: metadata
                 .get(RECOVERY_KEY)
-                .map_or(Vec::new(), |it| Trace::of_entry(it)),
+                .map_or(Vec::new(), |entry| Trace::of_entry(entry)),
             ..Self::default()
         };
+
         let entries = metadata
             .iter()
             .filter_map(|(key, text)| Some((key, parse(text)?)));
@@ -84,7 +86,8 @@ impl Readers {
         if envelope.metadata.values().map(String::len).sum::<usize>() > MAXIMUM_SIZE {
             return Self::default();
         }
-        Self::of(&unwrap(envelope.metadata.clone()).0)
+        let (metadata, _) = unwrap(envelope.metadata.clone());
+        Self::of(&metadata)
     }
 
     /// Adds the recipients of the provider whose metadata has the name `provider`.
@@ -98,10 +101,16 @@ impl Readers {
 
     /// Each recipient with the metadata key of its provider.
     fn by_provider(&self) -> impl Iterator<Item = (&str, &Recipient)> {
-        let providers = self.providers.iter().map(String::as_str);
-        providers
+        self.providers
+            .iter()
+            .map(String::as_str)
             .chain(iter::repeat(RECOVERY_KEY))
             .zip(&self.recipients)
+    }
+
+    /// The metadata keys of the providers that have recipients.
+    fn provider_keys(&self) -> BTreeSet<&str> {
+        self.by_provider().map(|(provider, _)| provider).collect()
     }
 
     /// Separates the readers that a team key file lists from the recipients of `age` providers.
@@ -109,6 +118,7 @@ impl Readers {
         let mut team = Self::default();
         let mut others = Self::default();
         team.recovery.clone_from(&self.recovery);
+
         for (provider, recipient) in self.by_provider() {
             let part = if provider == RECOVERY_KEY {
                 &mut team
@@ -126,7 +136,10 @@ impl Readers {
         if self.generation != listed.generation {
             return Vec::new();
         }
-        let mut labels = self.split_team().0.without(&listed.split_team().0).labels();
+
+        let (team, _) = self.split_team();
+        let (listed_team, _) = listed.split_team();
+        let mut labels = team.without(&listed_team).labels();
         labels.extend(Trace::unlisted(
             &self.team_providers,
             &listed.team_providers,
@@ -136,7 +149,8 @@ impl Readers {
 
     /// Adds the recipients of the `age` providers in `other`.
     pub(crate) fn with_providers_of(mut self, other: &Self) -> Self {
-        for (provider, recipient) in other.split_team().1.by_provider() {
+        let (_, outside_team) = other.split_team();
+        for (provider, recipient) in outside_team.by_provider() {
             self.extend(provider, [recipient.clone()]);
         }
         self
@@ -146,24 +160,33 @@ impl Readers {
     /// with those of the same provider, because a key may need several providers at once.
     #[must_use]
     pub fn without(&self, other: &Self) -> Self {
-        let [ours, theirs] =
-            [self, other].map(|it| BTreeSet::from_iter(it.by_provider().map(|it| it.0)));
+        let ours = self.provider_keys();
+        let theirs = other.provider_keys();
         // Providers that only one side has are paired, so that a new name alone changes nothing.
-        let renamed = BTreeMap::from_iter(ours.difference(&theirs).zip(theirs.difference(&ours)));
-        let is_recovery = |one: &&Recipient| other.recovery.iter().any(|it| one.has_same_key(it));
-        let recovery = self.recovery.iter().filter(|one| !is_recovery(one));
+        let renamed: BTreeMap<_, _> = ours
+            .difference(&theirs)
+            .zip(theirs.difference(&ours))
+            .collect();
+
+        let recovery = self
+            .recovery
+            .iter()
+            .filter(|key| !other.recovery.iter().any(|known| key.has_same_key(known)))
+            .cloned()
+            .collect();
         let mut missing = Self {
-            recovery: recovery.cloned().collect(),
+            recovery,
             names_providers: ours.len().max(theirs.len()) > 1,
             ..Self::default()
         };
-        for (provider, one) in self.by_provider() {
-            let counterpart = renamed.get(&provider).map_or(provider, |it| it);
-            if !other
+
+        for (provider, recipient) in self.by_provider() {
+            let counterpart = renamed.get(&provider).map_or(provider, |name| name);
+            let is_known = other
                 .by_provider()
-                .any(|(name, it)| name == counterpart && one.has_same_key(it))
-            {
-                missing.extend(provider, [one.clone()]);
+                .any(|(name, known)| name == counterpart && recipient.has_same_key(known));
+            if !is_known {
+                missing.extend(provider, [recipient.clone()]);
             }
         }
         missing
@@ -174,22 +197,22 @@ impl Readers {
     #[doc(hidden)]
     pub fn roles(&self) -> impl Iterator<Item = (&'static str, &Recipient)> {
         self.by_provider()
-            .map(|(provider, one)| (role(provider), one))
+            .map(|(provider, recipient)| (role(provider), recipient))
     }
 
     /// Describes each reader, such as `member bob (ssh-ed25519 SHA256:…)`.
     pub fn labels(&self) -> Vec<String> {
-        let recipients = self.by_provider().map(|(provider, one)| {
+        let recipients = self.by_provider().map(|(provider, recipient)| {
             if self.names_providers && provider != RECOVERY_KEY {
-                format!("recipient {one} of {}", sanitize(provider))
+                format!("recipient {recipient} of {}", sanitize(provider))
             } else {
-                format!("{} {one}", role(provider))
+                format!("{} {recipient}", role(provider))
             }
         });
         let recovery = self
             .recovery
             .iter()
-            .map(|one| format!("recovery key {one}"));
+            .map(|recipient| format!("recovery key {recipient}"));
         recipients.chain(recovery).collect()
     }
 
@@ -197,20 +220,25 @@ impl Readers {
     /// keys it has, so those are compared by count. If both sides have a team key, its
     /// members differ only if the generations do.
     pub fn differs_from(&self, new: &Self) -> bool {
-        if let (Some(old), Some(current)) = (self.generation, new.generation) {
-            return old != current || self.split_team().1.differs_from(&new.split_team().1);
+        if let Some(old) = self.generation
+            && let Some(current) = new.generation
+        {
+            let (_, old_others) = self.split_team();
+            let (_, new_others) = new.split_team();
+            return old != current || old_others.differs_from(&new_others);
         }
+
         let removed = self.without(new);
         let added = new.without(self);
         let may_be_same = removed.recipients.len() == added.recipients.len()
             && removed
                 .recipients
                 .iter()
-                .all(|one| one.fingerprint.is_none())
+                .all(|recipient| recipient.fingerprint.is_none())
             && added
                 .recipients
                 .iter()
-                .all(|one| !one.key.starts_with("ssh-"));
+                .all(|recipient| !recipient.key.starts_with("ssh-"));
         !(may_be_same && removed.recovery.is_empty() && added.recovery.is_empty())
     }
 
@@ -219,6 +247,7 @@ impl Readers {
         if !self.differs_from(new) {
             return Vec::new();
         }
+
         let added = new
             .without(self)
             .labels()

@@ -78,6 +78,7 @@ impl RecoveryIdentity {
             .filter(|entry| !Trace::lacks_key(entry))
             .ok_or_else(|| message!("the data was encrypted without a recovery key"))?;
         check_size(entry).map_err(Message::new)?;
+
         self.keys.get_or_try_insert(entry, || {
             let key = self
                 .identities
@@ -111,6 +112,7 @@ pub(crate) fn wrap(
     let Some(recipients) = load(config)? else {
         return Ok(());
     };
+
     let entry = recipients
         .wrap_with(&output.keys.encryption_key, prompter)
         .map_err(invalid)?;
@@ -133,6 +135,7 @@ fn load(config: &Config) -> Result<Option<Recipients>> {
     };
     let recipients =
         Recipients::new(&block.recipients, block.recipients_file.as_deref()).map_err(invalid)?;
+
     // A recipient that age cannot use is an error here. If it were skipped, nobody would
     // notice until its key was needed for recovery.
     match recipients.skipped().first() {

@@ -52,10 +52,12 @@ impl<'a> Services<'a> {
     /// when it creates one, because users expect the same values on every machine.
     pub(crate) fn key(&self, address: &Address) -> Result<Secret> {
         let (key, is_new) = self.stable_key(address)?;
+
         // A provider such as `static` would give any other store the same key.
         let is_constant = || {
-            let another = self.providers.new_key(address);
-            another.is_ok_and(|it| it.keys.encryption_key == key)
+            self.providers
+                .new_key(address)
+                .is_ok_and(|another| another.keys.encryption_key == key)
         };
         if is_new && !is_constant() {
             let message = message!(
@@ -66,6 +68,7 @@ impl<'a> Services<'a> {
             let log = &self.providers.blocks.components.log;
             log.warn(&address.to_string(), &message.to_string());
         }
+
         Ok(key)
     }
 
@@ -100,27 +103,33 @@ impl<'a> Services<'a> {
             request: Request::New,
             is_nested: false,
         };
+
         let mut graph = DerivationGraph::default();
         let keys = reader.read(&decoded, &mut graph, |provider, graph| {
             // The values of a component with storage belong to this store anyway.
             let key = if component.grants().storage {
-                self.stable_key(provider)?.0
+                let (key, _) = self.stable_key(provider)?;
+                key
             } else {
                 self.key(provider)?
             };
             Ok(graph.add_key(key, provider.to_string()))
         })?;
-        let attributes = decoded.attributes;
+
         let configured = Configured {
             graph,
-            block: Block { attributes, keys },
+            block: Block {
+                attributes: decoded.attributes,
+                keys,
+            },
             ..Configured::new(address.clone(), component, descriptor)
         };
-        let checked = component.check(&configured.given());
-        checked.map_err(|cause| Error::Unusable {
-            user: address.to_string(),
-            cause,
-        })?;
+        component
+            .check(&configured.given())
+            .map_err(|cause| Error::Unusable {
+                user: address.to_string(),
+                cause,
+            })?;
         Ok(configured)
     }
 }
@@ -144,6 +153,7 @@ fn stable_key(
 ) -> Result<(Secret, bool)> {
     let bucket = storage.bucket(BUCKET);
     let name = address.to_string();
+
     let mut record = bucket.get(&name)?;
     if record.is_none() {
         let output = providers.confirmed(address, |address| providers.new_key(address))?;
@@ -159,6 +169,7 @@ fn stable_key(
         // Another process won the race, so use its key.
         record = bucket.get(&name)?;
     }
+
     let record = record.ok_or(Error::DamagedStorage)?;
     let record: KeyRecord =
         serde_json::from_slice(record.expose()).map_err(|_| Error::DamagedStorage)?;

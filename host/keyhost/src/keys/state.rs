@@ -20,7 +20,8 @@ use crate::keys::envelope::{Contents, Envelope, EnvelopeError, Identity, Kind, i
 use crate::keys::external_key_provider::metadata::{Wrapping, unwrap};
 use crate::keys::external_key_provider::names;
 use crate::keys::key_provider::KeyProviders;
-use crate::keys::key_provider::output::Output;
+use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::keys::key_provider::output::{DecryptionKey, Output};
 use crate::keys::method::{self, NewKey};
 use crate::keys::readers::{RECOVERY_KEY, Readers};
 
@@ -104,7 +105,8 @@ impl<'a> StateEncryption<'a> {
     /// If no method decrypts the file, or the plaintext does not match its envelope or `kind`. Data
     /// that fails authentication is never returned.
     pub fn open(&self, contents: Contents, kind: Kind) -> Result<Opened> {
-        Ok(self.open_with_source(contents, kind)?.0)
+        let (opened, _) = self.open_with_source(contents, kind)?;
+        Ok(opened)
     }
 
     /// Encrypts a state or plan with a new key.
@@ -161,28 +163,19 @@ impl<'a> StateEncryption<'a> {
         let mut envelope = match contents {
             Contents::Encrypted(envelope) => envelope,
             Contents::Plain(actual, plaintext) => {
-                return Ok((
-                    self.accept_unencrypted(plaintext, actual, kind)?,
-                    Source::default(),
-                ));
+                let opened = self.accept_unencrypted(plaintext, actual, kind)?;
+                return Ok((opened, Source::default()));
             }
         };
+
         let mut data = std::mem::take(&mut envelope.encrypted_data);
         let (mut metadata, wrapping) = unwrap(std::mem::take(&mut envelope.metadata));
         wrapping.restore(
             &mut metadata,
             &self.providers.blocks.external_metadata_keys(),
         );
-        let find = |address: &Address| match self.target.name {
-            // The store's key also protects new data, so `lasting_key` refuses to decrypt it with a
-            // key that an attacker could know.
-            TargetName::Storage => self.providers.lasting_key(address, &metadata),
-            TargetName::Plan => self
-                .providers
-                .check_plan(address, &metadata)
-                .and_then(|()| self.providers.decryption_key(address, &metadata)),
-            _ => self.providers.decryption_key(address, &metadata),
-        };
+        let find = |address: &Address| self.decryption_key(address, &metadata);
+
         let mut attempts = Vec::new();
         for (position, NamedMethod { address, method }) in self.target.methods.iter().enumerate() {
             let plaintext = match method::open(method, &mut data, &find) {
@@ -193,6 +186,7 @@ impl<'a> StateEncryption<'a> {
                 }
             };
             self.refuse_storage_key(&plaintext, kind)?;
+
             match envelope.verified_identity(plaintext.expose(), kind) {
                 // An external method need not authenticate, so it may return garbage for the
                 // ciphertext of another method. Go on to the next method.
@@ -212,17 +206,37 @@ impl<'a> StateEncryption<'a> {
                 }
             }
         }
+
         Err(Error::Closed {
             attempts,
             metadata_keys: metadata.into_keys().collect(),
         })
     }
 
+    /// Recovers a provider's key from a file's metadata, with the checks that the target needs.
+    fn decryption_key(
+        &self,
+        address: &Address,
+        metadata: &StoredMetadata,
+    ) -> Result<DecryptionKey> {
+        match self.target.name {
+            // The store's key also protects new data, so `lasting_key` refuses to decrypt it with a
+            // key that an attacker could know.
+            TargetName::Storage => self.providers.lasting_key(address, metadata),
+            TargetName::Plan => {
+                self.providers.check_plan(address, metadata)?;
+                self.providers.decryption_key(address, metadata)
+            }
+            _ => self.providers.decryption_key(address, metadata),
+        }
+    }
+
     /// Whether the agent of `keyhost exec` would find the metadata that this method needs.
     fn agent_can_decrypt(&self, address: &str, method: &Method, wrapping: &Wrapping) -> bool {
-        let provider = method.key_provider();
-        let key = provider.and_then(|provider| self.providers.config.metadata_key(provider).ok());
-        key.is_none_or(|key| wrapping.agent_finds_metadata(&names::metadata_key(address), key))
+        method
+            .key_provider()
+            .and_then(|provider| self.providers.config.metadata_key(provider).ok())
+            .is_none_or(|key| wrapping.agent_finds_metadata(&names::metadata_key(address), key))
     }
 
     /// Refuses a plaintext that looks like a store's key, unless the target is the store. A store
@@ -234,10 +248,9 @@ impl<'a> StateEncryption<'a> {
             .expose()
             .starts_with(STORAGE_KEY_PREFIX.as_bytes());
         if is_storage_key && self.target.name != TargetName::Storage {
-            Err(EnvelopeError::Content(kind).into())
-        } else {
-            Ok(())
+            return Err(EnvelopeError::Content(kind).into());
         }
+        Ok(())
     }
 
     /// Accepts an unencrypted state or plan if the target has an `unencrypted` method.
@@ -245,6 +258,7 @@ impl<'a> StateEncryption<'a> {
         if actual != kind {
             return Err(EnvelopeError::Content(kind).into());
         }
+
         let methods = &self.target.methods;
         let position = methods
             .iter()
@@ -281,17 +295,20 @@ impl<'a> StateEncryption<'a> {
             Kind::Plan => return Err(EnvelopeError::Content(kind).into()),
         };
         self.refuse_storage_key(&plaintext, kind)?;
+
         let named = &self.target.methods[0];
         let NamedMethod { address, method } = named;
         if let Method::Unencrypted = method {
             return Ok(Sealed::Unencrypted(plaintext));
         }
+
         if self.target.name == TargetName::Storage {
             // A recovery identity is never used to decrypt the store, so a recovery copy of its key
             // would only expose the tokens to the recovery recipients.
             new_key.metadata.remove(RECOVERY_KEY);
         }
         let encrypted_data = method::seal(named, plaintext, &new_key)?;
+
         // Under `keyhost exec`, `tofu` gets the key of an `aes_gcm` method from the agent, so the
         // metadata also needs a copy under the name that the agent reads.
         let is_for_agent = matches!(method, Method::AesGcm { .. })
@@ -300,6 +317,7 @@ impl<'a> StateEncryption<'a> {
         let agent_key = is_for_agent.then(|| names::metadata_key(address));
         let mut external = self.providers.blocks.external_metadata_keys();
         external.retain(|key| new_key.metadata.contains_key(key));
+
         Ok(Sealed::Envelope(Envelope {
             identity,
             metadata: wrapping

@@ -18,7 +18,7 @@ pub(crate) mod versions;
 mod provider;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
@@ -37,6 +37,7 @@ use super::key_provider::KeyProviders;
 use super::key_provider::registry::ProviderType;
 use super::key_provider::resolve::ProviderBlocks;
 use crate::error::Result;
+use contents::Contents;
 use error::TeamError;
 use file::{HEADER, KeyFile};
 use keys::PrivateKeys;
@@ -52,22 +53,21 @@ pub(crate) const NAME: &str = "team";
 pub(crate) const FILE_NAME: &str = "keyhost.team";
 
 pub(super) fn attributes() -> Vec<Attribute> {
-    let attribute = |name: &str, kind, description: &str| Attribute {
-        default: (name == "file").then(|| FILE_NAME.into()),
-        ..Attribute::optional(name, kind, description)
-    };
     vec![
-        attribute(
-            "file",
-            AttributeType::String,
-            "The key file that `keyhost team` manages.",
-        ),
-        attribute(
+        Attribute {
+            default: Some(FILE_NAME.into()),
+            ..Attribute::optional(
+                "file",
+                AttributeType::String,
+                "The key file that `keyhost team` manages.",
+            )
+        },
+        Attribute::optional(
             "identity",
             AttributeType::Passphrase,
             "The age or SSH private key that unlocks the team key.",
         ),
-        attribute(
+        Attribute::optional(
             "identity_file",
             AttributeType::String,
             "A file or pipe with the private key; by default a matching key in ~/.ssh.",
@@ -138,38 +138,35 @@ impl Team {
         if let Some(secrets) = &*cached {
             return Ok(Arc::clone(secrets));
         }
+
         let secrets = self.block.unlock(providers, &self.file, Effort::Any)?;
         Ok(Arc::clone(cached.insert(Arc::new(secrets))))
     }
 
     /// Warns once if a remote's default branch has a removal that this file lacks. That version is
     /// not authenticated, so it must not cause a refusal.
-    fn check_branch(&self, providers: &KeyProviders<'_>) -> Option<()> {
-        let path = self.block.path.canonicalize().ok()?;
-        let own = &self.file.contents;
-        let version = (path.clone(), own.current().reference.id);
+    fn check_branch(&self, providers: &KeyProviders<'_>) {
+        let Ok(path) = self.block.path.canonicalize() else {
+            return;
+        };
         let writers =
             [TargetName::State, TargetName::Plan].map(|name| providers.blocks.team_of(&name));
         let only_reads = providers.config.has_target(&TargetName::State)
             && !writers.contains(&Some(self.block.address.clone()));
-        if only_reads
-            || providers.teams.skips_branch_check.load(Ordering::Relaxed)
-            || !lock(&providers.teams.unlocked.checked).insert(version)
-        {
-            return None;
+        if only_reads || providers.teams.skips_branch_check.load(Ordering::Relaxed) {
+            return;
         }
-        let versions = git::on_default_branches(&path)?;
-        let mut versions = BTreeSet::from_iter(versions.split(HEADER)).into_iter();
-        let names = versions.find_map(|rest| {
-            let text = format!("{HEADER}{rest}");
-            let theirs = KeyFile::parse(text.as_bytes(), "").ok()?.contents;
-            let mut missing = theirs.removals_since(own);
-            let done = own.removals_since(&theirs);
-            missing.retain(|(_, removal)| done.iter().all(|(_, other)| other.id != removal.id));
-            let names = BTreeSet::from_iter(missing.iter().map(|(_, removal)| &*removal.name));
-            let names = shown_text::sanitize(&Vec::from_iter(names).join(", "));
-            (theirs.is_related_to(own) && !missing.is_empty()).then_some(names)
-        })?;
+
+        let own = &self.file.contents;
+        let version = (path.clone(), own.current().reference.id);
+        let is_first_check = lock(&providers.teams.unlocked.checked).insert(version);
+        if !is_first_check {
+            return;
+        }
+
+        let Some(names) = removed_on_default_branch(&path, own) else {
+            return;
+        };
         let warning = message!(
             "the remote's default branch has removed {names}, but this checkout's {} has not",
             self.block.name(),
@@ -177,7 +174,6 @@ impl Team {
             help = "merge that branch before you write a state; if you have already written one, run `keyhost rekey` after the merge"
         );
         providers.user.callbacks.warn(&warning.to_string());
-        Some(())
     }
 
     /// Reports each member that is an `age` block whose recipients were edited. Such an edit has no
@@ -204,6 +200,31 @@ impl Team {
     }
 }
 
+/// The names of the keys that a remote's default branch has removed from the key file at `path`,
+/// but `own` has not.
+fn removed_on_default_branch(path: &Path, own: &Contents) -> Option<String> {
+    let concatenated = git::on_default_branches(path)?;
+    let versions: BTreeSet<_> = concatenated.split(HEADER).collect();
+
+    versions.into_iter().find_map(|rest| {
+        let text = format!("{HEADER}{rest}");
+        let theirs = KeyFile::parse(text.as_bytes(), "").ok()?.contents;
+
+        let done = own.removals_since(&theirs);
+        let missing: BTreeSet<_> = theirs
+            .removals_since(own)
+            .into_iter()
+            .filter(|(_, removal)| done.iter().all(|(_, other)| other.id != removal.id))
+            .map(|(_, removal)| &*removal.name)
+            .collect();
+        if missing.is_empty() || !theirs.is_related_to(own) {
+            return None;
+        }
+
+        Some(shown_text::sanitize(&Vec::from_iter(missing).join(", ")))
+    })
+}
+
 /// An evaluated `key_provider "team"` block.
 pub(crate) struct TeamBlock {
     pub(crate) address: Address,
@@ -216,17 +237,21 @@ impl TeamBlock {
     pub(crate) fn evaluate(blocks: &ProviderBlocks<'_>, address: &Address) -> Result<Self> {
         let settings = blocks.settings(address, &ProviderType::team())?;
         let path = |name: &str| {
-            let written = settings.attributes.get(name).and_then(Value::as_str);
-            Some(settings.path(written.filter(|text| !text.is_empty())?))
+            settings
+                .attributes
+                .get(name)
+                .and_then(Value::as_str)
+                .filter(|text| !text.is_empty())
+                .map(|text| settings.path(text))
         };
-        let empty = || {
-            blocks
-                .config
-                .attribute_error(address, "file", "file is empty".to_owned())
-        };
+
         Ok(Self {
             address: address.clone(),
-            path: path("file").ok_or_else(empty)?,
+            path: path("file").ok_or_else(|| {
+                blocks
+                    .config
+                    .attribute_error(address, "file", "file is empty".to_owned())
+            })?,
             identity: settings.secret("identity"),
             identity_file: path("identity_file"),
         })
@@ -250,6 +275,7 @@ impl TeamBlock {
         if let Some(secret) = unlocked.get(&id) {
             return file.open(secret);
         }
+
         let (secret, secrets) = self.attempt(providers, file, max_effort)?;
         unlocked.insert(id, secret);
         Ok(secrets)
@@ -269,13 +295,16 @@ impl TeamBlock {
         if let Some(error) = lock(attempts).failed.get(&attempt) {
             return Err(error.clone().into());
         }
+
         let members: Vec<_> = file.contents.members.iter().collect();
-        let secret = self.try_members(providers, &file.name, &members, max_effort);
-        let secret = secret.inspect_err(|error| {
-            if max_effort == Effort::Any {
-                lock(attempts).failed.insert(attempt, error.clone());
-            }
-        })?;
+        let secret = self
+            .try_members(providers, &file.name, &members, max_effort)
+            .inspect_err(|error| {
+                if max_effort == Effort::Any {
+                    lock(attempts).failed.insert(attempt, error.clone());
+                }
+            })?;
+
         let secrets = file.open(&secret)?;
         lock(attempts).succeeded.insert(id);
         Ok((secret, secrets))
@@ -289,9 +318,10 @@ impl TeamBlock {
             providers
                 .config
                 .addresses(key.address.plugin())
-                .any(|it| *it == key.address)
+                .any(|address| *address == key.address)
         };
         let id = file.contents.current().reference.id;
+
         let _one_prompt = lock(&providers.teams.unlocked.secrets);
         let has_succeeded = lock(&providers.teams.attempts).succeeded.contains(&id);
         if !has_succeeded && file.contents.providers().any(is_declared) {
@@ -311,9 +341,13 @@ impl TeamBlock {
     ) -> std::result::Result<Secret, TeamError> {
         let files = age_files(members);
         let prompter = providers.user.prompter();
+
         let mut causes = Vec::new();
-        let efforts = [Effort::Silent, Effort::Prompt, Effort::Any].into_iter();
-        for effort in efforts.filter(|effort| *effort <= max_effort) {
+        for effort in [Effort::Silent, Effort::Prompt, Effort::Any] {
+            if effort > max_effort {
+                break;
+            }
+
             if effort < Effort::Any && !files.is_empty() {
                 let may_prompt = effort == Effort::Prompt;
                 match private_keys(self).unwrap_secret(&files, may_prompt, &prompter) {
@@ -323,6 +357,7 @@ impl TeamBlock {
                     Err(_) => {}
                 }
             }
+
             for member in members {
                 if let Holder::Provider(key) = &member.holder
                     && Effort::of(&providers.blocks, key) == effort
@@ -334,10 +369,10 @@ impl TeamBlock {
                 }
             }
         }
-        let file = file.to_owned();
+
         let is_member = max_effort > Effort::Silent && private_keys(self).belong_to_member(&files);
         Err(TeamError::Locked {
-            file,
+            file: file.to_owned(),
             reasons: causes.iter().map(Message::to_string).collect(),
             is_member,
             causes,
@@ -348,14 +383,14 @@ impl TeamBlock {
 /// Fails unless this configuration could unlock the team key behind `address` in a command of
 /// its own. Call it before a state may move to that key.
 pub(crate) fn require_own_access(providers: &KeyProviders<'_>, address: &Address) -> Result<()> {
-    // An enclosing agent may hold variables that this process lacks.
-    let Some(team) = providers
-        .blocks
-        .team_behind(address)
-        .filter(|_| !providers.is_remote())
-    else {
+    let Some(team) = providers.blocks.team_behind(address) else {
         return Ok(());
     };
+    // An enclosing agent may hold variables that this process lacks.
+    if providers.is_remote() {
+        return Ok(());
+    }
+
     let team = Team::load(providers, &team)?;
     team.block.require_own_access(providers, &team.file)
 }
@@ -376,7 +411,10 @@ impl Effort {
         let chain = blocks.config.providers_behind(&key.address);
         if !chain.iter().all(|address| blocks.is_offline(address)) {
             Self::Any
-        } else if chain.iter().any(|it| blocks.config.runs_command(it)) {
+        } else if chain
+            .iter()
+            .any(|address| blocks.config.runs_command(address))
+        {
             Self::Prompt
         } else {
             Self::Silent
@@ -400,10 +438,11 @@ fn private_keys(block: &TeamBlock) -> PrivateKeys {
 }
 
 fn age_files<'a>(members: &[&'a Member]) -> Vec<&'a [u8]> {
-    let keys = members
+    members
         .iter()
-        .filter(|member| matches!(member.holder, Holder::Key(_)));
-    keys.map(|member| &member.secret[..]).collect()
+        .filter(|member| matches!(member.holder, Holder::Key(_)))
+        .map(|member| &member.secret[..])
+        .collect()
 }
 
 fn with_address(key: &ProviderKey, cause: Message) -> Message {

@@ -64,7 +64,7 @@ impl LegacyTokens<'_, '_> {
     pub(super) fn keys(&self, chosen: Option<&Address>) -> Result<Vec<Secret>> {
         let providers = &self.services.providers;
         if let Some(address) = chosen {
-            return Ok(vec![match self.metadata(address)? {
+            let key = match self.metadata(address)? {
                 Some(metadata) => providers.decryption_key(address, &metadata)?.key,
                 // The legacy helper stored no metadata for a literal key. The user can supply that
                 // key through a `static` provider, which needs no metadata.
@@ -74,8 +74,10 @@ impl LegacyTokens<'_, '_> {
                         .keys
                         .encryption_key
                 }
-            }]);
+            };
+            return Ok(vec![key]);
         }
+
         let mut keys = Vec::new();
         for address in self.services.config().addresses(PluginKind::KeyProvider) {
             if let Some(metadata) = self.metadata(address)? {
@@ -92,8 +94,10 @@ impl LegacyTokens<'_, '_> {
         let Some(record) = self.services.storage.get(&bucket, &address.to_string())? else {
             return Ok(None);
         };
-        let record = serde_json::from_slice::<KeyRecord>(&record);
-        Ok(Some(record.map_err(|_| Error::DamagedStorage)?.metadata))
+
+        let record: KeyRecord =
+            serde_json::from_slice(&record).map_err(|_| Error::DamagedStorage)?;
+        Ok(Some(record.metadata))
     }
 
     /// Decrypts a token, or returns `None` if it has been deleted in the meantime.
@@ -105,6 +109,7 @@ impl LegacyTokens<'_, '_> {
         let Some(ciphertext) = self.services.storage.get(&self.bucket(), host.as_str())? else {
             return Ok(None);
         };
+
         let failed = |cause: Message| Error::Token {
             host: host.clone(),
             problem: message!("migrated", cause = cause).to_string(),
@@ -113,12 +118,12 @@ impl LegacyTokens<'_, '_> {
         for key in keys.iter().filter(|key| key.len() == KEY_LENGTH) {
             let mut buffer = ciphertext.clone();
             if aead::open_in_place(key, &mut buffer, &associated_data).is_ok() {
-                let object = CredentialsObject::parse(Secret::new(buffer).expose());
-                return object
+                return CredentialsObject::parse(Secret::new(buffer).expose())
                     .map(Some)
                     .map_err(|cause| failed(Message::new(cause)));
             }
         }
+
         Err(failed(message!(
             "no configured key provider decrypts it",
             help = "restore the name and passphrase of the key provider that the old helper used"

@@ -42,10 +42,12 @@ impl CredentialsObject {
         if bytes.len() > MAXIMUM_SIZE {
             return Err(ObjectError::TooLong);
         }
-        let fields: Fields<'_> =
-            serde_json::from_slice(bytes).map_err(|_| ObjectError::NotAnObject)?;
-        let token = fields.0.iter().find(|(name, _)| name == TOKEN);
-        let (_, token) = token.ok_or(ObjectError::Token("is missing"))?;
+
+        let Fields(fields) = serde_json::from_slice(bytes).map_err(|_| ObjectError::NotAnObject)?;
+        let (_, token) = fields
+            .iter()
+            .find(|(name, _)| name == TOKEN)
+            .ok_or(ObjectError::Token("is missing"))?;
         check_token_value(token.get())?;
         Ok(Self(Secret::from(bytes)))
     }
@@ -58,6 +60,7 @@ impl CredentialsObject {
         let text =
             std::str::from_utf8(token.expose()).map_err(|_| ObjectError::Token("is not UTF-8"))?;
         check_token(text)?;
+
         let mut bytes = Zeroizing::new(Vec::with_capacity(2 * text.len() + 16));
         bytes.extend_from_slice(b"{\"token\":");
         serde_json::to_writer(&mut *bytes, text)

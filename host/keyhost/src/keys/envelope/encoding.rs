@@ -25,8 +25,10 @@ pub(super) fn encode(bytes: &[u8], writer: &mut (impl Write + ?Sized)) -> io::Re
     let engine = engine();
     let mut encoded = vec![0; CHUNK];
     for chunk in bytes.chunks(CHUNK / 4 * 3) {
-        let length = engine.encode_slice(chunk, &mut encoded);
-        writer.write_all(&encoded[..length.map_err(io::Error::other)?])?;
+        let length = engine
+            .encode_slice(chunk, &mut encoded)
+            .map_err(io::Error::other)?;
+        writer.write_all(&encoded[..length])?;
     }
     Ok(())
 }
@@ -38,6 +40,7 @@ pub(super) fn decode_in_place(bytes: &mut Vec<u8>, range: Range<usize>) -> Optio
     let mut decoded = vec![0; CHUNK / 4 * 3];
     let mut length = 0;
     let mut from = range.start;
+
     while from < range.end {
         let to = range.end.min(from + CHUNK);
         let written = engine
@@ -47,12 +50,14 @@ pub(super) fn decode_in_place(bytes: &mut Vec<u8>, range: Range<usize>) -> Optio
         if to < range.end && written < decoded.len() {
             return None;
         }
+
         bytes
             .get_mut(length..length + written)?
             .copy_from_slice(&decoded[..written]);
         length += written;
         from = to;
     }
+
     bytes.truncate(length);
     Some(())
 }

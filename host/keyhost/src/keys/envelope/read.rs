@@ -26,6 +26,36 @@ const MAXIMUM_COPY_SIZE: usize = 16 << 20;
 pub(super) fn contents(
     mut bytes: Zeroizing<Vec<u8>>,
 ) -> Result<(Contents, Option<Identity>), EnvelopeError> {
+    check_encoding(&bytes)?;
+    if is_plan(&bytes) {
+        let plan = Secret::new(std::mem::take(&mut *bytes));
+        return Ok((Contents::Plain(Kind::Plan, plan), None));
+    }
+
+    let parsed = parse(&bytes)?;
+    let bytes = std::mem::take(&mut *bytes);
+    match parsed {
+        Parsed::State(identity) => Ok((
+            Contents::Plain(Kind::State, Secret::new(bytes)),
+            Some(identity),
+        )),
+        Parsed::Envelope {
+            identity,
+            metadata,
+            data,
+        } => {
+            let envelope = Envelope {
+                identity,
+                metadata,
+                encrypted_data: data.decode(bytes)?,
+            };
+            Ok((Contents::Encrypted(envelope), None))
+        }
+    }
+}
+
+/// Rejects a file that is empty, has a byte order mark or is UTF-16.
+fn check_encoding(bytes: &[u8]) -> Result<(), EnvelopeError> {
     if bytes.trim_ascii().is_empty() {
         return Err(EnvelopeError::Empty);
     }
@@ -33,41 +63,17 @@ pub(super) fn contents(
         return Err(EnvelopeError::ByteOrderMark);
     }
     if let [0xff, 0xfe, _, 0, ..] | [0xfe, 0xff, 0, ..] | [b'{', 0, _, 0, ..] | [0, b'{', 0, ..] =
-        bytes[..]
+        bytes
     {
         return Err(EnvelopeError::Utf16);
     }
-    let parsed = (!is_plan(&bytes)).then(|| parse(&bytes)).transpose()?;
-    let mut bytes = std::mem::take(&mut *bytes);
-    let (identity, metadata, data) = match parsed {
-        None => return Ok((Contents::Plain(Kind::Plan, Secret::new(bytes)), None)),
-        Some(Parsed::State(identity)) => {
-            return Ok((
-                Contents::Plain(Kind::State, Secret::new(bytes)),
-                Some(identity),
-            ));
-        }
-        Some(Parsed::Envelope {
-            identity,
-            metadata,
-            data,
-        }) => (identity, metadata, data),
-    };
-    let decoded = match data {
-        EncodedData::InFile(range) => encoding::decode_in_place(&mut bytes, range).map(|()| bytes),
-        EncodedData::Unescaped(text) => STANDARD.decode(text).ok(),
-    };
-    let envelope = Envelope {
-        identity,
-        metadata,
-        encrypted_data: decoded.ok_or_else(|| not_base64("encrypted_data"))?,
-    };
-    Ok((Contents::Encrypted(envelope), None))
+    Ok(())
 }
 
 pub(super) fn identity(plaintext: &[u8]) -> Result<Identity, EnvelopeError> {
-    let identity = Document::read(plaintext).and_then(|document| document.into_state(plaintext));
-    identity.map_err(|_| EnvelopeError::Content(Kind::State))
+    Document::read(plaintext)
+        .and_then(|document| document.into_state(plaintext))
+        .map_err(|_| EnvelopeError::Content(Kind::State))
 }
 
 /// Whether a file contains only an encrypted state or plan. An envelope counts as unencrypted if it
@@ -84,8 +90,11 @@ pub fn is_encrypted(bytes: Zeroizing<Vec<u8>>) -> Result<bool, EnvelopeError> {
 /// Whether an envelope that OpenTofu accepts has a field that OpenTofu does not write. That includes
 /// a duplicate, and another spelling of a name.
 pub(crate) fn has_added_fields(bytes: &[u8]) -> bool {
-    // A file ends early while `tofu` writes it.
-    Document::read(bytes).map_or_else(|error| !error.is_eof(), |it| it.has_other_fields)
+    match Document::read(bytes) {
+        Ok(document) => document.has_other_fields,
+        // A file ends early while `tofu` writes it.
+        Err(error) => !error.is_eof(),
+    }
 }
 
 /// The top-level fields of an envelope or an unencrypted state. The presence of `serial` or
@@ -131,11 +140,15 @@ impl<'a> Document<'a> {
     fn identity(&mut self) -> Option<Identity> {
         let serial = self.serial.take();
         let lineage = self.lineage.take();
-        (serial.is_some() || lineage.is_some()).then(|| Identity {
+        if serial.is_none() && lineage.is_none() {
+            return None;
+        }
+
+        Some(Identity {
             serial: serial.flatten(),
             lineage: lineage
                 .flatten()
-                .map_or_else(String::new, |text| text.0.into_owned()),
+                .map_or_else(String::new, |JsonString(text)| text.into_owned()),
         })
     }
 }
@@ -163,13 +176,11 @@ impl<'de> Visitor<'de> for DocumentVisitor {
                 "lineage" => read_unique(&mut document.lineage, &mut fields)?,
                 "meta" => read_unique(&mut document.meta, &mut fields)?,
                 "encrypted_data" => {
-                    if document
-                        .encrypted_data
-                        .replace(fields.next_value()?)
-                        .is_some()
-                    {
+                    let data = fields.next_value()?;
+                    if document.encrypted_data.is_some() {
                         return Err(A::Error::custom("duplicate field"));
                     }
+                    document.encrypted_data = Some(data);
                 }
                 "encryption_version" => {
                     read_unique(&mut document.encryption_version, &mut fields)?;
@@ -179,14 +190,20 @@ impl<'de> Visitor<'de> for DocumentVisitor {
                     document.has_other_fields = true;
                 }
             }
+
             document.has_version |= name == "version";
-            // Fold case by Unicode rules, as OpenTofu does: the long s (`ſ`) matches `s`.
-            let upper = || name.chars().flat_map(char::to_uppercase);
-            let mut plain = ["VERSION", "RESOURCES", "OUTPUTS", "MODULES"].into_iter();
-            document.has_plain_fields |= plain.any(|plain| upper().eq(plain.chars()));
+            document.has_plain_fields |= is_plain_field(&name);
         }
         Ok(document)
     }
+}
+
+/// Whether only an unencrypted state has a field of this name.
+fn is_plain_field(name: &str) -> bool {
+    // Fold case by Unicode rules, as OpenTofu does: the long s (`ſ`) matches `s`.
+    ["VERSION", "RESOURCES", "OUTPUTS", "MODULES"]
+        .iter()
+        .any(|plain| name.chars().flat_map(char::to_uppercase).eq(plain.chars()))
 }
 
 /// Reads a field that must be unique and at most [`MAXIMUM_COPY_SIZE`] bytes long.
@@ -209,14 +226,19 @@ struct JsonString<'a>(Cow<'a, str>);
 impl<'de: 'a, 'a> Deserialize<'de> for JsonString<'a> {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let raw = <&RawValue>::deserialize(deserializer)?.get();
-        let inner = raw.strip_prefix('"').and_then(|raw| raw.strip_suffix('"'));
-        match inner.ok_or_else(|| D::Error::custom("no text"))? {
-            plain if !plain.contains('\\') => Ok(Self(plain.into())),
-            escaped if escaped.len() > MAXIMUM_COPY_SIZE => Err(D::Error::custom("too large")),
-            _ => serde_json::from_str(raw)
-                .map(|text: String| Self(text.into()))
-                .map_err(D::Error::custom),
+        let inner = raw
+            .strip_prefix('"')
+            .and_then(|raw| raw.strip_suffix('"'))
+            .ok_or_else(|| D::Error::custom("no text"))?;
+        if !inner.contains('\\') {
+            return Ok(Self(inner.into()));
         }
+
+        if inner.len() > MAXIMUM_COPY_SIZE {
+            return Err(D::Error::custom("too large"));
+        }
+        let text: String = serde_json::from_str(raw).map_err(D::Error::custom)?;
+        Ok(Self(text.into()))
     }
 }
 
@@ -246,10 +268,9 @@ impl<'de> Visitor<'de> for DataVisitor {
 
     fn visit_bytes<E: Error>(self, unescaped: &[u8]) -> Result<Data<'de>, E> {
         if unescaped.len() > MAXIMUM_COPY_SIZE {
-            Err(E::custom("too large"))
-        } else {
-            Ok(Data(unescaped.to_vec().into()))
+            return Err(E::custom("too large"));
         }
+        Ok(Data(unescaped.to_vec().into()))
     }
 }
 
@@ -302,6 +323,17 @@ enum EncodedData {
     Unescaped(Vec<u8>),
 }
 
+impl EncodedData {
+    /// Decodes the data, into the buffer of its `file` if possible.
+    fn decode(self, mut file: Vec<u8>) -> Result<Vec<u8>, EnvelopeError> {
+        let decoded = match self {
+            Self::InFile(range) => encoding::decode_in_place(&mut file, range).map(|()| file),
+            Self::Unescaped(text) => STANDARD.decode(text).ok(),
+        };
+        decoded.ok_or_else(|| not_base64("encrypted_data"))
+    }
+}
+
 fn parse(bytes: &[u8]) -> Result<Parsed, EnvelopeError> {
     let mut document = Document::read(bytes).map_err(|error| {
         if has_conflict_marker(bytes) {
@@ -310,22 +342,23 @@ fn parse(bytes: &[u8]) -> Result<Parsed, EnvelopeError> {
             malformed(error)
         }
     })?;
-    let version = document.encryption_version.take().unwrap_or_default();
-    if version.0.is_empty() {
-        return if document.has_version {
-            Ok(Parsed::State(
-                document.into_state(bytes).map_err(malformed)?,
-            ))
-        } else {
-            Err(EnvelopeError::NotAState)
-        };
+
+    let JsonString(version) = document.encryption_version.take().unwrap_or_default();
+    if version.is_empty() {
+        if !document.has_version {
+            return Err(EnvelopeError::NotAState);
+        }
+        let identity = document.into_state(bytes).map_err(malformed)?;
+        return Ok(Parsed::State(identity));
     }
-    if version.0 != VERSION {
+
+    if version != VERSION {
         return Err(EnvelopeError::Version);
     }
     if document.has_plain_fields {
         return Err(EnvelopeError::Mixed);
     }
+
     Ok(Parsed::Envelope {
         identity: document.identity(),
         metadata: metadata(document.meta.unwrap_or_default())?,
@@ -337,8 +370,9 @@ fn parse(bytes: &[u8]) -> Result<Parsed, EnvelopeError> {
 }
 
 fn has_conflict_marker(bytes: &[u8]) -> bool {
-    let mut lines = bytes.split(|byte| *byte == b'\n');
-    lines.any(|line| line.starts_with(b"<<<<<<<"))
+    bytes
+        .split(|byte| *byte == b'\n')
+        .any(|line| line.starts_with(b"<<<<<<<"))
 }
 
 fn conflict() -> EnvelopeError {
@@ -377,12 +411,13 @@ fn range_in(bytes: &[u8], text: &[u8]) -> Range<usize> {
 
 fn metadata(entries: Entries<'_>) -> Result<StoredMetadata, EnvelopeError> {
     let mut metadata = StoredMetadata::new();
-    for (key, text) in entries.0 {
-        let bytes = decode("a meta entry", &text.0)?;
+    for (JsonString(key), JsonString(text)) in entries.0 {
+        let bytes = decode("a meta entry", &text)?;
         let text = String::from_utf8(bytes)
             .map_err(|_| EnvelopeError::Malformed("a meta entry is not UTF-8".to_owned()))?;
+
         // Refuse a duplicate key, because clients disagree on which of the two entries to use.
-        if metadata.insert(key.0.into_owned(), text).is_some() {
+        if metadata.insert(key.into_owned(), text).is_some() {
             let message = "a meta entry appears twice".to_owned();
             return Err(EnvelopeError::Malformed(message));
         }

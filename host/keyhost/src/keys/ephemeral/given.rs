@@ -27,6 +27,7 @@ pub(super) fn decode(
         attribute: attribute.to_owned(),
         problem,
     };
+
     let unknown = attributes
         .keys()
         .find(|name| descriptor.attribute(name).is_none());
@@ -36,6 +37,7 @@ pub(super) fn decode(
             "is not supported by this resource type".to_owned(),
         ));
     }
+
     let mut decoded = Decoded::default();
     for attribute in &descriptor.attributes {
         let name = attribute.name.as_str();
@@ -46,6 +48,7 @@ pub(super) fn decode(
             }
             continue;
         };
+
         if attribute.kind == AttributeType::KeyProvider {
             let address: Option<Address> = value
                 .as_str()
@@ -56,18 +59,18 @@ pub(super) fn decode(
             };
             let source = KeySource::Provider(address);
             decoded.keys.push((name.to_owned(), source));
-            continue;
-        }
-        if let (true, Value::String(text)) = (attribute.kind.is_hidden(), value) {
+        } else if attribute.kind.is_hidden()
+            && let Value::String(text) = value
+        {
             let secret = Secret::from(text.clone());
             decoded.secrets.push((name.to_owned(), secret));
-            continue;
-        }
-        if !attribute.kind.accepts(value) {
+        } else if attribute.kind.accepts(value) {
+            decoded.attributes.insert(name.to_owned(), value.clone());
+        } else {
             return Err(invalid(name, format!("must be {}", attribute.kind)));
         }
-        decoded.attributes.insert(name.to_owned(), value.clone());
     }
+
     Ok(decoded)
 }
 

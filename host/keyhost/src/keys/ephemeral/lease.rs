@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use keyhost_config::reference::Address;
 use keyhost_policy::limits::Limits;
+use keyhost_sandbox::plugins::component::Component;
 use keyhost_sandbox::plugins::ephemeral_resource::Lease;
 use keyhost_sandbox::plugins::error::CallError;
 use keyhost_secrets::message::message;
@@ -42,29 +43,39 @@ impl EphemeralResource {
 
     /// The names of the resource's declared outputs.
     pub fn output_names(&self) -> impl Iterator<Item = &str> {
-        let outputs = self.0.descriptor.outputs.iter();
-        outputs.map(|output| output.name.as_str())
+        self.0
+            .descriptor
+            .outputs
+            .iter()
+            .map(|output| output.name.as_str())
     }
 
     /// Produces the outputs and starts a lease. `now` is in seconds since 1970.
     ///
     /// If the outputs violate the contract, the lease is closed immediately.
     pub fn open(self, now: u64) -> Result<OpenResource> {
-        let opened = self.0.open(now);
-        let (outputs, lease) = opened.map_err(|cause| self.failed("open", cause))?;
+        let (outputs, lease) = self
+            .0
+            .open(now)
+            .map_err(|cause| self.failed("open", cause))?;
         let violation = outputs.as_ref().err().cloned();
         let open = OpenResource {
             resource: self,
             outputs: outputs.unwrap_or_default(),
             lease: in_time(lease),
         };
-        let Some(violation) = violation else {
-            return Ok(open);
-        };
-        let error = open.resource.failed("open", violation);
-        // The contract violation takes precedence over a failure to close.
-        let _ = open.close();
-        Err(error)
+
+        if let Some(violation) = violation {
+            let error = open.resource.failed("open", violation);
+            // The contract violation takes precedence over a failure to close.
+            let _ = open.close();
+            return Err(error);
+        }
+        Ok(open)
+    }
+
+    fn component(&self) -> &Component {
+        &self.0.component
     }
 
     fn failed(&self, action: &str, cause: CallError) -> Error {
@@ -97,8 +108,12 @@ impl OpenResource {
     /// # Errors
     /// [`Error::Call`] if the component fails. The lease is then unchanged.
     pub fn renew(&mut self, now: u64) -> Result<()> {
-        let renewed = self.resource.0.component.renew(&self.lease.private, now);
-        self.lease = in_time(renewed.map_err(|cause| self.resource.failed("renew", cause))?);
+        let renewed = self
+            .resource
+            .component()
+            .renew(&self.lease.private, now)
+            .map_err(|cause| self.resource.failed("renew", cause))?;
+        self.lease = in_time(renewed);
         Ok(())
     }
 
@@ -108,11 +123,15 @@ impl OpenResource {
     /// If the component fails or times out. The lease may then stay open until it expires.
     pub fn close(self) -> Result<()> {
         let user = self.address().to_string();
-        let timeout = close_timeout(self.resource.0.component.limits());
+        let timeout = close_timeout(self.resource.component().limits());
+
         let (sender, receiver) = mpsc::channel();
         let started = thread::Builder::new().spawn(move || {
-            let closed = self.resource.0.component.close(&self.lease.private);
-            let closed = closed.map_err(|cause| self.resource.failed("close", cause));
+            let closed = self
+                .resource
+                .component()
+                .close(&self.lease.private)
+                .map_err(|cause| self.resource.failed("close", cause));
             // Sending fails after a timeout, when the receiver is gone and nobody needs the result.
             let _ = sender.send(closed);
         });
@@ -121,6 +140,7 @@ impl OpenResource {
                 "{user} failed to close\n  cannot start a thread: {error}"
             ))
         })?;
+
         receiver.recv_timeout(timeout).unwrap_or_else(|_| {
             let message = message!(
                 "{user} failed to close within {} s",

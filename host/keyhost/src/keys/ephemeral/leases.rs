@@ -45,14 +45,13 @@ impl Leases {
             && renewal.has_minimum_delay()
         {
             let user = resource.address();
-            (self.report)(&Error::Lease(
-                message!(
-                    "{user} requests a renewal every second",
-                    help = "give it a longer lifetime"
-                )
-                .to_string(),
-            ));
+            let message = message!(
+                "{user} requests a renewal every second",
+                help = "give it a longer lifetime"
+            );
+            (self.report)(&Error::Lease(message.to_string()));
         }
+
         Ok(self.keep(resource))
     }
 
@@ -85,26 +84,35 @@ impl Leases {
                 let user = tracked.resource.address().to_string();
                 (self.report)(&Error::Ended { user });
             }
-            let due = self.open[position].renewal;
-            if !due.is_some_and(|renewal| renewal.is_due(now, Instant::now())) {
-                continue;
+
+            if tracked
+                .renewal
+                .is_some_and(|renewal| renewal.is_due(now, Instant::now()))
+            {
+                self.renew(position, now);
             }
-            let renewed = self.open[position].resource.renew(now);
-            let renewal = match &renewed {
-                Ok(()) => self.plan(&self.open[position].resource),
-                Err(_) => Some(Schedule::retry(
+        }
+    }
+
+    /// Renews one lease, and schedules its next renewal or a retry.
+    fn renew(&mut self, position: usize, now: u64) {
+        let tracked = &mut self.open[position];
+        match tracked.resource.renew(now) {
+            Ok(()) => {
+                tracked.failing = false;
+                self.open[position].renewal = self.plan(&self.open[position].resource);
+            }
+            Err(error) => {
+                let ends_at = tracked.resource.lease().ends_at;
+                tracked.renewal = Some(Schedule::retry(
                     ends_at,
                     self.clock.seconds(),
                     Instant::now(),
-                )),
-            };
-            let tracked = &mut self.open[position];
-            tracked.renewal = renewal;
-            let reported = std::mem::replace(&mut tracked.failing, renewed.is_err());
-            if let Err(error) = &renewed
-                && !reported
-            {
-                (self.report)(error);
+                ));
+                if !tracked.failing {
+                    tracked.failing = true;
+                    (self.report)(&error);
+                }
             }
         }
     }
@@ -113,7 +121,9 @@ impl Leases {
     pub fn close_all(&mut self) -> Vec<Error> {
         let mut errors = Vec::new();
         while let Some(tracked) = self.open.pop() {
-            errors.extend(tracked.resource.close().err());
+            if let Err(error) = tracked.resource.close() {
+                errors.push(error);
+            }
         }
         errors
     }

@@ -27,11 +27,12 @@ impl Outputs {
         let mut outputs = Self::default();
         let mut values = opened.values;
         let secrets = opened.secrets;
+
         for output in &descriptor.outputs {
             let name = &output.name;
             if output.is_secret {
-                let mut given = secrets.iter().filter(|(other, _)| other == name);
-                let (Some((_, parts)), None) = (given.next(), given.next()) else {
+                let given: Vec<_> = secrets.iter().filter(|(other, _)| other == name).collect();
+                let [(_, parts)] = given[..] else {
                     return Err(format!("expected exactly one secret string for {name}"));
                 };
                 let text = join(parts, strings).map_err(|error| format!("{name}: {error}"))?;
@@ -44,6 +45,7 @@ impl Outputs {
                 outputs.values.insert(name.clone(), value);
             }
         }
+
         if !values.is_empty() || outputs.secrets.len() != secrets.len() {
             return Err("the component returned an undeclared output".to_owned());
         }
@@ -62,6 +64,7 @@ fn join(parts: &[Part], strings: &SecretStrings) -> Result<Secret, String> {
     if !parts.iter().any(|part| matches!(part, Part::Secret(_))) {
         return Err("the output is declared secret, but has no secret part".to_owned());
     }
+
     let is_public = |character: char| {
         character.is_ascii_alphanumeric() || PUBLIC_PUNCTUATION.contains(&character)
     };
@@ -78,6 +81,7 @@ fn join(parts: &[Part], strings: &SecretStrings) -> Result<Secret, String> {
         };
         joined.push(part);
     }
+
     // Allocate once, because a buffer that grows leaves copies of the secret in freed memory.
     let mut text = Vec::with_capacity(joined.iter().map(Secret::len).sum());
     for part in &joined {

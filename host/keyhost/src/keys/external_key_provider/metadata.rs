@@ -14,10 +14,13 @@ use crate::keys::key_provider::metadata::StoredMetadata;
 /// The version of [`ExternalData`].
 pub(super) const FORMAT_VERSION: u64 = 1;
 
-/// Limits on how much keyhost metadata is parsed from `external_data` wrappers: total bytes, and
-/// number of entries. They bound memory use, because small JSON values take many times the memory
-/// of their source once parsed.
-const WRAPPED_LIMITS: (usize, usize) = (1 << 20, 100);
+/// The total size of the keyhost metadata that is parsed from `external_data` wrappers, in bytes.
+/// It bounds memory use, because small JSON values take many times the memory of their source once
+/// parsed.
+const MAXIMUM_WRAPPED_SIZE: usize = 1 << 20;
+
+/// The number of `external_data` wrappers whose keyhost metadata is parsed.
+const MAXIMUM_WRAPPED_ENTRIES: usize = 100;
 
 /// The metadata that keyhost returns to OpenTofu. Each provider's metadata is a string, so that
 /// OpenTofu's decoding and re-encoding cannot change it.
@@ -59,14 +62,16 @@ pub fn unwrap(stored: StoredMetadata) -> (StoredMetadata, Wrapping) {
     let mut wrapping = Wrapping::default();
     let mut metadata = StoredMetadata::new();
     let mut inner = StoredMetadata::new();
-    let (mut remaining_bytes, maximum_entries) = WRAPPED_LIMITS;
+    let mut remaining_bytes = MAXIMUM_WRAPPED_SIZE;
     let mut counted = BTreeSet::new();
+
     for (key, text) in stored {
         let Ok(Stored { external_data }) = serde_json::from_str::<Stored<&RawValue>>(&text) else {
             wrapping.unwrapped.insert(key.clone());
             metadata.insert(key, text);
             continue;
         };
+
         // Identical copies count only once towards the size limit.
         let digest = Digest::of(external_data.get().as_bytes());
         let length = if counted.contains(&digest) {
@@ -74,26 +79,27 @@ pub fn unwrap(stored: StoredMetadata) -> (StoredMetadata, Wrapping) {
         } else {
             external_data.get().len()
         };
-        let data = (length <= remaining_bytes && wrapping.keyhost.len() < maximum_entries)
-            .then(|| serde_json::from_str::<ExternalData>(external_data.get()).ok());
-        match data.flatten() {
-            Some(data) if data.format_version == FORMAT_VERSION => {
-                remaining_bytes -= length;
-                counted.insert(digest);
-                let keys = data.metadata.keys().cloned().collect();
-                wrapping.keyhost.push((key, keys));
-                for (key, text) in data.metadata {
-                    wrapping.is_altered |= inner.get(&key).is_some_and(|other| *other != text);
-                    inner.insert(key, text);
-                }
+
+        if length <= remaining_bytes
+            && wrapping.keyhost.len() < MAXIMUM_WRAPPED_ENTRIES
+            && let Ok(data) = serde_json::from_str::<ExternalData>(external_data.get())
+            && data.format_version == FORMAT_VERSION
+        {
+            remaining_bytes -= length;
+            counted.insert(digest);
+            let keys = data.metadata.keys().cloned().collect();
+            wrapping.keyhost.push((key, keys));
+            for (key, text) in data.metadata {
+                wrapping.is_altered |= inner.get(&key).is_some_and(|other| *other != text);
+                inner.insert(key, text);
             }
-            _ => {
-                wrapping.others.insert(key.clone());
-                metadata.insert(key, external_data.get().to_owned());
-            }
+        } else {
+            wrapping.others.insert(key.clone());
+            metadata.insert(key, external_data.get().to_owned());
         }
     }
-    if wrapping.keyhost.len() == maximum_entries {
+
+    if wrapping.keyhost.len() == MAXIMUM_WRAPPED_ENTRIES {
         // No legitimate file has this many entries, so forget them all: they are not restored when
         // the file is rewritten.
         wrapping = Wrapping {
@@ -101,6 +107,7 @@ pub fn unwrap(stored: StoredMetadata) -> (StoredMetadata, Wrapping) {
             ..Wrapping::default()
         };
     }
+
     for (key, text) in inner {
         wrapping.is_altered |= metadata
             .get(&key)
@@ -115,13 +122,14 @@ impl Wrapping {
     /// [`unwrap`] replaces such an entry with the entries inside it, but the provider needs it
     /// whole. `external` lists the metadata keys of the configured `external` providers.
     pub(crate) fn restore(&self, metadata: &mut StoredMetadata, external: &[String]) {
-        for (name, keys) in self
-            .keyhost
-            .iter()
-            .filter(|(name, _)| external.contains(name))
-        {
-            let inner = metadata.iter().filter(|(key, _)| keys.contains(*key));
-            let inner = inner
+        for (name, keys) in &self.keyhost {
+            if !external.contains(name) {
+                continue;
+            }
+
+            let inner = metadata
+                .iter()
+                .filter(|(key, _)| keys.contains(*key))
                 .map(|(key, text)| (key.clone(), text.clone()))
                 .collect();
             let data = wrapped(&inner)["external_data"].to_string();
@@ -143,6 +151,7 @@ impl Wrapping {
         if let Some((_, keys)) = self.keyhost.iter().find(|(key, _)| key == agent_key) {
             return keys.contains(provider) || !is_unwrapped;
         }
+
         // After a method is renamed, the agent finds the metadata only if there is a copy under
         // `COMMON_KEY`.
         let has_copy = self
@@ -163,12 +172,12 @@ impl Wrapping {
         agent_key: Option<String>,
     ) -> StoredMetadata {
         let copy = wrapped(&metadata).to_string();
-        for (_, text) in metadata
-            .iter_mut()
-            .filter(|(key, _)| self.others.contains(*key))
-        {
-            *text = format!("{{\"external_data\":{text}}}");
+        for (key, text) in &mut metadata {
+            if self.others.contains(key) {
+                *text = format!("{{\"external_data\":{text}}}");
+            }
         }
+
         let names = self
             .keyhost
             .iter()
@@ -200,6 +209,7 @@ mod tests {
             ("f", r#"{"external_data":{"n":1}}"#),
             ("g", r#"{"magic":"Hello world!"}"#),
         ]);
+
         let (found, wrapping) = unwrap(stored.clone());
         let expected = metadata([
             ("a", r#"{"salt":1}"#),
@@ -208,6 +218,7 @@ mod tests {
             ("g", r#"{"magic":"Hello world!"}"#),
         ]);
         assert_eq!(found, expected);
+
         let written = wrapping.wrap(found.clone(), None);
         assert!(stored.keys().all(|key| written.contains_key(key)));
         assert_eq!([&written["f"], &written["g"]], [&stored["f"], &stored["g"]]);

@@ -27,14 +27,15 @@ pub(super) fn replace(
 ) -> io::Result<(File, Option<Warning>)> {
     let directory = path
         .parent()
-        .filter(|parent| !parent.as_os_str().is_empty());
-    let directory = directory.unwrap_or(Path::new("."));
+        .filter(|parent| !parent.as_os_str().is_empty())
+        .unwrap_or(Path::new("."));
     let fill = |file: &mut File| {
         content(file)?;
         prepare(file)?;
         file.sync_all()?;
         check()
     };
+
     // Open the directory first, because the process might have run out of file descriptors by the
     // time the file is written.
     let opened = File::open(directory);
@@ -48,8 +49,10 @@ pub(super) fn replace(
 /// Syncs the directory to make the rename durable. The file has already been replaced, so a failure
 /// is only a warning.
 fn sync_directory(directory: io::Result<File>) -> Option<Warning> {
-    let synced = directory.and_then(|directory| directory.sync_all());
-    synced.err().map(Warning::NotDurable)
+    directory
+        .and_then(|directory| directory.sync_all())
+        .err()
+        .map(Warning::NotDurable)
 }
 
 /// A path to an open file, even if it has no name.
@@ -88,10 +91,10 @@ fn unnamed(
         return Ok(None);
     };
     fill(&mut file)?;
+
     let own = descriptor_path(&file);
     let link = |name: &Path| {
-        let linked = rustix::fs::linkat(CWD, &own, CWD, name, AtFlags::SYMLINK_FOLLOW);
-        linked.map_err(io::Error::from)
+        rustix::fs::linkat(CWD, &own, CWD, name, AtFlags::SYMLINK_FOLLOW).map_err(io::Error::from)
     };
     let linked = tempfile::Builder::new()
         .prefix(PREFIX)
@@ -99,6 +102,7 @@ fn unnamed(
     let Ok(linked) = linked else {
         return Ok(None);
     };
+
     linked.persist(path)?;
     Ok(Some(file))
 }
@@ -112,21 +116,24 @@ fn named(
     let mut file = tempfile::Builder::new()
         .prefix(PREFIX)
         .tempfile_in(directory)
-        // Reword the error, because it names the temporary file, which would confuse users.
-        .map_err(|error| {
-            let kind = error.kind();
-            let message = error.to_string();
-            let cause = message.split(" at path ").next().unwrap_or_default();
-            io::Error::new(
-                kind,
-                match kind {
-                    io::ErrorKind::NotFound => "the parent directory does not exist".to_owned(),
-                    _ => format!("cannot create a file in the parent directory: {cause}"),
-                },
-            )
-        })?;
+        .map_err(without_temporary_name)?;
     fill(file.as_file_mut())?;
     Ok(file.persist(path)?)
+}
+
+/// Rewords a failure to create the temporary file, whose name would confuse users.
+fn without_temporary_name(error: io::Error) -> io::Error {
+    let kind = error.kind();
+    if kind == io::ErrorKind::NotFound {
+        return io::Error::new(kind, "the parent directory does not exist");
+    }
+
+    let message = error.to_string();
+    let cause = message.split(" at path ").next().unwrap_or_default();
+    io::Error::new(
+        kind,
+        format!("cannot create a file in the parent directory: {cause}"),
+    )
 }
 
 #[cfg(test)]

@@ -22,27 +22,27 @@ const MAXIMUM_EXTRA_THREADS: usize = 48;
 /// more, because concurrent derivations share a core's SIMD lanes.
 pub fn parallelism(config: &Config, files: &[PathBuf]) -> usize {
     let cores = cores();
-    let mut providers = config.addresses(PluginKind::KeyProvider);
-    if !providers.any(|address| address.kind() == "pbkdf2") {
+    if !config
+        .addresses(PluginKind::KeyProvider)
+        .any(|address| address.kind() == "pbkdf2")
+    {
         return cores;
     }
-    let sizes = files
+
+    // The size of a pipe is unknown, so assume the maximum.
+    let largest_file = files
         .iter()
         .flat_map(fs::metadata)
-        .map(|file| match file.is_file() {
-            true => file.len(),
-            // The size of a pipe is unknown, so assume the maximum.
-            false => u64::MAX,
-        });
-    threads(cores, pbkdf2::lanes(), sizes.max().unwrap_or(0))
+        .map(|file| if file.is_file() { file.len() } else { u64::MAX })
+        .max()
+        .unwrap_or(0);
+    threads(cores, pbkdf2::lanes(), largest_file)
 }
 
 fn threads(cores: usize, lanes: usize, largest_file: u64) -> usize {
     let fitting = (EXTRA_BYTES / largest_file.max(1)) as usize;
-    cores
-        + (cores * (lanes - 1))
-            .min(fitting)
-            .min(MAXIMUM_EXTRA_THREADS)
+    let spare_lanes = cores * (lanes - 1);
+    cores + spare_lanes.min(fitting).min(MAXIMUM_EXTRA_THREADS)
 }
 
 #[cfg(test)]

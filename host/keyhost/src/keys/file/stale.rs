@@ -25,6 +25,7 @@ pub(super) fn invalidate(old: &File, is_durable: bool) -> Option<Warning> {
     if has_writers == Some(false) {
         return None;
     }
+
     // Overwrite only a file that can no longer be reached. Through a hard link, or after a power
     // failure that undoes the rename, the tombstone would appear in place of a state.
     let is_gone = is_durable && old.metadata().is_ok_and(|metadata| metadata.nlink() == 0);
@@ -74,6 +75,7 @@ fn has_writers(file: &File) -> Option<bool> {
             _ => Ok(()),
         }
     };
+
     // If another process breaks the lease, the kernel sends SIGIO, which is fatal by default.
     // Request SIGURG instead, which is ignored by default.
     fcntl(F_SETSIG, libc::SIGURG).ok()?;

@@ -46,12 +46,22 @@ pub(super) fn seal(
     if new_key.key.is_some() != new_key.decryption_key.is_some() {
         return Ok(None);
     }
-    let encrypt = &external.encrypt_command;
-    let sealed = run(encrypt, new_key.key.as_ref(), plaintext.expose())?;
-    let decrypt = &external.decrypt_command;
-    let opened = run(decrypt, new_key.decryption_key.as_ref(), sealed.expose());
-    let round_trips = opened.is_ok_and(|opened| opened == *plaintext);
-    Ok(round_trips.then(|| std::mem::take(&mut *sealed.into_bytes())))
+
+    let sealed = run(
+        &external.encrypt_command,
+        new_key.key.as_ref(),
+        plaintext.expose(),
+    )?;
+    let opened = run(
+        &external.decrypt_command,
+        new_key.decryption_key.as_ref(),
+        sealed.expose(),
+    );
+    if !opened.is_ok_and(|opened| opened == *plaintext) {
+        return Ok(None);
+    }
+
+    Ok(Some(std::mem::take(&mut *sealed.into_bytes())))
 }
 
 /// Runs a program to encrypt or decrypt a payload.
@@ -82,10 +92,12 @@ fn run_with_timeout(
         .saturating_mul(payload.len())
         .saturating_add(BASE_RESPONSE_SIZE)
         .min(MAXIMUM_RESPONSE_SIZE);
+
     let mut command = Command::new(&words[0]);
-    let request = Request::new(key, payload);
-    let response = PROTOCOL.call(command.args(&words[1..]), request, timeout, maximum);
-    response.map_err(|error| error.to_string())
+    command.args(&words[1..]);
+    PROTOCOL
+        .call(&mut command, Request::new(key, payload), timeout, maximum)
+        .map_err(|error| error.to_string())
 }
 
 #[derive(Deserialize)]
@@ -99,8 +111,9 @@ struct Body<'a> {
 fn parse_body(body: &[u8]) -> Result<Secret, &'static str> {
     let body: Option<Body<'_>> = serde_json::from_slice(body)
         .map_err(|_| "expected a JSON object containing only `payload` after the header")?;
-    let payload = body.and_then(|body| body.payload);
-    let payload = match payload.unwrap_or_default() {
+    let payload = body.and_then(|body| body.payload).unwrap_or_default();
+
+    let decoded = match payload {
         Cow::Borrowed(text) => STANDARD.decode(text),
         // The string had JSON escapes, typically the line breaks of wrapped base64.
         Cow::Owned(text) => {
@@ -109,8 +122,9 @@ fn parse_body(body: &[u8]) -> Result<Secret, &'static str> {
             STANDARD.decode(text.as_bytes())
         }
     };
-    let payload = payload.map_err(|_| "`payload` is not standard base64 with padding")?;
-    Ok(Secret::new(payload))
+    decoded
+        .map(Secret::new)
+        .map_err(|_| "`payload` is not standard base64 with padding")
 }
 
 #[cfg(test)]

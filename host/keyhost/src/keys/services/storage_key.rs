@@ -14,8 +14,11 @@ use crate::keys::envelope::{Contents, Kind};
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::state::{STORAGE_KEY_PREFIX, StateEncryption};
 
-/// The bucket and name of the encrypted key, which is stored without [`SealedStorage`].
-const LOCATION: (&str, &str) = ("storage", "key");
+/// The bucket of the encrypted key, which is stored without [`SealedStorage`].
+const BUCKET: &str = "storage";
+
+/// The name of the entry that holds the encrypted key.
+const NAME: &str = "key";
 
 /// The name of the entry that holds the store's key as the previous method encrypted it. The entry
 /// is kept while a fallback is configured.
@@ -35,11 +38,12 @@ pub(super) fn open(
     let Some(own) = providers.config.without_override() else {
         return open_with(providers, storage);
     };
+
     open_with(&providers.for_config(own), storage).or_else(|error| {
         // Retry with `TF_ENCRYPTION` merged in if the configuration file is incomplete without it,
         // or if the store already has a key, which may have been encrypted with the merged
         // settings.
-        if error.blame() == Blame::Configuration || storage.exists(LOCATION.0, LOCATION.1)? {
+        if error.blame() == Blame::Configuration || storage.exists(BUCKET, NAME)? {
             open_with(providers, storage).map_err(|_| error)
         } else {
             Err(error)
@@ -56,42 +60,42 @@ fn open_with(providers: &KeyProviders<'_>, storage: &Arc<dyn Storage>) -> Result
     }
     let has_fallback = target.methods.len() > 1;
     let encryption = StateEncryption::new(target, providers);
-    let (bucket, name) = LOCATION;
-    let mut sealed = storage.get(bucket, name)?;
+
+    let mut sealed = storage.get(BUCKET, NAME)?;
     if sealed.is_none() {
         let key = Secret::new(random::bytes(KEY_LENGTH).map_err(failed)?);
         let new = seal(&encryption, &key)?;
         // Check that the key round-trips before storing it.
         unseal(&encryption, new.clone())?;
-        if storage.set_if_absent(bucket, name, &new)? {
+        if storage.set_if_absent(BUCKET, NAME, &new)? {
             return Ok(SealedStorage::new(Arc::clone(storage), key));
         }
         // Another process won the race, so use its key.
-        sealed = storage.get(bucket, name)?;
+        sealed = storage.get(BUCKET, NAME)?;
     }
+
     let sealed = sealed.ok_or(Error::DamagedStorage)?;
     let (key, by_fallback) = match unseal(&encryption, sealed.clone()) {
-        Ok((key, true)) => {
-            storage.set(bucket, PREVIOUS, &sealed)?;
-            (key, true)
-        }
-        Ok(opened) => {
-            // Check that the entry exists, because deleting a missing entry is still a write, which
-            // a read-only user may not do.
-            if !has_fallback && storage.exists(bucket, PREVIOUS)? {
-                storage.delete(bucket, PREVIOUS)?;
+        Ok((key, by_fallback)) => {
+            // Check that the entry exists before deleting it, because deleting a missing entry is
+            // still a write, which a read-only user may not do.
+            if by_fallback {
+                storage.set(BUCKET, PREVIOUS, &sealed)?;
+            } else if !has_fallback && storage.exists(BUCKET, PREVIOUS)? {
+                storage.delete(BUCKET, PREVIOUS)?;
             }
-            opened
+            (key, by_fallback)
         }
         // The key may have been re-encrypted with a mistyped passphrase, so try the copy from
         // before that.
-        Err(error) => match storage.get(bucket, PREVIOUS)? {
+        Err(error) => match storage.get(BUCKET, PREVIOUS)? {
             Some(previous) => unseal(&encryption, previous).map_err(|_| error)?,
             None => return Err(error),
         },
     };
+
     if by_fallback {
-        storage.set(bucket, name, &seal(&encryption, &key)?)?;
+        storage.set(BUCKET, NAME, &seal(&encryption, &key)?)?;
     }
     Ok(SealedStorage::new(Arc::clone(storage), key))
 }
@@ -99,7 +103,7 @@ fn open_with(providers: &KeyProviders<'_>, storage: &Arc<dyn Storage>) -> Result
 /// Fails if `bucket` has entries but the store's encryption key is gone. With a new key, those
 /// entries would look corrupt.
 pub(super) fn require_key_for_entries(storage: &dyn Storage, bucket: &str) -> Result<()> {
-    let has_key = || storage.exists(LOCATION.0, LOCATION.1);
+    let has_key = || storage.exists(BUCKET, NAME);
     // Check for the key again, because another process may have just created it and stored the
     // first entry.
     if has_key()? || storage.keys(bucket)?.is_empty() || has_key()? {
@@ -111,14 +115,17 @@ pub(super) fn require_key_for_entries(storage: &dyn Storage, bucket: &str) -> Re
 /// Returns the key, and whether a fallback decrypted it.
 fn unseal(encryption: &StateEncryption<'_>, sealed: Vec<u8>) -> Result<(Secret, bool)> {
     let contents = Contents::of(Zeroizing::new(sealed)).map_err(|_| Error::DamagedStorage)?;
-    let opened = encryption.open(contents, Kind::State);
-    let opened = opened.map_err(|cause| Error::StorageKey(Box::new(cause)))?;
-    let encoded = opened.plaintext.expose();
-    let encoded = encoded.strip_prefix(STORAGE_KEY_PREFIX.as_bytes());
-    let encoded = encoded.and_then(|encoded| encoded.strip_suffix(SUFFIX.as_bytes()));
-    let key = hex::decode(encoded.ok_or(Error::DamagedStorage)?);
-    let key = key.map_err(|_| Error::DamagedStorage)?;
-    let key = Secret::new(key);
+    let opened = encryption
+        .open(contents, Kind::State)
+        .map_err(|cause| Error::StorageKey(Box::new(cause)))?;
+
+    let encoded = opened
+        .plaintext
+        .expose()
+        .strip_prefix(STORAGE_KEY_PREFIX.as_bytes())
+        .and_then(|rest| rest.strip_suffix(SUFFIX.as_bytes()))
+        .ok_or(Error::DamagedStorage)?;
+    let key = Secret::new(hex::decode(encoded).map_err(|_| Error::DamagedStorage)?);
     if key.len() != KEY_LENGTH {
         return Err(Error::DamagedStorage);
     }
@@ -129,13 +136,14 @@ fn seal(encryption: &StateEncryption<'_>, key: &Secret) -> Result<Vec<u8>> {
     let key = Zeroizing::new(hex::encode(key.expose()));
     let plaintext = Secret::from([STORAGE_KEY_PREFIX, &key, SUFFIX].concat());
     let sealed = encryption.seal(plaintext, Kind::State)?;
+
     let mut bytes = Vec::new();
     sealed.write(&mut bytes).map_err(failed)?;
     Ok(bytes)
 }
 
 fn failed(reason: impl ToString) -> StorageError {
-    StorageError::Failed(LOCATION.0.to_owned(), reason.to_string())
+    StorageError::Failed(BUCKET.to_owned(), reason.to_string())
 }
 
 #[cfg(test)]
@@ -166,11 +174,12 @@ encryption {{\n  method \"aes_gcm\" \"a\" {{
         let config = config.expect("configuration");
         let providers = KeyProviders::new(&config, Cache::none(), Arc::new(NoLog));
         let storage: Arc<dyn Storage> = Arc::new(MemoryStorage::default());
-        let (bucket, name) = LOCATION;
+
         open(&providers, &storage).expect("a new key");
         open(&providers, &storage).expect("the existing key");
-        let intact = storage.get(bucket, name).expect("read").expect("a key");
+        let intact = storage.get(BUCKET, NAME).expect("read").expect("a key");
         let text = String::from_utf8(intact.clone()).expect("JSON");
+
         for damaged in [
             Vec::new(),
             b"{}".to_vec(),
@@ -178,9 +187,9 @@ encryption {{\n  method \"aes_gcm\" \"a\" {{
             text.replace("encrypted_data\":\"", "encrypted_data\":\"AAAA")
                 .into_bytes(),
         ] {
-            storage.set(bucket, name, &damaged).expect("write");
+            storage.set(BUCKET, NAME, &damaged).expect("write");
             assert!(open(&providers, &storage).is_err());
-            assert_eq!(storage.get(bucket, name).expect("read"), Some(damaged));
+            assert_eq!(storage.get(BUCKET, NAME).expect("read"), Some(damaged));
         }
     }
 }

@@ -66,16 +66,19 @@ impl Drift {
         old: &[(String, Value)],
     ) -> Result<Self> {
         let team = providers.blocks.team_behind(address);
+
         // Create a new key only if the stored metadata has settings or recipients to compare with
         // the new key's. The metadata of a KMS key has neither, and this user might lack the
         // permission to create such a key. A team's members come from its key file instead.
         let is_team = team.as_ref() == Some(address);
-        let has_recipients = !is_team && !stored.split_team().1.recipients.is_empty();
+        let (_, outside_team) = stored.split_team();
+        let has_recipients = !is_team && !outside_team.recipients.is_empty();
         let new = if !has_recipients && old.is_empty() {
             StoredMetadata::new()
         } else {
             providers.provide(address, &Purpose::Encrypt)?.metadata
         };
+
         let configured = match team {
             Some(team) => {
                 let team = Team::load(providers, &team)?;
@@ -90,66 +93,59 @@ impl Drift {
                 ..Readers::of(&new)
             },
         };
-        let changed = parameters(&new).into_iter().filter_map(|(name, expected)| {
-            let (_, found) = old
-                .iter()
-                .find(|(other, found)| *other == name && *found != expected)?;
-            Some(sanitize(&format!(
-                "{name} is {found}, but {expected} is configured"
-            )))
-        });
+
         Ok(Self {
             stored,
             configured,
-            parameters: changed.collect(),
+            parameters: changed_parameters(old, &new),
         })
     }
 
     /// Describes every difference.
     pub(crate) fn describe(&self) -> Vec<String> {
         let mut lines = self.parameters.clone();
-        let (Some(stored), Some(current)) = (self.stored.generation, self.configured.generation)
-        else {
+        let Some((stored, current)) = self.stored.generation.zip(self.configured.generation) else {
             lines.extend(describe_recipients(&self.stored, &self.configured));
             return lines;
         };
-        let [(members, others), (configured_members, configured_others)] =
-            [&self.stored, &self.configured].map(Readers::split_team);
-        // A new member can decrypt the state through the key file without being in its metadata, so
-        // only members that are no longer configured matter.
-        let extra = members.without(&configured_members).labels();
+
+        let (members, others) = self.stored.split_team();
+        let (configured_members, configured_others) = self.configured.split_team();
         if stored == current {
-            let unlisted = self.stored.unlisted(&self.configured).into_iter();
-            lines.extend(unlisted.map(|it| TeamError::UnlistedReader(it).to_string()));
+            for reader in self.stored.unlisted(&self.configured) {
+                lines.push(TeamError::UnlistedReader(reader).to_string());
+            }
         } else if stored.number < current.number {
             lines.push(format!(
                 "it uses generation {}, but the current one is {}",
                 stored.number, current.number
             ));
-            lines.extend(
-                extra
-                    .iter()
-                    .map(|it| format!("{it} was removed, but can read it")),
-            );
+            // A new member can decrypt the state through the key file without being in its
+            // metadata, so only members that are no longer configured matter.
+            for reader in members.without(&configured_members).labels() {
+                lines.push(format!("{reader} was removed, but can read it"));
+            }
         }
+
         lines.extend(describe_recipients(&others, &configured_others));
         lines
     }
 }
 
 fn describe_recipients(stored: &Readers, configured: &Readers) -> Vec<String> {
-    let extra = stored.without(configured);
-    let missing = configured.without(stored);
-    let extra = extra.labels();
+    let extra = stored.without(configured).labels();
     if !extra.is_empty() && !stored.differs_from(configured) {
         return vec!["the metadata does not identify its age recipients".to_owned()];
     }
-    let extra = extra
-        .iter()
-        .map(|it| format!("{it} can read it, but is not configured"));
-    let missing = missing.labels().into_iter();
-    let missing = missing.map(|it| format!("{it} is configured, but cannot read it"));
-    extra.chain(missing).collect()
+
+    let mut lines = Vec::new();
+    for reader in extra {
+        lines.push(format!("{reader} can read it, but is not configured"));
+    }
+    for reader in configured.without(stored).labels() {
+        lines.push(format!("{reader} is configured, but cannot read it"));
+    }
+    lines
 }
 
 /// The block's context attribute, if the metadata has another value for it. This creates no key to
@@ -161,19 +157,40 @@ pub(crate) fn changed_context(
 ) -> Option<&'static str> {
     let (_, field) = CONTEXTS.iter().find(|(kind, _)| *kind == address.kind())?;
     providers.blocks.registered(address)?;
+
     let key = providers.config.metadata_key(address).ok()?;
     let stored: Value = serde_json::from_str(metadata.get(key)?).ok()?;
     let block = providers.blocks.plain_attributes(address).ok()?;
+
     let is_set = |value: &&Value| ![json!(null), json!(""), json!({})].contains(value);
     (stored.get(field).filter(is_set) != block.get(*field).filter(is_set)).then_some(field)
+}
+
+/// Describes each of the `old` key derivation settings that has another value in `new`.
+fn changed_parameters(old: &[(String, Value)], new: &StoredMetadata) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (name, expected) in parameters(new) {
+        let changed = old
+            .iter()
+            .find(|(other, found)| *other == name && *found != expected);
+        if let Some((_, found)) = changed {
+            lines.push(sanitize(&format!(
+                "{name} is {found}, but {expected} is configured"
+            )));
+        }
+    }
+    lines
 }
 
 fn parameters(metadata: &StoredMetadata) -> Vec<(String, Value)> {
     let mut found = Vec::new();
     for (key, text) in metadata {
         let entry: Value = serde_json::from_str(text).unwrap_or_default();
-        let get = |name: &&str| Some((format!("{name} of {key}"), entry.get(name)?.clone()));
-        found.extend(PARAMETERS.iter().filter_map(get));
+        for name in PARAMETERS {
+            if let Some(value) = entry.get(name) {
+                found.push((format!("{name} of {key}"), value.clone()));
+            }
+        }
     }
     found
 }

@@ -14,8 +14,9 @@ use crate::keys::key_provider::KeyProviders;
 pub(crate) fn forgeable(providers: &KeyProviders<'_>) -> Vec<(TargetName, String)> {
     let mut found = Vec::new();
     for name in providers.config.targets() {
-        let methods = forgeable_in(providers, &name).into_iter();
-        found.extend(methods.map(|method| (name.clone(), method)));
+        for method in forgeable_in(providers, &name) {
+            found.push((name.clone(), method));
+        }
     }
     found
 }
@@ -23,17 +24,24 @@ pub(crate) fn forgeable(providers: &KeyProviders<'_>) -> Vec<(TargetName, String
 /// Like [`forgeable`], for one target.
 pub(crate) fn forgeable_in(providers: &KeyProviders<'_>, name: &TargetName) -> Vec<String> {
     // An invalid target accepts nothing, and is reported when it is used.
-    let decision = providers.decide(name).ok().filter(|it| it.team.is_some());
-    let Some(decision) = decision else {
+    let Ok(decision) = providers.decide(name) else {
         return Vec::new();
     };
+    if decision.team.is_none() {
+        return Vec::new();
+    }
+
     let is_foreign = |named: &&NamedMethod| match providers.blocks.team_of_method(named) {
         // A remote state's fallbacks exist to read other teams' states.
         Some(_) if matches!(name, TargetName::Remote(_)) => false,
         team => team != decision.team,
     };
-    let foreign = decision.own().skip(1).filter(is_foreign);
-    foreign.map(|named| named.address.clone()).collect()
+    decision
+        .own()
+        .skip(1)
+        .filter(is_foreign)
+        .map(|named| named.address.clone())
+        .collect()
 }
 
 /// The blocks that only the [`forgeable`] fallbacks use.
@@ -51,24 +59,31 @@ pub(crate) fn obsolete(providers: &KeyProviders<'_>) -> Result<Obsolete> {
         let forgeable = forgeable_in(providers, &name);
         for named in config.target(&name)?.methods {
             if forgeable.contains(&named.address) {
-                unused.push(named)
+                unused.push(named);
             } else {
-                kept.extend([named.address])
+                kept.insert(named.address);
             }
         }
     }
+
+    // Drop the methods that another target still needs, and duplicates.
     unused.retain(|named| kept.insert(named.address.clone()));
-    let methods = Vec::from_iter(unused.iter().map(|named| named.address.clone()));
-    let is_unused = |it: &&Address| {
-        providers.blocks.is_age(it)
-            && config
-                .users_of(it)
+    let methods: Vec<_> = unused.iter().map(|named| named.address.clone()).collect();
+
+    let age_blocks = unused
+        .iter()
+        .filter_map(|named| named.method.key_provider())
+        .filter(|address| providers.blocks.is_age(address))
+        .filter(|address| {
+            config
+                .users_of(address)
                 .iter()
                 .all(|user| methods.contains(user))
-    };
-    let all = unused.iter().filter_map(|it| it.method.key_provider());
+        })
+        .cloned()
+        .collect();
     Ok(Obsolete {
-        providers: all.filter(is_unused).cloned().collect(),
+        providers: age_blocks,
         methods,
     })
 }

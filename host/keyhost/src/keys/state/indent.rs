@@ -19,6 +19,7 @@ pub fn write_indented(json: &[u8], writer: &mut dyn Write) -> io::Result<()> {
     if serde_json::from_slice::<IgnoredAny>(json).is_err() {
         return writer.write_all(json);
     }
+
     let mut writer = io::BufWriter::new(writer);
     let mut indent = 0;
     let mut previous = b' ';
@@ -39,10 +40,13 @@ pub fn write_indented(json: &[u8], writer: &mut dyn Write) -> io::Result<()> {
             } else if previous == b':' {
                 writer.write_all(b" ")?;
             }
-            (in_string, previous) = (byte == b'"', byte);
+
+            in_string = byte == b'"';
+            previous = byte;
         }
         writer.write_all(&[byte])?;
     }
+
     writer.write_all(b"\n")?;
     writer.flush()
 }

@@ -8,9 +8,9 @@ use keyhost_secrets::shown_text::cut;
 use serde_json::{Map, Value};
 
 use crate::keys::envelope::{Contents, Envelope, EnvelopeError, Identity, Kind};
-use crate::keys::external_key_provider::metadata::unwrap;
+use crate::keys::external_key_provider::metadata::{Wrapping, unwrap};
 use crate::keys::external_key_provider::names::{COMMON_KEY, is_method_key};
-use crate::keys::key_provider::metadata;
+use crate::keys::key_provider::metadata::{self, StoredMetadata};
 use crate::keys::readers::{self, Readers};
 
 /// The maximum number of metadata entries shown.
@@ -96,59 +96,66 @@ impl Inspection {
     }
 
     fn of_envelope(envelope: &Envelope, unwraps_recipients: bool) -> Self {
-        // The agent's metadata entries contain the key providers' metadata, which is usually also
-        // stored in other entries. Such copies are hidden.
-        let lengths = envelope.metadata.values().map(|text| text.len() as u64);
-        let is_small = lengths.sum::<u64>() <= MAXIMUM_UNWRAPPED;
-        let unwrapped = is_small.then(|| unwrap(envelope.metadata.clone()));
-        let is_altered = unwrapped
-            .as_ref()
-            .is_some_and(|(_, found)| found.is_altered);
-        // Another program can write an entry under a metadata key that the agent also uses. Such
-        // an entry duplicates nothing, so it is shown.
-        let is_foreign = |key: &str| {
-            unwrapped
-                .as_ref()
-                .is_some_and(|(all, _)| all.contains_key(key))
-        };
-        let has_recipients = unwraps_recipients
-            && unwrapped
-                .as_ref()
-                .is_some_and(|(all, _)| Readers::of(all) != Readers::default());
-        let skips_common = has_recipients || envelope.metadata.keys().any(|key| is_method_key(key));
-        let is_copy = |key: &str| is_method_key(key) || key == COMMON_KEY && skips_common;
-        let is_shown = |key: &str| is_altered || !is_copy(key) || is_foreign(key);
-        let mut entries: Vec<_> = envelope
+        let size: u64 = envelope
             .metadata
-            .iter()
-            .filter(|(key, _)| is_shown(key))
-            .collect();
-        if entries.is_empty() {
-            let inner = unwrapped
-                .as_ref()
-                .map_or(&envelope.metadata, |(inner, _)| inner);
-            entries = inner.iter().collect();
-        }
+            .values()
+            .map(|text| text.len() as u64)
+            .sum();
+        let unwrapped = (size <= MAXIMUM_UNWRAPPED).then(|| unwrap(envelope.metadata.clone()));
+        let entries = without_copies(&envelope.metadata, unwrapped.as_ref(), unwraps_recipients);
+
         let more = entries.len().saturating_sub(MAXIMUM_ENTRIES);
-        let entries = entries.into_iter().take(MAXIMUM_ENTRIES);
-        let entries = entries.map(|(key, text)| {
-            let key = cut(key);
-            Entry {
-                parameters: parameters(&key, text),
-                length: text.len(),
-                key,
-            }
-        });
+        let metadata = entries
+            .into_iter()
+            .take(MAXIMUM_ENTRIES)
+            .map(|(key, text)| {
+                let key = cut(key);
+                Entry {
+                    parameters: parameters(&key, text),
+                    length: text.len(),
+                    key,
+                }
+            })
+            .collect();
+
         Self {
             kind: envelope.kind(),
             identity: envelope.identity.as_ref().map(truncated),
             envelope: Some(EnvelopeFacts {
                 encrypted_data: envelope.encrypted_data.len(),
-                metadata: entries.collect(),
+                metadata,
                 more,
             }),
         }
     }
+}
+
+/// The entries to show. The agent's entries contain the key providers' metadata, which is usually
+/// also stored in other entries. Such copies are hidden.
+fn without_copies<'a>(
+    stored: &'a StoredMetadata,
+    unwrapped: Option<&'a (StoredMetadata, Wrapping)>,
+    unwraps_recipients: bool,
+) -> Vec<(&'a String, &'a String)> {
+    let inner = unwrapped.map(|(inner, _)| inner);
+    let is_altered = unwrapped.is_some_and(|(_, wrapping)| wrapping.is_altered);
+    let has_recipients =
+        unwraps_recipients && inner.is_some_and(|inner| Readers::of(inner) != Readers::default());
+    let skips_common = has_recipients || stored.keys().any(|key| is_method_key(key));
+
+    let is_copy = |key: &str| is_method_key(key) || key == COMMON_KEY && skips_common;
+    // Another program can write an entry under a metadata key that the agent also uses. Such
+    // an entry duplicates nothing, so it is shown.
+    let is_foreign = |key: &str| inner.is_some_and(|inner| inner.contains_key(key));
+
+    let entries: Vec<_> = stored
+        .iter()
+        .filter(|(key, _)| is_altered || !is_copy(key) || is_foreign(key))
+        .collect();
+    if entries.is_empty() {
+        return inner.unwrap_or(stored).iter().collect();
+    }
+    entries
 }
 
 fn truncated(identity: &Identity) -> Identity {
@@ -166,6 +173,7 @@ fn parameters(key: &str, text: &str) -> Result<Parameters, String> {
     let Ok(Value::Object(mut fields)) = serde_json::from_str(text) else {
         return Err("not a JSON object".to_owned());
     };
+
     let mut budget = Budget {
         remaining: MAXIMUM_VALUES,
         more: 0,
@@ -177,6 +185,7 @@ fn parameters(key: &str, text: &str) -> Result<Parameters, String> {
     if let Some(recipients) = recipients {
         values.insert("recipients".to_owned(), serde_json::json!(recipients));
     }
+
     Ok(Parameters {
         values,
         more: budget.more,
@@ -191,9 +200,10 @@ struct Budget {
 
 impl Budget {
     fn fields(&mut self, fields: Map<String, Value>) -> Map<String, Value> {
-        let fields = fields.into_iter();
-        let truncated = fields.filter_map(|(name, value)| Some((cut(&name), self.value(value)?)));
-        truncated.collect()
+        fields
+            .into_iter()
+            .filter_map(|(name, value)| Some((cut(&name), self.value(value)?)))
+            .collect()
     }
 
     /// Truncates a value, or omits it if the budget is used up. The recursion is bounded, because
@@ -204,12 +214,14 @@ impl Budget {
             return None;
         }
         self.remaining -= 1;
+
         Some(match value {
             Value::String(text) => Value::String(cut(&text)),
             Value::Array(elements) => {
-                let elements = elements.into_iter();
-                let truncated = elements.filter_map(|value| self.value(value));
-                let mut truncated: Vec<_> = truncated.collect();
+                let mut truncated: Vec<_> = elements
+                    .into_iter()
+                    .filter_map(|value| self.value(value))
+                    .collect();
                 // Free the unused capacity: `collect` can reuse the original allocation, which is
                 // sized for all elements.
                 truncated.shrink_to_fit();
@@ -251,9 +263,11 @@ mod tests {
             "encrypted_data": "",
             "encryption_version": "v0",
         });
+
         let inspection = inspect(&envelope);
         let identity = inspection.identity.expect("identity");
         assert_eq!(identity.lineage, "\u{1b}]0;title\u{7}");
+
         let facts = inspection.envelope.expect("envelope");
         assert_eq!(facts.metadata[0].key, "a\nb");
         let parameters = facts.metadata[0].parameters.as_ref().expect("parameters");
@@ -281,11 +295,13 @@ mod tests {
                 (format!("k{number:03}"), json!(text))
             })
             .collect();
+
         let inspection = inspect(&json!({
             "meta": meta,
             "encrypted_data": "AAAA",
             "encryption_version": "v0",
         }));
+
         let facts = inspection.envelope.expect("envelope");
         assert_eq!((facts.metadata.len(), facts.more), (MAXIMUM_ENTRIES, 900));
         for (entry, left_out) in facts.metadata.iter().zip([900, 4_902].iter().cycle()) {

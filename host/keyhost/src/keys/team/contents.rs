@@ -56,7 +56,7 @@ impl Contents {
     pub(crate) fn position(&self, reference: &GenerationRef) -> Option<usize> {
         self.generations
             .iter()
-            .position(|it| it.reference == *reference)
+            .position(|generation| generation.reference == *reference)
     }
 
     pub(crate) fn has(&self, reference: &GenerationRef) -> bool {
@@ -65,68 +65,77 @@ impl Contents {
 
     /// Whether the two files have a generation in common, and so are versions of one key file.
     pub(crate) fn is_related_to(&self, other: &Self) -> bool {
-        self.generations.iter().any(|it| other.has(&it.reference))
+        self.generations
+            .iter()
+            .any(|generation| other.has(&generation.reference))
     }
 
     /// The removals in the generations that `other` lacks, each with its generation's number.
     pub(crate) fn removals_since(&self, other: &Self) -> Vec<(u32, &Removal)> {
-        let newer = self
-            .generations
+        self.generations
             .iter()
-            .filter(|it| !other.has(&it.reference));
-        let removals = newer.flat_map(|it| iter::repeat(it.reference.number).zip(&it.removed));
-        removals.collect()
+            .filter(|generation| !other.has(&generation.reference))
+            .flat_map(|generation| {
+                iter::repeat(generation.reference.number).zip(&generation.removed)
+            })
+            .collect()
     }
 
     pub(crate) fn member(&self, id: &str) -> Option<&Member> {
-        self.members.iter().find(|it| it.holder.id() == id)
+        self.members.iter().find(|member| member.holder.id() == id)
     }
 
     /// The word for a generation's status in the file.
     pub(crate) fn status(&self, generation: &Generation) -> &'static str {
-        match generation.is_retired {
-            true => "retired",
-            false if generation.reference == self.current().reference => "current",
-            false => "accepted",
+        if generation.is_retired {
+            "retired"
+        } else if generation.reference == self.current().reference {
+            "current"
+        } else {
+            "accepted"
         }
     }
 
     /// The earlier generations that are not retired.
     pub(crate) fn accepted(&self) -> impl Iterator<Item = &Generation> {
         let earlier = &self.generations[..self.generations.len() - 1];
-        earlier.iter().filter(|it| !it.is_retired)
+        earlier.iter().filter(|generation| !generation.is_retired)
     }
 
     pub(crate) fn member_keys(&self) -> impl Iterator<Item = &NamedKey> {
-        self.members.iter().filter_map(|it| match &it.holder {
-            Holder::Key(key) => Some(key),
-            Holder::Provider(_) => None,
-        })
+        self.members
+            .iter()
+            .filter_map(|member| match &member.holder {
+                Holder::Key(key) => Some(key),
+                Holder::Provider(_) => None,
+            })
     }
 
     pub(crate) fn providers(&self) -> impl Iterator<Item = &ProviderKey> {
-        self.members.iter().filter_map(|it| match &it.holder {
-            Holder::Key(_) => None,
-            Holder::Provider(provider) => Some(provider),
-        })
+        self.members
+            .iter()
+            .filter_map(|member| match &member.holder {
+                Holder::Key(_) => None,
+                Holder::Provider(provider) => Some(provider),
+            })
     }
 
     /// All members and recovery keys.
     pub(crate) fn holders(&self) -> impl Iterator<Item = Holder> {
-        let members = self.members.iter().map(|it| it.holder.clone());
+        let members = self.members.iter().map(|member| member.holder.clone());
         members.chain(self.recovery.iter().cloned().map(Holder::Key))
     }
 
     /// The IDs of all members and recovery keys.
     pub(crate) fn ids(&self) -> impl Iterator<Item = String> {
-        let members = self.members.iter().map(|it| it.holder.id());
+        let members = self.members.iter().map(|member| member.holder.id());
         members.chain(self.recovery.iter().map(NamedKey::id))
     }
 
     /// The members' public keys, the recovery keys and the current generation, which determine who
     /// can decrypt a new data key.
     pub(crate) fn readers(&self) -> Readers {
-        let describe = |key: &NamedKey| key.0.description().clone();
+        let describe = |NamedKey(key): &NamedKey| key.description().clone();
         Readers {
             recipients: self.member_keys().map(describe).collect(),
             recovery: self.recovery.iter().map(describe).collect(),
@@ -145,31 +154,36 @@ impl Contents {
         include_members: bool,
         prompter: &Arc<dyn Prompter>,
     ) -> Result<Option<String>> {
-        let members = self.member_keys().filter(|_| include_members);
-        let members: Vec<_> = members.map(|key| &key.0).collect();
-        let recovery: Vec<_> = self.recovery.iter().map(|key| &key.0).collect();
+        let members = if include_members {
+            self.member_keys().map(|NamedKey(key)| key).collect()
+        } else {
+            Vec::new()
+        };
+        let recovery: Vec<_> = self.recovery.iter().map(|NamedKey(key)| key).collect();
         if members.is_empty() && recovery.is_empty() {
             return Ok(None);
         }
-        let entry =
-            Key::wrap_data_key(&members, &recovery, key, prompter).map_err(|error| error.explain());
-        let entry = entry.and_then(|entry| {
-            recovery::check_size(&entry)
-                .map(|()| entry)
-                .map_err(Message::new)
-        });
-        entry.map(Some).map_err(|cause| {
+
+        let failed = |cause: Message| {
             refused(message!(
                 "cannot encrypt a data key to the team's members and recovery keys",
                 cause = cause,
                 help = "install the age plugins of all keys, and do not mix post-quantum keys with others"
             ))
-        })
+        };
+        let entry = Key::wrap_data_key(&members, &recovery, key, prompter)
+            .map_err(|error| failed(error.explain()))?;
+        recovery::check_size(&entry).map_err(|error| failed(Message::new(error)))?;
+        Ok(Some(entry))
     }
 
     /// Describes the first limit that the contents exceed, if any.
     pub(crate) fn exceeded_limit(&self) -> Option<String> {
-        let removals = self.generations.iter().map(|it| it.removed.len()).sum();
+        let removals = self
+            .generations
+            .iter()
+            .map(|generation| generation.removed.len())
+            .sum();
         let counts = [
             (self.members.len(), MAXIMUM_MEMBERS, "members"),
             (self.recovery.len(), MAXIMUM_RECOVERY_KEYS, "recovery keys"),

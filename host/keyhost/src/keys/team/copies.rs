@@ -27,8 +27,8 @@ pub(crate) fn keep(path: &Path, current: &GenerationRef, content: Content<'_>) -
     if cfg!(test) {
         return Ok(());
     }
-    let directory = directory_for(path);
-    let directory = directory.ok_or_else(|| io::Error::other("HOME is not set"))?;
+
+    let directory = directory_for(path).ok_or_else(|| io::Error::other("HOME is not set"))?;
     let name = format!("{}-{}", current.number, hex::encode(current.id));
     DirBuilder::new()
         .recursive(true)
@@ -62,13 +62,17 @@ impl KeptCopy {
         let mut files = Vec::new();
         while let Some(directory) = pending.pop() {
             for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
-                match entry.metadata() {
-                    Ok(it) if it.is_dir() => pending.push(entry.path()),
-                    Ok(it) if it.is_file() => files.push((it.modified().ok(), entry.path())),
-                    _ => {}
+                let Ok(metadata) = entry.metadata() else {
+                    continue;
+                };
+                if metadata.is_dir() {
+                    pending.push(entry.path());
+                } else if metadata.is_file() {
+                    files.push((metadata.modified().ok(), entry.path()));
                 }
             }
         }
+
         files.sort();
         files.into_iter().rev().filter_map(|(_, path)| {
             Some(Self {
@@ -81,7 +85,7 @@ impl KeptCopy {
 
     /// Whether the key file that this is a copy of no longer has `generation`.
     pub(crate) fn has_lost(&self, generation: &GenerationRef) -> bool {
-        !KeyFile::read(&self.original).is_ok_and(|it| it.contents.has(generation))
+        !KeyFile::read(&self.original).is_ok_and(|file| file.contents.has(generation))
     }
 
     /// The copy's path, as an argument of a command.
@@ -104,22 +108,25 @@ pub(super) fn restore_advice(team: &Team, generation: &GenerationRef) -> Option<
             copy.word()
         ));
     }
+
     // If the other key file is intact, the data just belongs to another team.
-    copy.has_lost(generation).then(|| {
-        let original = relative(&copy.original);
-        let name = shown_text::path(&original);
-        match directory_for(&copy.original) == directory_for(&team.block.path) {
-            true => format!(
-                "an earlier {name} had that generation; if you replaced it on purpose, rekey with --recovery-identity; to go back to it, run `{}`",
-                copy.restore_command(&team.block.path)
-            ),
-            // Other states may need this key file, so it must not be replaced.
-            false => format!(
-                "an earlier {name} had that generation; check out the branch that has it, or restore it from {} together with its keyhost.hcl",
-                copy.word()
-            ),
-        }
-    })
+    if !copy.has_lost(generation) {
+        return None;
+    }
+
+    let name = shown_text::path(&relative(&copy.original));
+    if directory_for(&copy.original) == directory_for(&team.block.path) {
+        Some(format!(
+            "an earlier {name} had that generation; if you replaced it on purpose, rekey with --recovery-identity; to go back to it, run `{}`",
+            copy.restore_command(&team.block.path)
+        ))
+    } else {
+        // Other states may need this key file, so it must not be replaced.
+        Some(format!(
+            "an earlier {name} had that generation; check out the branch that has it, or restore it from {} together with its keyhost.hcl",
+            copy.word()
+        ))
+    }
 }
 
 fn root() -> Option<PathBuf> {
@@ -130,12 +137,8 @@ fn root() -> Option<PathBuf> {
 fn directory_for(path: &Path) -> Option<PathBuf> {
     let path = std::path::absolute(path).ok()?;
     let resolved = path.ancestors().find_map(|existing| {
-        Some(
-            existing
-                .canonicalize()
-                .ok()?
-                .join(path.strip_prefix(existing).ok()?),
-        )
+        let rest = path.strip_prefix(existing).ok()?;
+        Some(existing.canonicalize().ok()?.join(rest))
     })?;
     Some(root()?.join(resolved.strip_prefix("/").ok()?))
 }

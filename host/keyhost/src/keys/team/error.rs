@@ -110,16 +110,13 @@ pub enum TeamError {
 impl Explain for TeamError {
     fn explain(&self) -> Message {
         match self {
-Self::Missing(file) => missing(file),
+            Self::Missing(file) => missing(file),
             Self::Io {
                 action,
                 file,
                 cause,
                 advice,
-            } => advice.iter().fold(
-                message!("cannot {action} {file}", cause = cause),
-                Message::help,
-            ),
+            } => with_advice(message!("cannot {action} {file}", cause = cause), advice),
             Self::Malformed {
                 place,
                 cause,
@@ -143,15 +140,27 @@ Self::Missing(file) => missing(file),
             Self::NewerGeneration {
                 file,
                 number,
-                current, advice,
-            } => advice.iter().fold(message!(
-                "the data uses generation {number} of the team key, but {file} ends at generation {current}",
-                help = "update your checkout"
-            ), Message::help),
-            Self::UnknownGeneration { file, number, advice } => advice.iter().fold(message!(
-                "the data uses a generation {number} that {file} does not have\n  it was encrypted on another branch or with another key file, or it is forged",
-                help = "update your checkout; to combine two branches, run `keyhost team merge`"
-            ), Message::help),
+                current,
+                advice,
+            } => {
+                let message = message!(
+                    "the data uses generation {number} of the team key, but {file} ends at generation {current}",
+                    help = "update your checkout"
+                );
+                with_advice(message, advice.as_slice())
+            }
+            Self::UnknownGeneration {
+                file,
+                number,
+                advice,
+            } => {
+                let message = message!(
+                    "the data uses a generation {number} that {file} does not have\n  it was encrypted on another branch or with another key file, or it is forged",
+                    help =
+                        "update your checkout; to combine two branches, run `keyhost team merge`"
+                );
+                with_advice(message, advice.as_slice())
+            }
             Self::Retired(number) => message!(
                 "the data uses generation {number} of the team key, which is retired\n  a former member could have forged it",
                 help = "if you trust it, such as a backup, pass --allow-retired"
@@ -212,11 +221,16 @@ pub(crate) fn refused(message: impl Explain) -> crate::Error {
     TeamError::Rule(message.explain()).into()
 }
 
+fn with_advice(message: Message, advice: &[String]) -> Message {
+    advice.iter().fold(message, Message::help)
+}
+
 fn missing(file: &str) -> Message {
     let message = message!(
         "the team key file {file} does not exist",
         help = "restore it from Git; if it is lost, run `keyhost team init`, then `keyhost rekey --recovery-identity` with a recovery key or a member's private key"
     );
+
     let path = Path::new(file);
     match KeptCopy::of_file(path).map(|copy| copy.restore_command(path)) {
         Some(command) => message.help(format!(

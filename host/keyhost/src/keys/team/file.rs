@@ -57,67 +57,63 @@ impl KeyFile {
         if !Label::File.verifies(current, &self.authenticated, &self.mac)? {
             return Err(modified().into());
         }
-        let history = Label::History.open(current, &self.history)?;
-        let history = history.ok_or_else(modified)?;
+
+        let history = Label::History
+            .open(current, &self.history)?
+            .ok_or_else(modified)?;
         let earlier = history.expose().chunks(LENGTH).map(Secret::from);
         let all: Secrets = earlier.chain([current.clone()]).collect();
+
         // Check that each generation's ID derives from its secret, so that an attacker who lacks an
         // earlier secret cannot create a file that lists that generation.
         let ids = all.iter().map(secrets::id).collect::<Result<Vec<_>>>()?;
-        let generations = self.contents.generations.iter();
-        if generations.map(|it| it.reference.id).eq(ids) {
-            Ok(all)
-        } else {
-            Err(modified().into())
+        let listed = self
+            .contents
+            .generations
+            .iter()
+            .map(|generation| generation.reference.id);
+        if !listed.eq(ids) {
+            return Err(modified().into());
         }
+        Ok(all)
     }
 
     /// Parses a key file without authenticating it. `name` is the file's name in messages.
     pub(crate) fn parse(bytes: &[u8], name: &str) -> std::result::Result<Self, TeamError> {
-        let invalid = |cause: &str, advice| TeamError::Malformed {
-            place: name.to_owned(),
-            cause: cause.to_owned(),
-            advice,
-        };
-        let malformed = |cause: String| invalid(&cause, None);
-        if bytes.len() > MAXIMUM_SIZE {
-            return Err(malformed(format!(
-                "it is larger than {} MiB",
-                MAXIMUM_SIZE >> 20
-            )));
-        }
-        if let [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [0, ..] | [_, 0, ..] = bytes {
-            return Err(invalid("it is encoded as UTF-16", Some("save it as UTF-8")));
-        }
-        let text = str::from_utf8(bytes).map_err(|_| invalid("it is not UTF-8", None))?;
-        let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-        let is_marker = |line: &str| ["<<<<<<<", ">>>>>>>"].iter().any(|it| line.starts_with(it));
-        if lines(text).any(is_marker) {
+        let text = decode(bytes, name)?;
+        if lines(text).any(|line| line.starts_with("<<<<<<<") || line.starts_with(">>>>>>>")) {
             return Err(TeamError::Conflict(name.to_owned()));
         }
-        let numbered = (1..).zip(text.split('\n').map(trim));
-        let mut parser = Parser {
-            lines: numbered
-                .filter(|(_, line)| !line.is_empty() && !line.starts_with('#'))
-                .peekable(),
-            number: 0,
-        };
-        if parser
-            .lines
+
+        let mut numbered = (1..)
+            .zip(text.split('\n').map(trim))
+            .filter(|(_, line)| !line.is_empty() && !line.starts_with('#'))
+            .peekable();
+        if numbered
             .peek()
             .is_some_and(|(_, line)| is_other_version(line))
         {
-            return Err(invalid(
+            return Err(malformed(
+                name,
                 "its version is not supported",
                 Some("upgrade keyhost"),
             ));
         }
-        let (mut contents, history, mac) = parser.file().map_err(malformed)?;
+
+        let mut parser = Parser {
+            lines: numbered,
+            number: 0,
+        };
+        let (mut contents, history, mac) = parser
+            .file()
+            .map_err(|cause| malformed(name, &cause, None))?;
         notes::read(text, &mut contents.generations);
+
         let mut covered = lines(text);
         // The MAC covers all lines but the last, which should be the `mac` line. If a comment
         // follows, the `mac` line is covered too, so authentication fails.
         covered.next_back();
+
         Ok(Self {
             name: name.to_owned(),
             authenticated: authenticated(covered),
@@ -125,6 +121,32 @@ impl KeyFile {
             history,
             mac,
         })
+    }
+}
+
+/// Checks the size and encoding of a key file, and returns its text without a byte order mark.
+fn decode<'a>(bytes: &'a [u8], name: &str) -> std::result::Result<&'a str, TeamError> {
+    if bytes.len() > MAXIMUM_SIZE {
+        let cause = format!("it is larger than {} MiB", MAXIMUM_SIZE >> 20);
+        return Err(malformed(name, &cause, None));
+    }
+    if let [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [0, ..] | [_, 0, ..] = bytes {
+        return Err(malformed(
+            name,
+            "it is encoded as UTF-16",
+            Some("save it as UTF-8"),
+        ));
+    }
+
+    let text = str::from_utf8(bytes).map_err(|_| malformed(name, "it is not UTF-8", None))?;
+    Ok(text.strip_prefix('\u{feff}').unwrap_or(text))
+}
+
+fn malformed(name: &str, cause: &str, advice: Option<&'static str>) -> TeamError {
+    TeamError::Malformed {
+        place: name.to_owned(),
+        cause: cause.to_owned(),
+        advice,
     }
 }
 
@@ -140,6 +162,7 @@ pub(crate) fn unreadable(path: &Path, error: &io::Error) -> TeamError {
 pub(crate) fn format(contents: &Contents, secrets: &[Secret]) -> Result<String> {
     let (current, earlier) = secrets.split_last().ok_or_else(|| failure("no secret"))?;
     let mut text = format!("{HEADER}\n{COMMENT}\n\n");
+
     for generation in &contents.generations {
         let number = generation.reference.number;
         let id = hex::encode(generation.reference.id);
@@ -149,6 +172,7 @@ pub(crate) fn format(contents: &Contents, secrets: &[Secret]) -> Result<String> 
         }
         text += &generation.notes.format();
     }
+
     text.push('\n');
     for member in &contents.members {
         match &member.holder {
@@ -167,17 +191,18 @@ pub(crate) fn format(contents: &Contents, secrets: &[Secret]) -> Result<String> 
     for key in &contents.recovery {
         text += &format!("recovery {} {}\n", key.name(), key.0.encoded());
     }
+
     let earlier: Vec<_> = earlier.iter().map(Secret::expose).collect();
     let history = Label::History.seal(current, &Zeroizing::new(earlier.concat()))?;
     text += &format!("\nhistory {}\n", STANDARD.encode(history));
+
     let mac = Label::File.mac(current, &authenticated(lines(&text)))?;
     Ok(text + &format!("mac {}\n", STANDARD.encode(mac)))
 }
 
 /// The trimmed lines that are not empty.
 pub(super) fn lines(text: &str) -> impl DoubleEndedIterator<Item = &str> + Clone {
-    let lines = text.split('\n').map(trim);
-    lines.filter(|line| !line.is_empty())
+    text.split('\n').map(trim).filter(|line| !line.is_empty())
 }
 
 fn trim(line: &str) -> &str {
@@ -211,34 +236,34 @@ impl<'a, I: Iterator<Item = (usize, &'a str)>> Parser<'a, I> {
             None => return Err("it is empty".to_owned()),
             Some(_) => return Err(format!("it does not start with `{HEADER}`")),
         }
+
         let mut contents = Contents::default();
         // The limits are checked after each entry, so that an oversized file is refused before all
         // of its keys are parsed.
-        let check = |contents: &Contents| {
-            contents
-                .exceeded_limit()
-                .map_or(Ok(()), |excess| Err(format!("it has {excess}")))
-        };
         while self.generation(&mut contents.generations)? {
-            check(&contents)?;
+            check_limits(&contents)?;
         }
+
         while let Some(member) = self.member()? {
             contents.members.push(member);
-            check(&contents)?;
+            check_limits(&contents)?;
         }
         if contents.members.is_empty() {
             return Err(self.expected("a `member` or `provider` line"));
         }
+
         while let Some(fields) = self.take("recovery") {
             contents.recovery.push(self.key(fields)?);
-            check(&contents)?;
+            check_limits(&contents)?;
         }
+
         let history = self.base64("history")?;
         let mac = self.base64("mac")?;
         if self.lines.peek().is_some() {
             return Err(self.expected("the end of the file"));
         }
-        check(&contents)?;
+
+        check_limits(&contents)?;
         check_unique(&contents)?;
         Ok((contents, history, mac))
     }
@@ -246,23 +271,17 @@ impl<'a, I: Iterator<Item = (usize, &'a str)>> Parser<'a, I> {
     /// Parses one generation and appends it to `all`. Returns whether another must follow, which is
     /// the case until the current generation is reached.
     fn generation(&mut self, all: &mut Vec<Generation>) -> Parsed<bool> {
-        let fields: Vec<_> = self.require("generation")?.splitn(3, ' ').collect();
-        let reference = || {
-            Some(GenerationRef {
-                number: fields.first().filter(|it| is_number(it))?.parse().ok()?,
-                id: hex::decode(fields.get(1)?).ok()?.try_into().ok()?,
-            })
-        };
-        let (Some(reference), Some(&status @ ("current" | "accepted" | "retired"))) =
-            (reference(), fields.get(2))
-        else {
+        let line = self.require("generation")?;
+        let Some((reference, status)) = parse_generation(line) else {
             return Err(self.invalid("expected a number, an ID and a status"));
         };
-        let previous = all.last().map(|it| it.reference.number);
+
+        let previous = all.last().map(|generation| generation.reference.number);
         let is_current = status == "current";
         if previous > Some(reference.number) || is_current && previous == Some(reference.number) {
             return Err(self.invalid("the generations are out of order"));
         }
+
         let mut removed = Vec::new();
         while removed.len() <= MAXIMUM_REMOVALS
             && let Some(fields) = self.take("removed")
@@ -271,10 +290,12 @@ impl<'a, I: Iterator<Item = (usize, &'a str)>> Parser<'a, I> {
             if id.is_empty() {
                 return Err(self.invalid("expected a key and a name"));
             }
-            let id = id.to_owned();
-            let name = name.to_owned();
-            removed.push(Removal { id, name });
+            removed.push(Removal {
+                id: id.to_owned(),
+                name: name.to_owned(),
+            });
         }
+
         all.push(Generation {
             reference,
             is_retired: status == "retired",
@@ -301,41 +322,46 @@ impl<'a, I: Iterator<Item = (usize, &'a str)>> Parser<'a, I> {
         if !is_name(name) {
             return Err(self.invalid("expected a name and a public key"));
         }
-        match Key::parse(text).map_err(|reason| self.invalid(&reason.to_string()))? {
-            key if key.encoded() == text => Ok(NamedKey::new(name, key)),
-            _ => Err(self.invalid("expected a public key without options or comment")),
+
+        let key = Key::parse(text).map_err(|reason| self.invalid(&reason.to_string()))?;
+        if key.encoded() != text {
+            return Err(self.invalid("expected a public key without options or comment"));
         }
+        Ok(NamedKey::new(name, key))
     }
 
     fn provider(&mut self, address: &str) -> Parsed<ProviderKey> {
-        let address = Address::parse(PluginKind::KeyProvider, address);
-        let address = address.map_err(|_| self.invalid("expected key_provider.TYPE.NAME"))?;
+        let address = Address::parse(PluginKind::KeyProvider, address)
+            .map_err(|_| self.invalid("expected key_provider.TYPE.NAME"))?;
+
         let mut services = Vec::new();
         while services.len() < MAXIMUM_SERVICES
             && let Some(service) = self.take("service")
         {
             services.push(self.printable(service)?.to_owned());
         }
-        let metadata = serde_json::from_str(self.require("metadata")?);
+
+        let metadata = serde_json::from_str(self.require("metadata")?)
+            .map_err(|_| self.invalid("expected a JSON object of strings"))?;
         Ok(ProviderKey {
             address,
             services,
-            metadata: metadata.map_err(|_| self.invalid("expected a JSON object of strings"))?,
+            metadata,
         })
     }
 
     fn base64(&mut self, keyword: &str) -> Parsed<Vec<u8>> {
-        let decoded = STANDARD.decode(self.require(keyword)?);
-        decoded.map_err(|_| self.invalid("expected base64"))
+        STANDARD
+            .decode(self.require(keyword)?)
+            .map_err(|_| self.invalid("expected base64"))
     }
 
     /// Refuses control characters, because reports show this text and reviewers must see all of it.
     fn printable(&self, text: &'a str) -> Parsed<&'a str> {
-        if text.chars().all(is_harmless) {
-            Ok(text)
-        } else {
-            Err(self.invalid("it has a control character"))
+        if !text.chars().all(is_harmless) {
+            return Err(self.invalid("it has a control character"));
         }
+        Ok(text)
     }
 
     /// If the next line starts with `keyword`, consumes it and returns the text after the keyword.
@@ -364,23 +390,45 @@ impl<'a, I: Iterator<Item = (usize, &'a str)>> Parser<'a, I> {
     }
 }
 
+/// Parses `NUMBER ID STATUS`, and returns the generation and its status.
+fn parse_generation(fields: &str) -> Option<(GenerationRef, &str)> {
+    let (number, rest) = fields.split_once(' ')?;
+    let (id, status) = rest.split_once(' ')?;
+    if !is_number(number) || !matches!(status, "current" | "accepted" | "retired") {
+        return None;
+    }
+
+    let reference = GenerationRef {
+        number: number.parse().ok()?,
+        id: hex::decode(id).ok()?.try_into().ok()?,
+    };
+    Some((reference, status))
+}
+
 fn is_number(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
+fn check_limits(contents: &Contents) -> Parsed<()> {
+    match contents.exceeded_limit() {
+        Some(excess) => Err(format!("it has {excess}")),
+        None => Ok(()),
+    }
+}
+
 fn check_unique(contents: &Contents) -> Parsed<()> {
     let mut generations = BTreeSet::new();
+    for generation in &contents.generations {
+        if !generations.insert(generation.reference.id) {
+            return Err("it lists a generation twice".to_owned());
+        }
+    }
+
     let mut keys = BTreeSet::new();
-    if !contents
-        .generations
-        .iter()
-        .all(|it| generations.insert(it.reference.id))
-    {
-        return Err("it lists a generation twice".to_owned());
+    for id in contents.ids() {
+        if !keys.insert(id) {
+            return Err("it lists a key twice".to_owned());
+        }
     }
-    if contents.ids().all(|id| keys.insert(id)) {
-        Ok(())
-    } else {
-        Err("it lists a key twice".to_owned())
-    }
+    Ok(())
 }

@@ -42,6 +42,7 @@ impl Member {
         // Drop the copy of the key that is wrapped for the recovery recipients: a recovery key may
         // decrypt states, but must not unlock the key file.
         output.metadata.remove(RECOVERY_KEY);
+
         Ok(Self {
             secret: Label::Member.seal(&output.keys.encryption_key, secret.expose())?,
             holder: Holder::Provider(ProviderKey {
@@ -88,18 +89,20 @@ pub(crate) fn describe_services(
 ) -> Result<Vec<String>> {
     providers.blocks.refuse_team(address)?;
     let chain = providers.chain(address)?;
-    let services = chain.nodes().map(|node| {
+
+    let mut services = Vec::new();
+    for node in chain.nodes() {
         let text = node.provider.service();
         let is_plain = (1..=MAXIMUM_SERVICE_LENGTH).contains(&text.len())
             && text.chars().all(is_harmless)
             && text.trim() == text;
-        if is_plain {
+        services.push(if is_plain {
             format!("{} {text}", node.address)
         } else {
             format!("{} sha256:{}", node.address, Digest::of(text.as_bytes()))
-        }
-    });
-    let mut services: Vec<_> = services.collect();
+        });
+    }
+
     services.sort();
     Ok(services)
 }
@@ -120,9 +123,10 @@ impl Holder {
     }
 
     pub(crate) fn removal(&self) -> Removal {
-        let id = self.id();
-        let name = self.name();
-        Removal { id, name }
+        Removal {
+            id: self.id(),
+            name: self.name(),
+        }
     }
 
     pub(crate) fn name(&self) -> String {

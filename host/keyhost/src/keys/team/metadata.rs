@@ -29,9 +29,10 @@ impl GenerationRef {
     /// The generation that unauthenticated metadata names, if it has a team key entry. An injected
     /// entry must not make data look newer than it is, so the lowest number wins.
     pub(crate) fn of(metadata: &StoredMetadata) -> Option<Self> {
-        let entries = metadata.values().filter_map(|text| Entry::parse(text).ok());
-        entries
-            .map(|it| it.reference)
+        metadata
+            .values()
+            .filter_map(|text| Entry::parse(text).ok())
+            .map(|entry| entry.reference)
             .min_by_key(|reference| reference.number)
     }
 }
@@ -62,19 +63,22 @@ impl Entry {
     }
 
     pub(super) fn parse(text: &str) -> std::result::Result<Self, TeamError> {
-        let parse = || {
-            let text = (text.len() <= MAXIMUM_SIZE).then_some(text)?;
-            let fields: Fields = serde_json::from_str(text).ok()?;
-            Some(Self {
-                reference: GenerationRef {
-                    number: fields.generation,
-                    id: hex::decode(fields.generation_id).ok()?.try_into().ok()?,
-                },
-                salt: STANDARD.decode(fields.salt).ok()?,
-                mac: STANDARD.decode(fields.mac).ok()?,
-            })
-        };
-        parse().ok_or(TeamError::ModifiedMetadata)
+        if text.len() > MAXIMUM_SIZE {
+            return Err(TeamError::ModifiedMetadata);
+        }
+        Self::from_json(text).ok_or(TeamError::ModifiedMetadata)
+    }
+
+    fn from_json(text: &str) -> Option<Self> {
+        let fields: Fields = serde_json::from_str(text).ok()?;
+        Some(Self {
+            reference: GenerationRef {
+                number: fields.generation,
+                id: hex::decode(fields.generation_id).ok()?.try_into().ok()?,
+            },
+            salt: STANDARD.decode(fields.salt).ok()?,
+            mac: STANDARD.decode(fields.mac).ok()?,
+        })
     }
 
     /// Returns the JSON to store. Its MAC also covers `recovery`: the same data key wrapped to the
@@ -91,11 +95,10 @@ impl Entry {
 
     pub(super) fn verify(&self, secret: &Secret, stored: &StoredMetadata) -> Result<()> {
         let recovery = stored.get(RECOVERY_KEY).map(String::as_str);
-        if Label::Metadata.verifies(secret, &self.message(recovery), &self.mac)? {
-            Ok(())
-        } else {
-            Err(TeamError::ModifiedMetadata.into())
+        if !Label::Metadata.verifies(secret, &self.message(recovery), &self.mac)? {
+            return Err(TeamError::ModifiedMetadata.into());
         }
+        Ok(())
     }
 
     pub(super) fn data_key(&self, secret: &Secret) -> Result<Secret> {

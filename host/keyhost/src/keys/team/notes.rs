@@ -28,19 +28,33 @@ pub(crate) struct Notes {
 
 impl Notes {
     pub(super) fn format(&self) -> String {
-        let unknown = self
-            .unknown_to
-            .iter()
-            .map(|id| format!("{UNKNOWN_TO}{}", hex::encode(id)));
-        let notes = unknown.chain(self.is_pending.then(|| PENDING.to_owned()));
-        let replaced = self
-            .replaced
-            .iter()
-            .map(|it| format!("{REPLACED}{}", STANDARD.encode(it)));
-        notes
-            .chain(replaced)
-            .map(|note| format!("  {note}\n"))
-            .collect()
+        let mut text = String::new();
+        for id in &self.unknown_to {
+            text += &format!("  {UNKNOWN_TO}{}\n", hex::encode(id));
+        }
+        if self.is_pending {
+            text += &format!("  {PENDING}\n");
+        }
+        for entry in &self.replaced {
+            text += &format!("  {REPLACED}{}\n", STANDARD.encode(entry));
+        }
+        text
+    }
+
+    /// Adds the note on a line, if it has a valid one.
+    fn add(&mut self, line: &str) {
+        if line == PENDING {
+            self.is_pending = true;
+        } else if let Some(encoded) = line.strip_prefix(UNKNOWN_TO)
+            && let Ok(bytes) = hex::decode(encoded)
+            && let Ok(id) = Id::try_from(bytes)
+        {
+            self.unknown_to.insert(id);
+        } else if let Some(encoded) = line.strip_prefix(REPLACED)
+            && let Ok(entry) = STANDARD.decode(encoded)
+        {
+            self.replaced.insert(entry);
+        }
     }
 }
 
@@ -52,15 +66,7 @@ pub(super) fn read(text: &str, generations: &mut [Generation]) {
         if line.starts_with("generation ") {
             last = generations.next();
         } else if let Some(Generation { notes, .. }) = &mut last {
-            let id = line.strip_prefix(UNKNOWN_TO).map(hex::decode);
-            notes
-                .unknown_to
-                .extend(id.and_then(|id| Id::try_from(id.ok()?).ok()));
-            notes.is_pending |= line == PENDING;
-            let entry = line.strip_prefix(REPLACED);
-            notes
-                .replaced
-                .extend(entry.and_then(|it| STANDARD.decode(it).ok()));
+            notes.add(line);
         }
     }
 }

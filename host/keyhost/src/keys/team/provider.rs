@@ -33,46 +33,54 @@ impl<'a> TeamProvider<'a> {
 
     /// Refuses the metadata of a plan unless it uses the current generation.
     pub(crate) fn check_plan(&self, stored: &StoredMetadata) -> Result<()> {
-        let reference = self.entry(stored)?.0.reference;
-        if reference == self.team.file.contents.current().reference {
-            Ok(())
-        } else {
-            Err(TeamError::OldPlan(reference.number).into())
+        let (entry, _) = self.entry(stored)?;
+        if entry.reference != self.team.file.contents.current().reference {
+            return Err(TeamError::OldPlan(entry.reference.number).into());
         }
+        Ok(())
     }
 
     /// The stored entry and the index of its generation. Fails if the generation is unknown, or is
     /// retired and retired generations are not allowed.
     pub(super) fn entry(&self, stored: &StoredMetadata) -> Result<(Entry, usize)> {
-        let text = metadata::require(self.metadata_key, stored).map_err(|cause| {
-            let address = self.team.block.address.clone();
-            Error::Metadata { address, cause }
-        })?;
+        let text =
+            metadata::require(self.metadata_key, stored).map_err(|cause| Error::Metadata {
+                address: self.team.block.address.clone(),
+                cause,
+            })?;
         let entry = Entry::parse(text)?;
+
         let contents = &self.team.file.contents;
+        let Some(position) = contents.position(&entry.reference) else {
+            return Err(self.missing_generation(&entry).into());
+        };
+        if contents.generations[position].is_retired && !self.providers.teams.allows_retired {
+            return Err(TeamError::Retired(entry.reference.number).into());
+        }
+        Ok((entry, position))
+    }
+
+    /// The error for an entry whose generation the key file lacks.
+    fn missing_generation(&self, entry: &Entry) -> TeamError {
         let number = entry.reference.number;
-        let current = contents.current().reference.number;
+        let current = self.team.file.contents.current().reference.number;
         let file = self.team.block.name();
-        let error = match contents.position(&entry.reference) {
-            Some(it)
-                if !contents.generations[it].is_retired || self.providers.teams.allows_retired =>
-            {
-                return Ok((entry, it));
-            }
-            Some(_) => TeamError::Retired(number),
-            None if number > current => TeamError::NewerGeneration {
+        let advice = self.advice(entry);
+
+        if number > current {
+            TeamError::NewerGeneration {
                 file,
                 number,
                 current,
-                advice: self.advice(&entry),
-            },
-            None => TeamError::UnknownGeneration {
+                advice,
+            }
+        } else {
+            TeamError::UnknownGeneration {
                 file,
                 number,
-                advice: self.advice(&entry),
-            },
-        };
-        Err(error.into())
+                advice,
+            }
+        }
     }
 
     /// Where to look for a generation that the key file lacks.
@@ -106,13 +114,16 @@ impl Provider for TeamProvider<'_> {
             let contents = &self.team.file.contents;
             let secret = self.secret(contents.generations.len() - 1)?;
             self.team.check_branch(self.providers);
+
             let entry = Entry::generate(contents.current().reference)?;
             let metadata = entry.serialize(&secret, None)?;
             return Ok(self.response(entry.data_key(&secret)?, Some(metadata)));
         };
+
         let (entry, position) = self.entry(stored)?;
         let secret = self.secret(position)?;
         entry.verify(&secret, stored)?;
+
         let metadata = stored.get(self.metadata_key).cloned();
         Ok(self.response(entry.data_key(&secret)?, metadata))
     }

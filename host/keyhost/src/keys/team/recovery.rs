@@ -7,6 +7,7 @@ use keyhost_config::reference::Address;
 
 use super::error::TeamError;
 use super::keys::Key;
+use super::member::NamedKey;
 use super::trace::Trace;
 use super::{Team, TeamProvider};
 use crate::error::Result;
@@ -39,6 +40,7 @@ pub(crate) fn add_entry(
             .attribute_error(&other.address, "", message)
             .into());
     }
+
     let provider = TeamProvider::new(providers, &node.address)?;
     let include_members = includes_members(chain);
     let contents = &provider.team.file.contents;
@@ -50,6 +52,7 @@ pub(crate) fn add_entry(
     let Some(recovery) = recovery else {
         return Ok(());
     };
+
     let (entry, position) = provider.entry(&output.metadata)?;
     let text = entry.serialize(&provider.secret(position)?, Some(&recovery))?;
     output.metadata.insert(node.metadata_key.clone(), text);
@@ -78,16 +81,21 @@ pub(crate) fn unrecoverable(providers: &KeyProviders<'_>, address: &Address) -> 
 pub(crate) fn check_block(config: &Config, team: &Team) -> Result<()> {
     let contents = &team.file.contents;
     let is_listed = |key: &Key| {
-        let mut listed = contents.member_keys().chain(&contents.recovery);
-        listed.any(|other| other.0.encoded() == key.encoded())
+        contents
+            .member_keys()
+            .chain(&contents.recovery)
+            .any(|NamedKey(listed)| listed.encoded() == key.encoded())
     };
+
     let keys = block_keys(config)?;
     let Some(key) = keys.iter().find(|key| !is_listed(key)) else {
         return Ok(());
     };
-    let file = team.block.name();
-    let key = key.description().to_string();
-    Err(TeamError::RecoveryBlock { file, key }.into())
+    Err(TeamError::RecoveryBlock {
+        file: team.block.name(),
+        key: key.description().to_string(),
+    }
+    .into())
 }
 
 /// The keys of the configuration's `recovery` block.

@@ -27,6 +27,7 @@ pub(crate) fn note(old: &Member, secret: &Secret) -> Result<Option<Vec<u8>>> {
     let Holder::Provider(key) = &old.holder else {
         return Ok(None);
     };
+
     let entry = Entry {
         address: key.address.to_string(),
         metadata: key.metadata.clone(),
@@ -47,34 +48,56 @@ pub(crate) fn generation_of(
     secrets: &[Secret],
 ) -> Option<u32> {
     let chain = providers.config.providers_behind(address);
-    if !chain.iter().all(|it| providers.blocks.is_offline(it)) {
+    if !chain.iter().all(|block| providers.blocks.is_offline(block)) {
         return None;
     }
-    let opens = |note: &[u8], secret: &Secret| {
-        let json = Label::Replaced.open(secret, note).ok()??;
-        let entry: Entry = serde_json::from_slice(json.expose()).ok()?;
-        let key = (entry.address == address.to_string()).then(|| ProviderKey {
-            address: address.clone(),
-            services: Vec::new(),
-            metadata: entry.metadata,
-        })?;
-        let sealed = hex::decode(entry.secret).ok()?;
-        Some(key.unwrap_secret(providers, &sealed).is_ok())
-    };
+
     let id = address.to_string();
     let mut own = None;
     let mut other = None;
     for (generation, secret) in contents.generations.iter().zip(secrets) {
         let number = generation.reference.number;
-        let notes = &generation.notes.replaced;
-        let opened = Vec::from_iter(notes.iter().filter_map(|note| opens(note, secret)));
-        let is_removal = generation.removed.iter().any(|it| it.id == id);
+        let opened: Vec<_> = generation
+            .notes
+            .replaced
+            .iter()
+            .filter_map(|note| opens(providers, address, note, secret))
+            .collect();
+        let is_removal = generation.removed.iter().any(|removal| removal.id == id);
+
         if opened.contains(&true) {
             // A merge that drops an old branch's entry does not make that key more recent.
-            own = own.filter(|_| !is_removal).or(Some(number));
+            if is_removal || own.is_none() {
+                own = Some(number);
+            }
         } else if is_removal || !opened.is_empty() {
             other = Some(number);
         }
     }
-    own.filter(|_| other >= own || contents.member(&id).is_some())
+
+    let had_successor = other >= own || contents.member(&id).is_some();
+    if had_successor { own } else { None }
+}
+
+/// Whether the key that the provider at `address` has now decrypts the entry in a note. Returns
+/// `None` if the note is invalid or about another provider.
+fn opens(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+    note: &[u8],
+    secret: &Secret,
+) -> Option<bool> {
+    let json = Label::Replaced.open(secret, note).ok()??;
+    let entry: Entry = serde_json::from_slice(json.expose()).ok()?;
+    if entry.address != address.to_string() {
+        return None;
+    }
+
+    let key = ProviderKey {
+        address: address.clone(),
+        services: Vec::new(),
+        metadata: entry.metadata,
+    };
+    let sealed = hex::decode(entry.secret).ok()?;
+    Some(key.unwrap_secret(providers, &sealed).is_ok())
 }

@@ -27,7 +27,7 @@ pub(crate) struct Trace {
 
 impl Trace {
     pub(super) fn of_members(contents: &Contents) -> Vec<Self> {
-        let providers = contents
+        contents
             .members
             .iter()
             .filter_map(|member| match &member.holder {
@@ -36,14 +36,16 @@ impl Trace {
                     address: key.address.to_string(),
                     entry: hex::encode(&Digest::of(&member.secret).as_bytes()[..16]),
                 }),
-            });
-        providers.collect()
+            })
+            .collect()
     }
 
     /// The record in an unauthenticated recovery entry.
     pub(crate) fn of_entry(entry: &str) -> Vec<Self> {
-        let traces = fields(entry).remove(FIELD).map(serde_json::from_value);
-        let mut traces: Vec<_> = traces.and_then(|it| it.ok()).unwrap_or_default();
+        let mut traces: Vec<_> = fields(entry)
+            .remove(FIELD)
+            .and_then(|record| serde_json::from_value(record).ok())
+            .unwrap_or_default();
         traces.truncate(MAXIMUM_MEMBERS);
         traces
     }
@@ -53,9 +55,11 @@ impl Trace {
         if traces.is_empty() {
             return Ok(entry);
         }
+
         let mut fields = entry.as_deref().map(fields).unwrap_or_default();
         let traces = serde_json::to_value(traces).map_err(plain_failure)?;
         fields.insert(FIELD.to_owned(), traces);
+
         let entry = Value::Object(fields).to_string();
         check_size(&entry).map_err(failure)?;
         Ok(Some(entry))
@@ -68,19 +72,23 @@ impl Trace {
 
     /// Describes each of `stored` that is not among `listed`. Both must be of one generation.
     pub(crate) fn unlisted(stored: &[Self], listed: &[Self]) -> Vec<String> {
-        let unlisted = stored.iter().filter(|it| !listed.contains(it));
-        let labels = unlisted.map(|Self { address, .. }| {
-            if listed.iter().any(|it| it.address == *address) {
-                format!("another key of member {address}")
-            } else {
-                format!("member {}", sanitize(&cut(address)))
-            }
-        });
-        labels.collect()
+        stored
+            .iter()
+            .filter(|trace| !listed.contains(trace))
+            .map(|Self { address, .. }| {
+                if listed.iter().any(|trace| trace.address == *address) {
+                    format!("another key of member {address}")
+                } else {
+                    format!("member {}", sanitize(&cut(address)))
+                }
+            })
+            .collect()
     }
 }
 
 fn fields(entry: &str) -> Map<String, Value> {
-    let parsed = check_size(entry).map(|()| serde_json::from_str(entry).unwrap_or_default());
-    parsed.unwrap_or_default()
+    if check_size(entry).is_err() {
+        return Map::new();
+    }
+    serde_json::from_str(entry).unwrap_or_default()
 }

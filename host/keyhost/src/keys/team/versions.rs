@@ -52,10 +52,14 @@ impl MemberVersion {
     pub fn problem(&self) -> Option<String> {
         let version = self.version.as_ref()?;
         let current = self.current.as_ref()?;
-        (version != current).then(|| {
-            let subject = self.subject();
-            format!("the entry for {subject} needs key version {version}, but the KMS now encrypts with version {current}")
-        })
+        if version == current {
+            return None;
+        }
+
+        let subject = self.subject();
+        Some(format!(
+            "the entry for {subject} needs key version {version}, but the KMS now encrypts with version {current}"
+        ))
     }
 }
 
@@ -66,8 +70,10 @@ pub(crate) fn member_versions(
     providers: &KeyProviders<'_>,
     answers: &CurrentVersions,
 ) -> Vec<MemberVersion> {
-    let members = team.file.contents.providers();
-    let entries: Vec<_> = members
+    let entries: Vec<_> = team
+        .file
+        .contents
+        .providers()
         .flat_map(|key| key.metadata.keys().map(move |name| (key, name)))
         .collect();
     let versions = threads::map(&entries, MAXIMUM_THREADS, |(key, name)| {
@@ -86,10 +92,16 @@ fn member_version(
 ) -> Option<MemberVersion> {
     let config = providers.config;
     let blocks = &providers.blocks;
-    let mut chain = config.providers_behind(&key.address).into_iter();
-    let block = chain.find(|it| config.metadata_key(it).is_ok_and(|other| other == name));
+    let block = config
+        .providers_behind(&key.address)
+        .into_iter()
+        .find(|block| config.metadata_key(block).is_ok_and(|other| other == name));
     let stored = KeyVersion::of(&key.metadata[name]);
-    let is_kms = match block.as_ref().map(|it| (it, blocks.provider_type(it))) {
+
+    let is_kms = match block
+        .as_ref()
+        .map(|block| (block, blocks.provider_type(block)))
+    {
         Some((_, Ok(Implementation::Component(_)))) => false,
         // A KMS component, whatever it calls its fields.
         Some((block, Ok(_))) if blocks.registered(block).is_none() => true,
@@ -98,15 +110,16 @@ fn member_version(
     if !is_kms {
         return None;
     }
+
     let version = stored.recorded();
     let current = match (&version, &block) {
         // AWS rotates transparently, so there is no version to retire.
-        (None, Some(block)) if block.kind() == "aws_kms" => None,
-        (None, _) => Some(Err(Unchecked::Unrecorded)),
-        (Some(_), None) => Some(Err(Unchecked::Undeclared)),
-        (Some(_), Some(block)) => Some(current_version(providers, answers, key, block)),
+        (None, Some(block)) if block.kind() == "aws_kms" => Ok(None),
+        (None, _) => Err(Unchecked::Unrecorded),
+        (Some(_), None) => Err(Unchecked::Undeclared),
+        (Some(_), Some(block)) => current_version(providers, answers, key, block).map(Some),
     };
-    let current = current.transpose();
+
     Some(MemberVersion {
         file: team.block.name(),
         member: key.address.to_string(),
@@ -129,9 +142,11 @@ fn current_version(
     let provider = silent_provider(providers, block)?;
     // Another key's version would say nothing about the entry.
     let services = describe_services(providers, block)?;
-    if services.iter().all(|it| key.services.contains(it)) {
-        answers.get(provider)
-    } else {
-        Err(Unchecked::Changed)
+    if !services
+        .iter()
+        .all(|service| key.services.contains(service))
+    {
+        return Err(Unchecked::Changed);
     }
+    answers.get(provider)
 }

@@ -34,6 +34,7 @@ impl<'a> Request<'a> {
                 start.extend_from_slice(b"\",\"payload\":\"");
             }
         }
+
         Self {
             rest: payload,
             chunk: start,
@@ -50,8 +51,8 @@ impl BufRead for Request<'_> {
             let (chunk, rest) = self.rest.split_at(CHUNK_SIZE.min(self.rest.len()));
             self.rest = rest;
             self.sent = 0;
-            self.chunk = Zeroizing::new(if chunk.is_empty() {
-                self.ended = true;
+            self.ended = chunk.is_empty();
+            self.chunk = Zeroizing::new(if self.ended {
                 b"\"}\n".to_vec()
             } else {
                 STANDARD.encode(chunk).into_bytes()
