@@ -62,12 +62,16 @@ const CONNECTION: &[Row] = &[
 
 /// The attributes that keyhost adds to a block whose component may use any of `schemes`.
 pub(super) fn of(schemes: &[Scheme]) -> Vec<Attribute> {
-    let mut all = from_rows(&[(
-        "key_length",
-        Number,
-        "The length of new data keys: 16 to 1024 bytes.",
-    )]);
-    all[0].default = Some(DEFAULT_KEY_LENGTH.into());
+    let key_length = Attribute {
+        default: Some(DEFAULT_KEY_LENGTH.into()),
+        ..Attribute::optional(
+            "key_length",
+            Number,
+            "The length of new data keys: 16 to 1024 bytes.",
+        )
+    };
+
+    let mut all = vec![key_length];
     for attribute in schemes.iter().flat_map(|scheme| for_credentials(*scheme)) {
         if all.iter().all(|other| other.name != attribute.name) {
             all.push(attribute);
@@ -94,8 +98,9 @@ pub(super) fn for_credentials(scheme: Scheme) -> Vec<Attribute> {
 }
 
 fn from_rows(rows: &[Row]) -> Vec<Attribute> {
-    let attribute = |&(name, kind, description): &Row| Attribute::optional(name, kind, description);
-    rows.iter().map(attribute).collect()
+    rows.iter()
+        .map(|&(name, kind, description)| Attribute::optional(name, kind, description))
+        .collect()
 }
 
 /// Reads one of the integer attributes that keyhost adds to a KMS block.
@@ -107,6 +112,7 @@ pub(super) fn integer(
     let Some(value) = attributes.get(name) else {
         return Ok(None);
     };
+
     match value.as_u64().and_then(|value| u16::try_from(value).ok()) {
         Some(value) if range.contains(&value) => Ok(Some(value)),
         _ => Err(Error::Configuration(format!(
@@ -135,6 +141,7 @@ pub(super) fn is_set(settings: &Settings, name: &str) -> bool {
 
 /// Reads a file that an attribute names, without a byte order mark or surrounding whitespace.
 pub(super) fn file(settings: &Settings, name: &str, path: &str) -> Result<Secret, Error> {
-    let file = settings.read_credential(path);
-    file.map_err(|error| Error::Configuration(format!("{name}: {error}")))
+    settings
+        .read_credential(path)
+        .map_err(|error| Error::Configuration(format!("{name}: {error}")))
 }

@@ -18,8 +18,9 @@ pub(super) fn addresses<'a>(
     config: &'a Config,
     kind: &'a str,
 ) -> impl Iterator<Item = &'a Address> {
-    let addresses = config.addresses(PluginKind::KeyProvider);
-    addresses.filter(move |address| address.kind() == kind)
+    config
+        .addresses(PluginKind::KeyProvider)
+        .filter(move |address| address.kind() == kind)
 }
 
 /// Describes a block's requests. Reads no secret and sends no request.
@@ -29,8 +30,9 @@ pub(super) fn configure(
     component: &KmsComponent,
 ) -> crate::Result<Protocol> {
     let attributes = config.decode_plain(address, &component.descriptor())?;
-    let protocol = BlockAttributes::of(config, address).configure(component, &attributes);
-    protocol.map_err(|error| block_error(address, error))
+    BlockAttributes::of(config, address)
+        .configure(component, &attributes)
+        .map_err(|error| block_error(address, error))
 }
 
 /// The attributes that a block sets, and whether each is a constant.
@@ -72,6 +74,7 @@ impl BlockAttributes {
         let mut attributes = protocol.given.attributes.clone();
         attributes.retain(|name, _| self.attributes.iter().any(|(other, _)| other == name));
         attributes.sort_keys();
+
         let mut grant = protocol.service.clone();
         grant.block = Some(self.address.name().to_owned());
         grant.block_attributes = Some(attributes);
@@ -84,13 +87,14 @@ impl BlockAttributes {
         let keys = keys_in_body(&protocol.service);
         let is_in_key = |value: &Value| {
             let value = unquoted(value);
-            let mut keys = keys.iter().filter_map(Value::as_str);
-            keys.any(|key| key.contains(&value) || value.contains(key))
+            keys.iter()
+                .filter_map(Value::as_str)
+                .any(|key| key.contains(&value) || value.contains(key))
         };
-        let mut variable = self
-            .attributes
+
+        self.attributes
             .iter()
-            .filter(|(_, is_constant)| !is_constant);
-        variable.any(|(name, _)| protocol.given.attributes.get(name).is_some_and(is_in_key))
+            .filter(|(_, is_constant)| !is_constant)
+            .any(|(name, _)| protocol.given.attributes.get(name).is_some_and(is_in_key))
     }
 }

@@ -70,8 +70,8 @@ impl Credentials {
             Scheme::Bearer | Scheme::Header(_) | Scheme::BodyToken => Self::for_token(settings),
             Scheme::Basic => {
                 let username = string(&settings.attributes, "username");
-                let basic = Basic::new(username, settings.secret("password"));
-                basic.map(|basic| basic.map_or(Self::None, Self::Basic))
+                Basic::new(username, settings.secret("password"))
+                    .map(|basic| basic.map_or(Self::None, Self::Basic))
             }
             Scheme::Exoscale => Signer::exoscale(settings).map(Self::Signer),
             Scheme::Oracle => Signer::oracle(settings).map(Self::Signer),
@@ -80,8 +80,7 @@ impl Credentials {
     }
 
     fn for_token(settings: &Settings) -> Result<Self, Error> {
-        let names = ["token", "token_command", "login"];
-        let set: Vec<_> = names
+        let set: Vec<_> = ["token", "token_command", "login"]
             .into_iter()
             .filter(|name| is_set(settings, name))
             .collect();
@@ -98,6 +97,7 @@ impl Credentials {
             }
             _ => return Ok(settings.secret("token").map_or(Self::None, Self::Token)),
         };
+
         let cache = match source {
             Source::Login(_) => login_cache(settings),
             Source::Command(..) => TokenCache::default(),
@@ -120,21 +120,14 @@ impl Credentials {
             }
             Self::Renewable(source, cached) => (source, cached),
         };
+
         let mut cached = lock(cached);
         let is_stale = |token: &Token| {
             Some(&token.value) == rejected
                 || token.renew_at.is_some_and(|time| time <= SystemTime::now())
         };
         if cached.as_ref().is_none_or(is_stale) {
-            *cached = Some(match source {
-                Source::Login(login) => login.send(client)?,
-                Source::Command(words, directory) => Token {
-                    value: run_token_command(words, directory).map_err(|cause| {
-                        message!("token_command: ", then = Message::parse(&cause))
-                    })?,
-                    renew_at: None,
-                },
-            });
+            *cached = Some(source.fetch(client)?);
         }
         Ok(cached.as_ref().map(|token| token.value.clone()))
     }
@@ -165,19 +158,36 @@ impl Credentials {
     }
 }
 
+impl Source {
+    fn fetch(&self, client: &Client) -> Result<Token, Message> {
+        match self {
+            Self::Login(login) => login.send(client),
+            Self::Command(words, directory) => {
+                let value = run_token_command(words, directory)
+                    .map_err(|cause| message!("token_command: ", then = Message::parse(&cause)))?;
+                Ok(Token {
+                    value,
+                    renew_at: None,
+                })
+            }
+        }
+    }
+}
+
 /// Returns the token cache of a block's login. Blocks with identical logins share one cache per
 /// process, because the login's credential may be valid only once.
 fn login_cache(settings: &Settings) -> TokenCache {
     static CACHES: Mutex<BTreeMap<String, TokenCache>> = Mutex::new(BTreeMap::new());
+
     let login = &settings.attributes["login"];
     let files = [
         login["jwt"]["private_key_file"].as_str(),
         string(&settings.attributes, "tls_certificate_file"),
-    ];
-    let files = files.map(|path| path.map(|path| path::absolute(settings.path(path)).ok()));
+    ]
+    .map(|path| path.map(|path| path::absolute(settings.path(path)).ok()));
     let identity = Secret::from(format!("{login} {files:?}"));
-    let mut caches = lock(&CACHES);
-    caches
+
+    lock(&CACHES)
         .entry(Digest::of(identity.expose()).to_string())
         .or_default()
         .clone()

@@ -43,6 +43,7 @@ pub(super) fn check(
     let encoding = encoding(service)?;
     check_objects(service)?;
     check_headers(service)?;
+
     let endpoints = Endpoints::new(&service.wrap_url, &service.unwrap_url)?;
     check_fields(service, &endpoints, &interface.key_fields())?;
     fixed::check_version(service, &endpoints, attributes)?;
@@ -88,6 +89,7 @@ fn check_headers(service: &Service) -> Result<(), Error> {
             )));
         }
     }
+
     match expected_pairs(
         &service.wrap_media_type,
         &service.unwrap_media_type,
@@ -111,35 +113,47 @@ fn check_fields(
     let query = endpoints.query();
     fields::check_size(wrap.iter().map(|(_, value)| value))?;
     fields::check_size(service.fixed_unwrap_fields.iter().map(|(_, value)| value))?;
+
     let wrap: Vec<_> = wrap.iter().chain(&query).map(|(name, _)| name).collect();
-    let unwrap = service.fixed_unwrap_fields.iter().chain(&query);
-    let unwrap = unwrap.map(|(name, _)| name);
-    let mut unwrap: Vec<_> = unwrap.chain(&service.unwrap_field_names).collect();
+    let mut unwrap: Vec<_> = service
+        .fixed_unwrap_fields
+        .iter()
+        .chain(&query)
+        .map(|(name, _)| name)
+        .chain(&service.unwrap_field_names)
+        .collect();
     fields::check_names(&wrap)?;
     fields::check_names(&unwrap)?;
+
     let holds_key = |name: &str| {
-        let mut known = key_fields.iter().copied().chain([&*service.key_field]);
-        known.any(|field| normalize(field) == normalize(name))
+        key_fields
+            .iter()
+            .copied()
+            .chain([&*service.key_field])
+            .any(|field| normalize(field) == normalize(name))
     };
     if let Some(name) = wrap.iter().find(|name| holds_key(name)) {
         return Err(Rule::DataKey.violated(format!(
             "the wrap request must not set `{name}`: the host generates the data key"
         )));
     }
+
     let token = TOKEN_FIELD.to_owned();
     if service.authentication == "body-token" {
-        let mut all = wrap
+        let sets_token = wrap
             .iter()
             .chain(&unwrap)
             .copied()
-            .chain([&service.key_field]);
-        if all.any(|name| normalize(name) == TOKEN_FIELD) {
+            .chain([&service.key_field])
+            .any(|name| normalize(name) == TOKEN_FIELD);
+        if sets_token {
             return Err(Rule::Fields.violated(format!(
                 "a request must not set `{TOKEN_FIELD}`: the host sends the credential there"
             )));
         }
         unwrap.push(&token);
     }
+
     key_field::check(service, &unwrap)
 }
 
@@ -154,7 +168,9 @@ fn expected_pairs(
         (None, None) => None,
         (Some(wrap), Some(unwrap)) if known.contains(&(wrap, unwrap)) => None,
         _ => Some(either(
-            known.iter().map(|(a, b)| format!("`{a}` with `{b}`")),
+            known
+                .iter()
+                .map(|(wrap, unwrap)| format!("`{wrap}` with `{unwrap}`")),
         )),
     }
 }

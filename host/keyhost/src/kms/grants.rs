@@ -33,19 +33,21 @@ impl BlockGrants {
         let all = component.without_withheld(all);
         let mut own = all.clone();
         own.retain(|grant| may_belong_to(grant, address.name()));
+
         for other in block::addresses(config, address.kind()).filter(|other| *other != address) {
             if own.iter().any(|grant| grant.block.is_none()) {
                 // Drop the grants without a block name that match the other block's requests. If
                 // that block cannot be evaluated, any of them may belong to it, so drop all.
-                let other = block::configure(config, other, component).ok();
+                let other = block::configure(config, other, component);
                 own.retain(|grant| {
                     grant.block.is_some()
                         || other
                             .as_ref()
-                            .is_some_and(|other| !is_same(grant, &other.service))
+                            .is_ok_and(|other| !is_same(grant, &other.service))
                 });
             }
         }
+
         Self {
             attributes: BlockAttributes::of(config, address),
             all,
@@ -59,8 +61,9 @@ impl BlockGrants {
         if is_granted(&self.all, &required) {
             return Ok(());
         }
-        let usable = usable(&self.all, &required).into_iter();
-        let closest = usable
+
+        let closest = usable(&self.all, &required)
+            .into_iter()
             .map(|grant| grant.differences(&required))
             .min_by_key(Vec::len);
         let has_own = self.all.iter().any(|grant| grant.block == required.block);
@@ -90,7 +93,9 @@ impl BlockGrants {
     pub(super) fn approve_earlier_values(&self, protocol: &mut Protocol) {
         let earlier = self.earlier(protocol).collect::<Vec<_>>();
         if let Some(values) = &mut protocol.approved_values {
-            earlier.into_iter().for_each(|grant| values.add(grant));
+            for grant in earlier {
+                values.add(grant);
+            }
         }
     }
 }
@@ -112,6 +117,7 @@ fn usable<'a>(grants: &'a [Service], required: &Service) -> Vec<&'a Service> {
         .clone()
         .filter(|grant| grant.block_attributes == required.block_attributes)
         .collect();
+
     if exact.is_empty() {
         own.filter(|grant| grant.block_attributes.is_none())
             .collect()
@@ -135,33 +141,41 @@ pub(super) fn bind(grants: &[Service], used: &[Service]) -> (Vec<Service>, Vec<S
     let mut bound = Vec::new();
     let mut withdrawn = Vec::new();
     for grant in grants {
-        let is_user =
-            |used: &&Service| is_same(grant, used) && usable(grants, used).contains(&grant);
-        let users: Vec<_> = used.iter().filter(is_user).cloned().collect();
+        let users: Vec<_> = used
+            .iter()
+            .filter(|user| is_same(grant, user) && usable(grants, user).contains(&grant))
+            .cloned()
+            .collect();
+
         if !is_unbound(grant) {
             bound.push(grant.clone());
         } else if users.is_empty() {
             withdrawn.push(grant.clone());
-            let mut kept = grant.clone();
-            kept.unwrap_only = true;
-            bound.extend((!kept.wrap_fields.is_empty()).then_some(kept));
+            if !grant.wrap_fields.is_empty() {
+                let mut kept = grant.clone();
+                kept.unwrap_only = true;
+                bound.push(kept);
+            }
         } else {
             bound.extend(users);
         }
     }
+
     (bound, withdrawn)
 }
 
 /// The new value of the `kms` attribute of a `grants` block, or `None` if the grants are
 /// unchanged.
 pub(super) fn changed(old: &[Service], new: &[Service]) -> Option<Value> {
-    let [old, new] = [old, new].map(|grants| {
-        let objects = grants
-            .iter()
-            .map(|grant| Value::from_iter(grant.attributes()));
-        objects.collect::<Value>()
-    });
-    (old != new).then_some(new)
+    let new = to_value(new);
+    (to_value(old) != new).then_some(new)
+}
+
+fn to_value(grants: &[Service]) -> Value {
+    grants
+        .iter()
+        .map(|grant| Value::from_iter(grant.attributes()))
+        .collect()
 }
 
 fn may_belong_to(grant: &Service, name: &str) -> bool {

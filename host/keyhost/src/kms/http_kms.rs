@@ -35,12 +35,14 @@ pub(super) fn check_key_name(
                 .flatten()
                 .any(|(name, value)| selects_key(name) && value == "")
     };
-    let mut names = ["wrap_url", "fields", "wrap_fields"].into_iter();
-    let Some(name) = names
-        .find(|name| block.is_variable(name) && (*name == "wrap_url" && in_url || in_body(name)))
-    else {
+
+    let empty = ["wrap_url", "fields", "wrap_fields"]
+        .into_iter()
+        .find(|name| block.is_variable(name) && (*name == "wrap_url" && in_url || in_body(name)));
+    let Some(name) = empty else {
         return Ok(protocol);
     };
+
     let message = message!(
         "the key's name in `{name}` is empty, which may select the service's default key",
         help = "set the variable; if the value is correct, write it with only literal strings in the file"
@@ -53,6 +55,7 @@ pub(super) fn for_operator(error: Error) -> Error {
     let Error::Violation(rule, text) = &error else {
         return error;
     };
+
     let attributes = match rule {
         Rule::Urls | Rule::Verbs | Rule::Version => "`wrap_url` or `unwrap_url`",
         Rule::Headers => {
@@ -65,14 +68,11 @@ pub(super) fn for_operator(error: Error) -> Error {
         Rule::KeyId | Rule::Description => "`key_id_field` or `key_id`",
         _ => "`fields`, `wrap_fields`, `fixed_unwrap_fields` or `stored_fields`",
     };
+
     // The only property whose attribute has another name.
     let error = Error::Violation(*rule, text.replace("`unwrap_fields`", "`stored_fields`"));
-    Error::Configuration(
-        error
-            .explain()
-            .help(format!("correct {attributes}"))
-            .to_string(),
-    )
+    let message = error.explain().help(format!("correct {attributes}"));
+    Error::Configuration(message.to_string())
 }
 
 /// Advice for a failed request, if the description may be the cause.
@@ -109,11 +109,17 @@ pub(super) fn help(error: &Error, is_wrap: bool) -> Option<&'static str> {
 
 /// The headers of a block that select a tenant, and so a key. Other components describe these.
 pub(super) fn tenant_headers(attributes: &Map<String, Value>) -> Vec<(String, String)> {
-    let headers = attributes.get("headers").and_then(Value::as_object);
-    Vec::from_iter(headers.into_iter().flatten().filter_map(|(name, value)| {
-        let name = HEADERS
-            .into_iter()
-            .find(|it| it.eq_ignore_ascii_case(name))?;
-        Some((name.to_owned(), value.as_str()?.to_owned()))
-    }))
+    let Some(Value::Object(headers)) = attributes.get("headers") else {
+        return Vec::new();
+    };
+
+    headers
+        .iter()
+        .filter_map(|(name, value)| {
+            let name = HEADERS
+                .into_iter()
+                .find(|known| known.eq_ignore_ascii_case(name))?;
+            Some((name.to_owned(), value.as_str()?.to_owned()))
+        })
+        .collect()
 }

@@ -119,6 +119,7 @@ pub(super) fn parse_unwrap(json: &str) -> Result<StoredParts, Error> {
         fields: BTreeMap<String, Scalar>,
         version: Option<String>,
     }
+
     #[derive(Deserialize)]
     #[serde(
         untagged,
@@ -128,10 +129,12 @@ pub(super) fn parse_unwrap(json: &str) -> Result<StoredParts, Error> {
         String(String),
         Integer(u32),
     }
+
     // Read as an object first, since Serde would also accept an array.
     let document: Document = serde_json::from_str::<Map<_, _>>(json)
         .and_then(|object| serde_json::from_value(Value::Object(object)))
         .map_err(|error| Rule::Description.violated(format!("invalid unwrap request: {error}")))?;
+
     let mut parts = StoredParts {
         version: document.version,
         ..StoredParts::default()

@@ -91,13 +91,15 @@ impl Protocol {
                 "key_length must be at least {MINIMUM_LENGTH} to encrypt new data"
             )));
         }
-        let key =
-            random::bytes(self.key_length).map_err(|error| Error::Transport(error.to_string()))?;
-        let key = Secret::new(key);
+
+        let key = random::bytes(self.key_length)
+            .map(Secret::new)
+            .map_err(|error| Error::Transport(error.to_string()))?;
         let body = body::wrap(&self.service, &encoding::encode(&key, self.encoding));
         let response = transport
             .post(self.destination(), &body)?
             .for_component(&key)?;
+
         let interface = interface::of(&self.component);
         let result = match interface.metadata(&self.component, &self.given, &response) {
             Err(CallError::Guest { message, .. }) => return Err(Error::Response(message)),
@@ -109,6 +111,7 @@ impl Protocol {
             self.component.limits(),
         )
         .map_err(|error| CallError::contract(error.to_string()))?;
+
         Ok(WrappedKey {
             key,
             metadata: result.answer,
@@ -125,7 +128,8 @@ impl Protocol {
 
     /// The URL, and a body for each approved key that may have wrapped the data key.
     pub(super) fn unwrap_requests(&self, stored: &str) -> Result<(String, Bodies), Error> {
-        self.unwrap_requests_of(&mut self.stored_parts(stored)?.0)
+        let (mut parts, _) = self.stored_parts(stored)?;
+        self.unwrap_requests_of(&mut parts)
     }
 
     /// Tries each key. If all fail, returns the current key's error, and a line for each other key.
@@ -143,17 +147,20 @@ impl Protocol {
             Ok(key) => return Ok(key),
             Err(error) => error,
         };
-        let mut others = Vec::new();
+
         // Services differ in how they refuse the wrong key, but these failures concern every key.
-        if !matches!(
+        if matches!(
             error,
             Error::Transport(_) | Error::Status(401 | 429 | 502.., _)
         ) {
-            for (name, body) in &bodies.earlier {
-                match send(body) {
-                    Ok(key) => return Ok(key),
-                    Err(error) => others.push(format!("with the earlier key {name:?}: {error}")),
-                }
+            return Err((error, Vec::new()));
+        }
+
+        let mut others = Vec::new();
+        for (name, body) in &bodies.earlier {
+            match send(body) {
+                Ok(key) => return Ok(key),
+                Err(error) => others.push(format!("with the earlier key {name:?}: {error}")),
             }
         }
         Err((error, others))
@@ -163,9 +170,13 @@ impl Protocol {
     /// the compliance suite requires this, so that installed components keep working.
     #[doc(hidden)]
     pub fn check_key_is_named(&self, stored: &str) -> Result<(), Error> {
-        let attributes = &self.given.attributes;
-        let fields = self.stored_parts(stored)?.0.fields;
-        fixed::check_key_is_named(&self.service, &self.endpoints, attributes, fields)
+        let (parts, _) = self.stored_parts(stored)?;
+        fixed::check_key_is_named(
+            &self.service,
+            &self.endpoints,
+            &self.given.attributes,
+            parts.fields,
+        )
     }
 
     /// The field for the data key, if the operator must confirm it.
@@ -195,14 +206,16 @@ impl Protocol {
             Some(approved) => approved.enforce(&self.service, &mut parts.fields)?,
             None => Vec::new(),
         };
+
         let url = self.endpoints.unwrap_url(parts.version.as_deref())?;
         let current = body::unwrap(&self.service, parts)?;
-        let earlier = earlier_keys.into_iter().map(|(name, key)| {
+
+        let mut earlier = Vec::new();
+        for (name, key) in earlier_keys {
             let mut parts = stored.clone();
             parts.fields.push((name, key.clone()));
-            Ok((key, body::unwrap(&self.service, &parts)?))
-        });
-        let earlier = earlier.collect::<Result<_, Error>>()?;
+            earlier.push((key, body::unwrap(&self.service, &parts)?));
+        }
         Ok((url, Bodies { current, earlier }))
     }
 
@@ -212,6 +225,7 @@ impl Protocol {
         let stored =
             metadata::for_component(self.component.name(), stored, self.component.limits())
                 .map_err(|error| Error::Metadata(error.to_string()))?;
+
         match interface::of(&self.component).stored_parts(&self.component, &self.given, &stored) {
             Err(Error::Component(CallError::Guest {
                 kind: ErrorKind::InvalidMetadata,

@@ -1,5 +1,7 @@
 //! A KMS component as a key provider: checks the operator's grant, and explains failures.
 
+use std::fmt;
+
 use keyhost_config::Config;
 use keyhost_config::reference::Address;
 use keyhost_native::{Error as ProviderError, KeyProvider, NewKey, Result, Settings};
@@ -26,16 +28,32 @@ struct KmsProvider {
     is_described_by_block: bool,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Operation {
+    Wrap,
+    Unwrap,
+}
+
+impl fmt::Display for Operation {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(match self {
+            Self::Wrap => "wrap",
+            Self::Unwrap => "unwrap",
+        })
+    }
+}
+
 /// Validates a KMS component, and binds it to the grants of a block.
 pub(crate) fn provider_type(
     config: &Config,
     address: &Address,
     loaded: &Loaded,
 ) -> crate::Result<ProviderType> {
-    let component = KmsComponent::new(&loaded.component, &loaded.descriptor);
-    let component = component.map_err(|error| block_error(address, error))?;
+    let component = KmsComponent::new(&loaded.component, &loaded.descriptor)
+        .map_err(|error| block_error(address, error))?;
     let grants = &config.component(address)?.kms_grants;
     let grants = BlockGrants::new(config, address, &component, grants);
+
     Ok(ProviderType::new(
         component.descriptor(),
         move |settings, _| configure(&component, &grants, &settings),
@@ -48,12 +66,15 @@ fn configure(
     grants: &BlockGrants,
     settings: &Settings,
 ) -> Result<Box<dyn KeyProvider>> {
-    let protocol = grants.attributes.configure(component, &settings.attributes);
-    let mut protocol = protocol.map_err(setup_error)?;
+    let mut protocol = grants
+        .attributes
+        .configure(component, &settings.attributes)
+        .map_err(setup_error)?;
     if component.needs_grant(&protocol) {
         require_grant(component, &protocol, grants)?;
         grants.approve_earlier_values(&mut protocol);
     }
+
     let is_described_by_block = component.is_described_by_block();
     if is_described_by_block {
         protocol
@@ -61,6 +82,7 @@ fn configure(
             .headers
             .extend(http_kms::tenant_headers(&settings.attributes));
     }
+
     let settings = &host_settings(component, protocol.scheme, settings)?;
     let credentials = Credentials::new(protocol.scheme, settings, &protocol.host)?;
     let transport = HttpTransport::new(&protocol, credentials, settings).map_err(setup_error)?;
@@ -111,21 +133,21 @@ fn require_grant(
     protocol: &Protocol,
     grants: &BlockGrants,
 ) -> Result<()> {
-    grants.check(protocol).map_err(|cause| {
-        if component.is_bundled() {
-            return setup_error(review::unconfirmed(protocol, Some(cause)));
-        }
-        ProviderError::Configuration(
-            message!(
-                "sending the data key to {} is not approved",
-                protocol.destination(),
-                cause = cause,
-                help = "run `keyhost pin {}`, and review the grant that it writes",
-                protocol.component.name()
-            )
-            .to_string(),
-        )
-    })
+    let Err(cause) = grants.check(protocol) else {
+        return Ok(());
+    };
+    if component.is_bundled() {
+        return Err(setup_error(review::unconfirmed(protocol, Some(cause))));
+    }
+
+    let message = message!(
+        "sending the data key to {} is not approved",
+        protocol.destination(),
+        cause = cause,
+        help = "run `keyhost pin {}`, and review the grant that it writes",
+        protocol.component.name()
+    );
+    Err(ProviderError::Configuration(message.to_string()))
 }
 
 /// Returns the settings without the component's attributes. Refuses a credential for a scheme that
@@ -137,33 +159,40 @@ fn host_settings(
 ) -> Result<Settings> {
     let mut settings = settings.clone();
     settings.attributes.retain(|name, _| !component.sees(name));
+
     let used = attributes::for_credentials(scheme);
-    let mut all = component
+    let unused = component
         .schemes
         .iter()
-        .flat_map(|scheme| attributes::for_credentials(*scheme));
-    match all.find(|attribute| {
-        !used.contains(attribute) && attributes::is_set(&settings, &attribute.name)
-    }) {
-        Some(attribute) => Err(ProviderError::Configuration(format!(
+        .flat_map(|scheme| attributes::for_credentials(*scheme))
+        .find(|attribute| {
+            !used.contains(attribute) && attributes::is_set(&settings, &attribute.name)
+        });
+    if let Some(attribute) = unused {
+        return Err(ProviderError::Configuration(format!(
             "`{}` does not apply to this block, which uses `{}` authentication",
             attribute.name,
             scheme.name()
-        ))),
-        None => Ok(settings),
+        )));
     }
+    Ok(settings)
 }
 
 impl KmsProvider {
     fn failure(
         &self,
-        operation: &str,
+        operation: Operation,
         url: &str,
         error: Error,
         others: &[String],
     ) -> ProviderError {
-        let own =
-            http_kms::help(&error, operation == "wrap").filter(|_| self.is_described_by_block);
+        let is_wrap = operation == Operation::Wrap;
+        let own = if self.is_described_by_block {
+            http_kms::help(&error, is_wrap)
+        } else {
+            None
+        };
+
         let help = match error {
             Error::Configuration(message) => return ProviderError::Configuration(message),
             Error::Metadata(text) => {
@@ -182,7 +211,7 @@ impl KmsProvider {
             Error::Status(429 | 500.., _) => {
                 "the service is overloaded or unavailable; try again later"
             }
-            Error::Status(..) if operation == "unwrap" => {
+            Error::Status(..) if !is_wrap => {
                 "check that the key is enabled, and that the block matches the one that encrypted this data"
             }
             Error::Status(..) => "check that the key exists, is enabled and supports encryption",
@@ -196,16 +225,16 @@ impl KmsProvider {
             Error::Violation(Rule::Echo, _) => {
                 "check for a wrap field or a proxy that makes the service repeat its request"
             }
-            Error::Violation(..) if operation == "wrap" => "report this to the component's author",
-            Error::Component(_) if operation == "wrap" => TRAP_HELP,
+            Error::Violation(..) if is_wrap => "report this to the component's author",
+            Error::Component(_) if is_wrap => TRAP_HELP,
             Error::Component(_) | Error::Violation(..) => {
                 "restore the file if it was modified; otherwise report this to the component's author"
             }
         };
+
         let help = own.unwrap_or(help);
         let identity = self.transport.identity();
-        let message = message!("cannot {operation} the data key with {url}", cause = error);
-        let message = message
+        let message = message!("cannot {operation} the data key with {url}", cause = error)
             .causes(others)
             .cause(&format!("identity: {identity}"));
         // Never return `AccessDenied`, which would let the user encrypt without a successful
@@ -217,9 +246,9 @@ impl KmsProvider {
 
 impl KeyProvider for KmsProvider {
     fn new_key(&self) -> Result<NewKey> {
-        let wrapped = self.protocol.wrap(&self.transport);
-        let wrapped = wrapped
-            .map_err(|error| self.failure("wrap", self.protocol.destination(), error, &[]))?;
+        let wrapped = self.protocol.wrap(&self.transport).map_err(|error| {
+            self.failure(Operation::Wrap, self.protocol.destination(), error, &[])
+        })?;
         Ok(NewKey {
             key: wrapped.key,
             metadata: wrapped.metadata,
@@ -228,11 +257,14 @@ impl KeyProvider for KmsProvider {
 
     fn stored_key(&self, metadata: &str) -> Result<Secret> {
         let default_url = self.protocol.endpoints.unwrap.as_str();
-        let request = self.protocol.unwrap_requests(metadata);
-        let (url, bodies) =
-            request.map_err(|error| self.failure("unwrap", default_url, error, &[]))?;
-        let key = self.protocol.send_unwrap(&self.transport, &url, &bodies);
-        key.map_err(|(error, others)| self.failure("unwrap", &url, error, &others))
+        let (url, bodies) = self
+            .protocol
+            .unwrap_requests(metadata)
+            .map_err(|error| self.failure(Operation::Unwrap, default_url, error, &[]))?;
+
+        self.protocol
+            .send_unwrap(&self.transport, &url, &bodies)
+            .map_err(|(error, others)| self.failure(Operation::Unwrap, &url, error, &others))
     }
 
     fn explain(&self) -> String {
@@ -244,13 +276,16 @@ impl KeyProvider for KmsProvider {
     fn service(&self) -> String {
         let service = &self.protocol.service;
         let mut fields = [&service.wrap_fields[..], &service.headers].concat();
-        let integers = service.wrap_integers.iter();
-        fields.extend(integers.map(|(name, value)| (name.clone(), value.to_string())));
+        for (name, value) in &service.wrap_integers {
+            fields.push((name.clone(), value.to_string()));
+        }
         fields.sort();
-        let fields = fields
-            .iter()
-            .map(|(name, value)| format!(" {name}={value}"));
-        self.protocol.destination().to_owned() + &fields.collect::<String>()
+
+        let mut text = self.protocol.destination().to_owned();
+        for (name, value) in fields {
+            text += &format!(" {name}={value}");
+        }
+        text
     }
 
     fn warnings(&self) -> Vec<String> {

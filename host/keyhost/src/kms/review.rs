@@ -31,6 +31,13 @@ pub struct Review {
     pub grant: Option<Value>,
 }
 
+/// A block whose requests need a grant.
+struct Block<'a> {
+    address: &'a Address,
+    component: KmsComponent,
+    protocol: Protocol,
+}
+
 impl Review {
     /// Whether a bundled component has blocks that may need a grant, for a key field to confirm.
     #[doc(hidden)]
@@ -59,7 +66,6 @@ impl Review {
         declared: &Descriptor,
         key_fields: &[String],
     ) -> crate::Result<Self> {
-        let is_upgrade = configured.sha256 != Some(component.contents().digest);
         let mut text = String::new();
         let mut blocks = Vec::new();
         for address in block::addresses(config, &configured.name) {
@@ -68,34 +74,74 @@ impl Review {
             let protocol = block::configure(config, address, &component)?;
             check_login(config, address, &component)?;
             if component.needs_grant(&protocol) {
-                blocks.push((address, component, protocol))
+                blocks.push(Block {
+                    address,
+                    component,
+                    protocol,
+                });
             } else {
-                text += &format!("{address} sends data keys to {}\n", protocol.destination())
+                text += &format!("{address} sends data keys to {}\n", protocol.destination());
             }
         }
-        let required = blocks
-            .iter()
-            .map(|(address, _, protocol)| BlockAttributes::of(config, address).grant(protocol));
-        let required: Vec<_> = required.collect();
-        let mut all = configured.kms_grants.clone();
-        let mut withdrawn = Vec::new();
-        if let Some((_, component, _)) = blocks.first() {
-            all = component.without_withheld(&all);
-            if grants::changed(&configured.kms_grants, &all).is_some() {
+
+        let mut current = configured.kms_grants.clone();
+        if let Some(block) = blocks.first() {
+            current = block.component.without_withheld(&current);
+            if grants::changed(&configured.kms_grants, &current).is_some() {
                 text += "removed the values of `login` from the grants; if they had a password, change it\n";
             }
         }
-        let mut approved = all.clone();
-        if is_upgrade {
-            // The previous release is no longer installed, so for a grant that is not bound to a
-            // block's attributes, it is unknown which block or workspace used it. Unless there is
-            // only one grant and one block, such a grant does not show that the block's requests
-            // were already approved.
-            approved
-                .retain(|grant| !grants::is_unbound(grant) || (all.len(), blocks.len()) == (1, 1));
-            (all, withdrawn) = grants::bind(&all, &required);
+
+        let required: Vec<_> = blocks
+            .iter()
+            .map(|block| BlockAttributes::of(config, block.address).grant(&block.protocol))
+            .collect();
+        let is_upgrade = configured.sha256 != Some(component.contents().digest);
+        let update = GrantUpdate::new(current, &required, is_upgrade);
+
+        for (mut block, grant) in blocks.into_iter().zip(&required) {
+            let address = block.address;
+            let status = if grants::is_granted(&update.approved, grant) {
+                "already granted"
+            } else {
+                require_confirmation(address, &block.protocol, key_fields)?;
+                "new grant"
+            };
+
+            BlockGrants::new(config, address, &block.component, &update.all)
+                .approve_earlier_values(&mut block.protocol);
+            text += &format!("{address} sends data keys and credentials here ({status}):\n");
+            text += &summary::review(&block.component, &block.protocol);
         }
-        for grant in &required {
+
+        text += &describe_unused(&update.all, &required);
+        text += &summary::unbound(&update.withdrawn);
+        Ok(Self {
+            summary: text,
+            grant: grants::changed(&configured.kms_grants, &update.all),
+        })
+    }
+}
+
+/// How a component's grants change so that they cover every block.
+struct GrantUpdate {
+    /// The grants to write.
+    all: Vec<Service>,
+    /// The current grants that show what the operator has already approved.
+    approved: Vec<Service>,
+    /// The unbound grants that an upgrade withdraws.
+    withdrawn: Vec<Service>,
+}
+
+impl GrantUpdate {
+    /// `required` has one grant for each block.
+    fn new(current: Vec<Service>, required: &[Service], is_upgrade: bool) -> Self {
+        let (mut all, withdrawn) = if is_upgrade {
+            grants::bind(&current, required)
+        } else {
+            (current.clone(), Vec::new())
+        };
+        for grant in required {
             if !grants::is_granted(&all, grant) {
                 all.retain(|old| {
                     !(old.unwrap_only && old.block.is_none() && grants::is_same(old, grant))
@@ -103,35 +149,38 @@ impl Review {
                 all.push(grant.clone());
             }
         }
-        for ((address, component, mut protocol), grant) in blocks.into_iter().zip(&required) {
-            let status = if grants::is_granted(&approved, grant) {
-                "already granted"
-            } else {
-                require_confirmation(address, &protocol, key_fields)?;
-                "new grant"
-            };
-            BlockGrants::new(config, address, &component, &all)
-                .approve_earlier_values(&mut protocol);
-            text += &format!("{address} sends data keys and credentials here ({status}):\n");
-            text += &summary::review(&component, &protocol);
+
+        // After an upgrade, the previous release is no longer installed, so for a grant that is not
+        // bound to a block's attributes, it is unknown which block or workspace used it. Unless
+        // there is only one grant and one block, such a grant does not show that the block's
+        // requests were already approved.
+        let is_unambiguous = current.len() == 1 && required.len() == 1;
+        let mut approved = current;
+        if is_upgrade && !is_unambiguous {
+            approved.retain(|grant| !grants::is_unbound(grant));
         }
-        // Grants that no block uses are kept and reported, because another workspace may need them.
-        let is_used = |grant: &Service| {
-            let mut required = required.iter();
-            required.any(|required| grants::is_granted(std::slice::from_ref(grant), required))
-        };
-        for grant in all
+
+        Self {
+            all,
+            approved,
+            withdrawn,
+        }
+    }
+}
+
+/// Reports the grants that no block uses. They are kept, because another workspace may need them.
+fn describe_unused(all: &[Service], required: &[Service]) -> String {
+    let mut text = String::new();
+    for grant in all.iter().filter(|grant| !grant.unwrap_only) {
+        let is_used = required
             .iter()
-            .filter(|grant| !grant.unwrap_only && !is_used(grant))
-        {
+            .any(|required| grants::is_granted(std::slice::from_ref(grant), required));
+        if !is_used {
             let name = summary::grant_name(grant);
             text += &format!("kept the grant for {name}, which no block here uses\n");
         }
-        Ok(Self {
-            summary: text + &summary::unbound(&withdrawn),
-            grant: grants::changed(&configured.kms_grants, &all),
-        })
     }
+    text
 }
 
 /// Refuses a login URL that the provider would refuse, unless the URL is unknown without a secret.
@@ -151,7 +200,7 @@ fn require_confirmation(
     confirmed: &[String],
 ) -> crate::Result<()> {
     match protocol.unknown_key_field() {
-        Some(name) if !confirmed.iter().any(|it| it == name) => {
+        Some(name) if !confirmed.iter().any(|field| field == name) => {
             Err(block_error(address, unconfirmed(protocol, None)))
         }
         _ => Ok(()),

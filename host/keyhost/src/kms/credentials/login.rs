@@ -67,11 +67,13 @@ impl Login {
             "expires_in_field",
         ];
         let login = Object::new(ATTRIBUTE, attribute, &names)?;
+
         let url = url(&login)?;
         let jwt = login
             .get("jwt")
             .map(|jwt| Jwt::new(jwt, settings))
             .transpose()?;
+
         let body = match (login.map("json")?, login.strings("form")?) {
             (Some(_), Some(_)) => {
                 return Err(login.invalid("json", "and `form` exclude each other"));
@@ -83,6 +85,7 @@ impl Login {
             }
             (None, None) => Body::Empty,
         };
+
         let token = match (login.string("token_field")?, login.string("token_header")?) {
             (Some(path), None) => TokenLocation::Field(path.to_owned()),
             (None, Some(name)) => TokenLocation::Header(name.to_owned()),
@@ -93,6 +96,7 @@ impl Login {
                 ));
             }
         };
+
         let password = login.string("password")?.map(|text| text.as_bytes().into());
         Ok(Self {
             url,
@@ -123,17 +127,15 @@ impl Login {
                 help = "check `login.url`, and the proxy and TLS settings"
             )
         })?;
+
         let header = match &self.token {
             TokenLocation::Header(name) => {
                 response.header(name).map(|value| value.as_bytes().into())
             }
             TokenLocation::Field(_) => None,
         };
-        self.token(
-            &Response::new(response.status.as_u16(), response.body, secrets),
-            header,
-            now,
-        )
+        let response = Response::new(response.status.as_u16(), response.body, secrets);
+        self.token(&response, header, now)
     }
 
     /// Builds the request. Also returns the strings in its query, body and headers, for redaction,
@@ -148,12 +150,15 @@ impl Login {
             .map(|(_, value)| value.into_owned().into())
             .collect();
         let jwt = self.jwt.as_ref().map(|jwt| jwt.sign(now)).transpose()?;
+
         let mut request = Request::post(self.url.as_str())?.header("Accept", JSON)?;
         match &self.body {
             Body::Empty => {}
             Body::Json(object) => {
                 let mut object = object.clone();
-                object.extend(jwt.map(|(name, jwt)| (name, jwt.into())));
+                if let Some((name, jwt)) = jwt {
+                    object.insert(name, jwt.into());
+                }
                 let body = Value::Object(object);
                 collect_strings(&body, &mut secrets);
                 request = request
@@ -161,14 +166,15 @@ impl Login {
                     .header("Content-Type", JSON)?;
             }
             Body::Form(fields) => {
-                let fields = fields.iter().chain(&jwt);
-                secrets.extend(fields.clone().map(|(_, value)| value.clone().into()));
-                let fields: Vec<_> = fields
-                    .map(|(name, value)| (name.as_str(), Field::Text(value)))
-                    .collect();
-                request = request.form(&fields)?;
+                let mut form = Vec::new();
+                for (name, value) in fields.iter().chain(&jwt) {
+                    secrets.push(value.clone().into());
+                    form.push((name.as_str(), Field::Text(value)));
+                }
+                request = request.form(&form)?;
             }
         }
+
         for (name, value) in &self.headers {
             let value = Secret::from(value.clone());
             request = request.secret_header(name, &value)?;
@@ -178,7 +184,11 @@ impl Login {
             request = request.secret_header("Authorization", &basic.header())?;
             secrets.extend(basic.secrets());
         }
-        Ok((secrets.iter().fold(request, Request::redact), secrets))
+
+        for secret in &secrets {
+            request = request.redact(secret);
+        }
+        Ok((request, secrets))
     }
 
     fn token(
@@ -197,6 +207,7 @@ impl Login {
             };
             message!("cannot log in: ", then = error, help = "{help}")
         })?;
+
         let find = |path: &str| path.split('.').try_fold(body, field).ok();
         let missing = |what: &str, name: &str, setting: &str| {
             let name = shown_text::sanitize(name);
@@ -205,6 +216,7 @@ impl Login {
                 help = "check `login.{setting}` against the service's API reference"
             )
         };
+
         let value = match &self.token {
             TokenLocation::Header(name) => {
                 header.ok_or_else(|| missing("token", name, "token_header"))?
@@ -215,19 +227,27 @@ impl Login {
                 .map(|token| token.as_bytes().into())
                 .ok_or_else(|| missing("token", path, "token_field"))?,
         };
-        let lifetime = self.expires_in_field.as_ref().map(|path| {
-            // Some services send the number as a string, so quotes are removed.
-            let text = find(path).and_then(|json| str::from_utf8(json).ok());
-            let seconds = text.and_then(|text| text.trim_matches('"').parse::<f64>().ok());
-            let lifetime = seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
-            lifetime.ok_or_else(|| missing("number of seconds", path, "expires_in_field"))
-        });
+
+        let lifetime = match &self.expires_in_field {
+            Some(path) => Some(
+                find(path)
+                    .and_then(parse_seconds)
+                    .ok_or_else(|| missing("number of seconds", path, "expires_in_field"))?,
+            ),
+            None => None,
+        };
         // Vault reports a lifetime of 0 for a token that never expires, so that means no renewal.
-        let lifetime = lifetime.transpose()?.filter(|lifetime| !lifetime.is_zero());
         let renew_at = lifetime
+            .filter(|lifetime| !lifetime.is_zero())
             .and_then(|lifetime| sent.checked_add(lifetime - RENEWAL_MARGIN.min(lifetime / 2)));
         Ok(Token { value, renew_at })
     }
+}
+
+fn parse_seconds(json: &[u8]) -> Option<Duration> {
+    // Some services send the number as a string, so quotes are removed.
+    let text = str::from_utf8(json).ok()?.trim_matches('"');
+    Duration::try_from_secs_f64(text.parse().ok()?).ok()
 }
 
 /// Validates the value of `login.url` alone, since the rest of a login needs secrets.
@@ -237,23 +257,33 @@ pub(crate) fn check_url(value: Value) -> Result<(), Error> {
 }
 
 fn url(login: &Object<'_>) -> Result<Url, Error> {
-    let url = Url::parse(login.required("url")?).ok();
-    let url = url.filter(|url| {
-        is_confidential(url) && url.username().is_empty() && url.password().is_none()
-    });
-    url.ok_or_else(|| {
-        login.invalid(
-            "url",
-            "must start with https:// and have no user name; http:// is allowed only on loopback",
-        )
-    })
+    if let Ok(url) = Url::parse(login.required("url")?)
+        && is_confidential(&url)
+        && url.username().is_empty()
+        && url.password().is_none()
+    {
+        return Ok(url);
+    }
+
+    Err(login.invalid(
+        "url",
+        "must start with https:// and have no user name; http:// is allowed only on loopback",
+    ))
 }
 
 fn collect_strings(value: &Value, strings: &mut Vec<Secret>) {
     match value {
         Value::String(text) => strings.push(text.clone().into()),
-        Value::Array(items) => items.iter().for_each(|item| collect_strings(item, strings)),
-        Value::Object(map) => map.values().for_each(|item| collect_strings(item, strings)),
+        Value::Array(items) => {
+            for item in items {
+                collect_strings(item, strings);
+            }
+        }
+        Value::Object(map) => {
+            for item in map.values() {
+                collect_strings(item, strings);
+            }
+        }
         _ => {}
     }
 }
@@ -265,9 +295,11 @@ pub(crate) fn parse_all(attribute: &Value, body: &[u8]) -> Result<(), String> {
     if attribute.pointer("/jwt/private_key_file").is_some() {
         return Ok(());
     }
+
     let login = Login::new(attribute, &Settings::default()).map_err(|error| error.to_string())?;
     let now = SystemTime::now();
     let (_, secrets) = login.request(now).map_err(|error| error.to_string())?;
+
     let errors = [200, 400].map(|status| {
         let response = Response::new(status, body.into(), secrets.clone());
         login.token(&response, None, now).err().unwrap_or_default()

@@ -18,12 +18,14 @@ impl RsaKey {
     pub(crate) fn from_pem(name: &str, pem: &Secret) -> Result<Self, Error> {
         let invalid =
             |cause: Message| Error::Configuration(message!("{name} ", then = cause).to_string());
+
         if memchr::memmem::find(pem.expose(), b"ENCRYPTED").is_some() {
             return Err(invalid(message!(
                 "is encrypted",
                 help = "read it through a variable whose `command` decrypts it, such as `openssl pkey -in FILE`"
             )));
         }
+
         let pem = pem
             .expose()
             .strip_prefix(b"\xef\xbb\xbf")
@@ -34,14 +36,17 @@ impl RsaKey {
                 help = "pass the PEM inside it, as in `private_key = jsondecode(file(PATH)).private_key`"
             )));
         }
+
         // Normalize the lines: a key in HCL is often indented, and a key copied from JSON has a
         // literal `\n` for each line break.
         let text = str::from_utf8(pem).unwrap_or_default();
-        let lines = text
+        let lines: Vec<_> = text
             .lines()
             .flat_map(|line| line.split("\\n"))
-            .map(str::trim);
-        let pem = Secret::from(lines.collect::<Vec<_>>().join("\n"));
+            .map(str::trim)
+            .collect();
+        let pem = Secret::from(lines.join("\n"));
+
         let mut der = PrivateKeyDer::from_pem_slice(pem.expose())
             .map_err(|_| invalid(message!("is not a private key in PEM")))?;
         let pair = match &der {

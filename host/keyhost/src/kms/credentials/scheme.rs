@@ -48,20 +48,20 @@ impl Scheme {
 
     /// Finds the scheme of this name in `all`.
     pub(crate) fn parse(name: &str, all: &[Self], is_bundled: bool) -> Result<Self, Error> {
-        match all.iter().find(|scheme| scheme.name() == name) {
-            Some(scheme) if scheme.is_reserved() && !is_bundled => Err(Rule::Authentication
-                .violated(format!(
-                    "the authentication scheme `{name}` is reserved for bundled components"
-                ))),
-            Some(scheme) => Ok(*scheme),
-            None => {
-                let open = all.iter().filter(|scheme| !scheme.is_reserved());
-                let known = either(open.map(|scheme| format!("`{}`", scheme.name())));
-                Err(Rule::Authentication.violated(format!(
-                    "unknown authentication scheme `{name}`; expected {known}"
-                )))
-            }
+        let Some(&scheme) = all.iter().find(|scheme| scheme.name() == name) else {
+            let open = all.iter().filter(|scheme| !scheme.is_reserved());
+            let known = either(open.map(|scheme| format!("`{}`", scheme.name())));
+            return Err(Rule::Authentication.violated(format!(
+                "unknown authentication scheme `{name}`; expected {known}"
+            )));
+        };
+
+        if scheme.is_reserved() && !is_bundled {
+            return Err(Rule::Authentication.violated(format!(
+                "the authentication scheme `{name}` is reserved for bundled components"
+            )));
         }
+        Ok(scheme)
     }
 
     pub(crate) fn name(self) -> &'static str {
@@ -101,23 +101,23 @@ impl Scheme {
         let is_known = match self {
             Self::Google => host == "cloudkms.googleapis.com",
             Self::Azure => AZURE_SERVICES.iter().any(|service| {
-                let mut domains = AZURE_DOMAINS.iter();
-                domains.any(|domain| host.ends_with(&format!(".{service}.{domain}")))
+                AZURE_DOMAINS
+                    .iter()
+                    .any(|domain| host.ends_with(&format!(".{service}.{domain}")))
             }),
             Self::Exoscale => exoscale::is_host(host),
             Self::Oracle => oracle::is_host(host),
             _ => true,
         };
-        match self.vendor() {
-            Some(vendor) if !is_known => Err(Error::Configuration(
-                message!(
-                    "{host} is not a host of {vendor}",
-                    help = "to send your cloud credentials there anyway, set `endpoint_override` to its URL"
-                )
-                .to_string(),
-            )),
-            _ => Ok(()),
+
+        if !is_known && let Some(vendor) = self.vendor() {
+            let message = message!(
+                "{host} is not a host of {vendor}",
+                help = "to send your cloud credentials there anyway, set `endpoint_override` to its URL"
+            );
+            return Err(Error::Configuration(message.to_string()));
         }
+        Ok(())
     }
 }
 

@@ -35,6 +35,17 @@ struct Api {
     fields: &'static [&'static str],
 }
 
+impl Api {
+    fn matches_path(&self, path: &str) -> bool {
+        let expected = self.path.split('/');
+        let actual = path.split('/');
+        expected.clone().count() == actual.clone().count()
+            && expected
+                .zip(actual)
+                .all(|(expected, actual)| expected == "*" || expected == actual)
+    }
+}
+
 impl Signer {
     pub(crate) fn exoscale(settings: &Settings) -> Result<Self, Error> {
         exoscale::ApiKey::find(settings).map(Self::Exoscale)
@@ -72,17 +83,12 @@ pub(crate) fn check_requests(service: &Service, endpoints: &Endpoints) -> Result
     };
     let refused =
         |what: String| Err(Rule::Signer.violated(format!("the scheme `{scheme}` signs {what}")));
-    let expected = api.path.split('/');
-    let actual = endpoints.wrap.path().split('/');
-    let is_path = expected.clone().count() == actual.clone().count()
-        && expected
-            .zip(actual)
-            .all(|(expected, actual)| expected == "*" || expected == actual);
+
     let unwrap_url = service
         .wrap_url
         .strip_suffix("/encrypt")
         .map(|start| format!("{start}/decrypt"));
-    if !is_path
+    if !api.matches_path(endpoints.wrap.path())
         || endpoints.wrap.query().is_some()
         || unwrap_url.as_ref() != Some(&service.unwrap_url)
     {
@@ -91,24 +97,28 @@ pub(crate) fn check_requests(service: &Service, endpoints: &Endpoints) -> Result
             api.path.replace('*', "KEY")
         ));
     }
+
     let wrap = service.wrap_values();
-    let fixed = &service.fixed_unwrap_fields;
-    let names = wrap.iter().chain(fixed).map(|(name, _)| name);
-    let mut names = names.chain(&service.unwrap_field_names);
-    if let Some(name) = names.find(|name| !api.fields.contains(&name.as_str())) {
+    let unexpected = wrap
+        .iter()
+        .chain(&service.fixed_unwrap_fields)
+        .map(|(name, _)| name)
+        .chain(&service.unwrap_field_names)
+        .find(|name| !api.fields.contains(&name.as_str()));
+    if let Some(name) = unexpected {
         return refused(format!("no request with the field `{name}`"));
     }
+
     let is_plain = service.key_field == "plaintext"
         && service.wrap_object.is_none()
         && service.wrap_media_type.is_none()
         && service.headers.is_empty();
-    if is_plain {
-        Ok(())
-    } else {
-        refused(
+    if !is_plain {
+        return refused(
             "only flat JSON with the key in `plaintext`, and no header of the component".to_owned(),
-        )
+        );
     }
+    Ok(())
 }
 
 #[cfg(test)]

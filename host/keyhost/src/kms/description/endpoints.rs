@@ -41,19 +41,13 @@ impl Endpoints {
         let wrap_path: Vec<_> = wrap.path().split('/').collect();
         let mut path: Vec<_> = template.path().split('/').collect();
         let has_version = remove_placeholder(&wrap_path, &mut path)?;
-        let is_verb = |segment: &&str| opposite(segment).is_some();
-        if !wrap_path.iter().any(is_verb) {
+
+        if !wrap_path.iter().any(|segment| opposite(segment).is_some()) {
             return Err(Rule::Verbs.violated(
                 "the wrap URL must have the verb `encrypt`, `encrypt-data`, `wrap` or `wrapkey`",
             ));
         }
-        let mut different = wrap_path.iter().zip(&path).filter(|(a, b)| a != b);
-        let only_verb_differs = match (different.next(), different.next()) {
-            (Some((a, b)), None) => opposites(a).any(|opposite| opposite == *b),
-            _ => false,
-        };
-        if !only_verb_differs
-            || wrap_path.len() != path.len()
+        if !only_verb_differs(&wrap_path, &path)
             || wrap.origin() != template.origin()
             || wrap.query() != template.query()
         {
@@ -61,6 +55,7 @@ impl Endpoints {
                 "the wrap and unwrap URLs must differ only in the verb and the key version",
             ));
         }
+
         let mut unwrap = template.clone();
         unwrap.set_path(&path.join("/"));
         Ok(Self {
@@ -79,14 +74,15 @@ impl Endpoints {
         let Some(template) = &self.versioned else {
             return Err(Rule::Version.violated("the unwrap URL has no {version} segment"));
         };
+
         check_version_text(version)?;
         Ok(template.as_str().replacen(ENCODED_PLACEHOLDER, version, 1))
     }
 
     /// The query parameters, which both URLs share.
     pub(crate) fn query(&self) -> Vec<(String, Value)> {
-        let pairs = self.wrap.query_pairs();
-        pairs
+        self.wrap
+            .query_pairs()
             .map(|(name, value)| (name.into_owned(), value.into()))
             .collect()
     }
@@ -101,12 +97,14 @@ impl Endpoints {
     /// segments before it. These should be the key's collection and name, as in `/keys/NAME`.
     pub(crate) fn before_inserted_version(&self) -> Option<(&str, &str)> {
         let count = |url: &Url| url.path().matches('/').count();
-        self.versioned
-            .as_ref()
-            .filter(|url| count(url) > count(&self.wrap))?;
+        if count(self.versioned.as_ref()?) <= count(&self.wrap) {
+            return None;
+        }
+
         let mut segments = self.wrap.path().rsplit('/').skip(1);
         let name = segments.next().unwrap_or_default();
-        Some((segments.next().unwrap_or_default(), name))
+        let collection = segments.next().unwrap_or_default();
+        Some((collection, name))
     }
 
     /// Replaces the scheme, host and port with those that the operator configured.
@@ -117,6 +115,7 @@ impl Endpoints {
         if &origin[Position::BeforePath..] != "/" {
             return Err(invalid("expected only a scheme, host and port".to_owned()));
         }
+
         for url in [&mut self.wrap, &mut self.unwrap]
             .into_iter()
             .chain(&mut self.versioned)
@@ -143,12 +142,27 @@ pub(super) fn check_version_text(version: &str) -> Result<(), Error> {
     Ok(())
 }
 
+/// Whether two paths differ in exactly one segment, where they have opposite verbs.
+fn only_verb_differs(wrap: &[&str], unwrap: &[&str]) -> bool {
+    if wrap.len() != unwrap.len() {
+        return false;
+    }
+
+    let different: Vec<_> = wrap.iter().zip(unwrap).filter(|(a, b)| a != b).collect();
+    match different[..] {
+        [(wrap, unwrap)] => opposites(wrap).any(|opposite| opposite == *unwrap),
+        _ => false,
+    }
+}
+
 /// The segments that the unwrap URL may have in place of a wrap URL's `VERB` or `NAME:VERB`
 /// segment. There are none if the segment has no known verb.
 fn opposites(segment: &str) -> impl Iterator<Item = String> {
     let (name, verb) = segment.split_at(segment.rfind(':').map_or(0, |colon| colon + 1));
-    let pairs = VERBS.iter().filter(move |(wrap, _)| *wrap == verb);
-    pairs.map(move |(_, opposite)| format!("{name}{opposite}"))
+    VERBS
+        .iter()
+        .filter(move |(wrap, _)| *wrap == verb)
+        .map(move |(_, opposite)| format!("{name}{opposite}"))
 }
 
 /// The usual path segment of the unwrap URL for a segment of the wrap URL: the first of
@@ -164,12 +178,14 @@ fn remove_placeholder<'a>(wrap: &[&'a str], path: &mut Vec<&'a str>) -> Result<b
         Rule::Version.violated("{version} must be one whole segment of the unwrap URL, between the key's name and the final verb")
     };
     let has_placeholder = |segment: &&str| segment.contains(ENCODED_PLACEHOLDER);
+
     if wrap.iter().any(has_placeholder) {
         return Err(misplaced());
     }
     let Some(index) = path.iter().position(has_placeholder) else {
         return Ok(false);
     };
+
     let is_verb = |segment: &str| VERBS.iter().any(|(_, verb)| *verb == segment);
     if !matches!(path[index..], [ENCODED_PLACEHOLDER, last] if is_verb(last)) {
         return Err(misplaced());
@@ -181,14 +197,14 @@ fn remove_placeholder<'a>(wrap: &[&'a str], path: &mut Vec<&'a str>) -> Result<b
         [.., "versions", number, _] if number.parse::<u64>().is_ok() => path[index] = number,
         _ => return Err(misplaced()),
     }
+
     // The verb after `{version}` must be the segment in which the URLs differ. If both URLs end in
     // the same segment, the real verb comes earlier, and the last segment is a key name that only
     // looks like a verb.
     if wrap.last() == path.last() && wrap.iter().any(|segment| opposite(segment).is_some()) {
-        Err(misplaced())
-    } else {
-        Ok(true)
+        return Err(misplaced());
     }
+    Ok(true)
 }
 
 fn ends_in_verb(path: &str) -> bool {
@@ -204,14 +220,16 @@ fn parse_origin(text: &str) -> Result<Url, Error> {
             "expected an address such as https://kms.example: {error}"
         ))
     })?;
+
     if !url.username().is_empty() || url.password().is_some() {
         return Err(Rule::Headers.violated("the URL must not contain a user name or password"));
     }
-    if is_confidential(&url) {
-        Ok(url)
-    } else {
-        Err(Rule::Urls.violated("the address must start with https://, because requests contain the data key; http:// is allowed only on loopback"))
+    if !is_confidential(&url) {
+        return Err(Rule::Urls.violated(
+            "the address must start with https://, because requests contain the data key; http:// is allowed only on loopback",
+        ));
     }
+    Ok(url)
 }
 
 /// Whether a request to `url` is safe from eavesdropping: it uses HTTPS or a loopback address.
@@ -225,17 +243,19 @@ fn parse(text: &str) -> Result<Url, Error> {
         return Err(Rule::Urls.violated(format!("the URL is longer than {MAX_URL} bytes")));
     }
     let url = parse_origin(text)?;
+
     let plain = text.replace(PLACEHOLDER, "version");
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-._~:/?&=[]".contains(c);
     if let Some(character) = plain.chars().find(|c| !is_allowed(*c)) {
         return Err(Rule::Urls.violated(format!("the URL must not contain {character:?}")));
     }
+
     let before_query = plain.split('?').next().unwrap_or_default();
     let rest = before_query.split_once("://").map_or("", |(_, rest)| rest);
     // After a key's name, a final slash could be the remains of an empty segment.
     let rest = rest
         .strip_suffix('/')
-        .filter(|it| ends_in_verb(it))
+        .filter(|path| ends_in_verb(path))
         .unwrap_or(rest);
     if rest
         .split('/')
@@ -243,13 +263,13 @@ fn parse(text: &str) -> Result<Url, Error> {
     {
         return Err(Rule::Urls.violated("the URL must not have an empty, `.` or `..` segment"));
     }
+
     // The parser percent-encodes braces only in the path, so a literal `{version}` must be in the
     // host name or the query.
     if url.as_str().contains(PLACEHOLDER) {
-        Err(Rule::Version.violated("{version} must be a segment of the URL's path"))
-    } else {
-        Ok(url)
+        return Err(Rule::Version.violated("{version} must be a segment of the URL's path"));
     }
+    Ok(url)
 }
 
 #[cfg(test)]

@@ -22,12 +22,8 @@ pub fn unquoted(value: &Value) -> String {
 }
 
 pub(crate) fn check_size<'a>(values: impl Iterator<Item = &'a Value>) -> Result<(), Error> {
-    if values
-        .filter_map(Value::as_str)
-        .map(str::len)
-        .sum::<usize>()
-        > MAX_VALUES
-    {
+    let size: usize = values.filter_map(Value::as_str).map(str::len).sum();
+    if size > MAX_VALUES {
         return Err(Rule::Fields.violated(format!(
             "the request is larger than {} KiB",
             MAX_VALUES >> 10
@@ -40,6 +36,7 @@ pub(crate) fn check_names(names: &[&String]) -> Result<(), Error> {
     if names.len() > MAX_FIELDS {
         return Err(Rule::Fields.violated(format!("the request has more than {MAX_FIELDS} fields")));
     }
+
     let mut seen = BTreeSet::new();
     for name in names {
         check_name(name, Rule::Fields)?;
@@ -76,6 +73,7 @@ pub(super) fn names_key(name: &str) -> bool {
         "keyalias", "keyarn", "keyguid", "keyid", "keylabel", "keyname", "keypath", "keyuri",
         "keyurl",
     ];
+
     let name = normalize(name);
     matches!(&*name, "id" | "kid" | "name") || ENDINGS.iter().any(|end| name.ends_with(end))
 }

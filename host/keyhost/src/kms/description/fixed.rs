@@ -18,9 +18,11 @@ use crate::kms::interface::{First, Interface};
 pub(crate) fn check_description(service: &Service, endpoints: &Endpoints) -> Result<(), Error> {
     let wrap = service.wrap_values();
     let in_wrap = |name: &str| {
-        let mut fields = wrap.iter();
-        fields.find_map(|(other, value)| (normalize(other) == normalize(name)).then_some(value))
+        wrap.iter()
+            .find(|(other, _)| normalize(other) == normalize(name))
+            .map(|(_, value)| value)
     };
+
     for name in &service.unwrap_field_names {
         if in_wrap(name).is_some() && !names_version(name)
             || names_key(name)
@@ -31,6 +33,7 @@ pub(crate) fn check_description(service: &Service, endpoints: &Endpoints) -> Res
             )));
         }
     }
+
     let keys = keys_in_body(service);
     let is_wrap_key = |id: &Value| {
         if keys.is_empty() {
@@ -48,6 +51,7 @@ pub(crate) fn check_description(service: &Service, endpoints: &Endpoints) -> Res
             )));
         }
     }
+
     if let Some((name, id)) = &service.key_id {
         if !selects_key(name) {
             return Err(Rule::KeyId.violated(
@@ -58,8 +62,12 @@ pub(crate) fn check_description(service: &Service, endpoints: &Endpoints) -> Res
             return Err(Rule::KeyId.violated("`key_id` must be the key of the wrap request"));
         }
     }
-    let mut fixed = service.fixed_unwrap_fields.iter();
-    if !keys.is_empty() && service.key_id.is_none() && !fixed.any(|(name, _)| selects_key(name)) {
+
+    let fixes_key = service
+        .fixed_unwrap_fields
+        .iter()
+        .any(|(name, _)| selects_key(name));
+    if !keys.is_empty() && service.key_id.is_none() && !fixes_key {
         return Err(Rule::FixedFields.violated(
             "the wrap request names the key in its body, so unwrap must name it in `fixed_unwrap_fields`, or check it with `key_id`",
         ));
@@ -77,12 +85,14 @@ pub(super) fn check_version(
     let Some((collection, name)) = endpoints.before_inserted_version() else {
         return Ok(());
     };
+
     let is_in_collection = normalize(collection).trim_end_matches('s').ends_with("key");
     let is_attribute = key_names(attributes).any(|key| key == name);
     if !is_in_collection && !is_attribute {
         return Err(Rule::Version
             .violated("{version} must follow the key's name, as in /keys/NAME/{version}/decrypt"));
     }
+
     if !keys_in_body(service).is_empty() {
         return Err(Rule::Version.violated(
             "the wrap request names the key in its body, so {version} in the unwrap URL could select another key",
@@ -102,6 +112,7 @@ pub(crate) fn check_key_is_named(
     let approved = ApprovedValues::new(service, &First);
     approved.enforce(service, &mut fields)?;
     fields.extend(jwe_header(&fields)?);
+
     let keys = keys_in_body(service);
     let mut names = keys
         .iter()
@@ -113,6 +124,7 @@ pub(crate) fn check_key_is_named(
     {
         return Ok(());
     }
+
     Err(Rule::FixedFields.violated(
         "only the wrap request names the key, so a forged ciphertext could select another; declare the key's field for the unwrap request too, and send it",
     ))
@@ -139,13 +151,16 @@ pub(crate) struct ApprovedValues {
 
 impl ApprovedValues {
     pub(crate) fn new(service: &Service, interface: &dyn Interface) -> Self {
-        let allows_any_version = |(name, value): &(String, Value)| {
-            names_version(name) && !interface.fixes_version(value)
-        };
-        let versions = service.wrap_values().into_iter().filter(allows_any_version);
+        let versions = service
+            .wrap_values()
+            .into_iter()
+            .filter(|(name, value)| names_version(name) && !interface.fixes_version(value))
+            .map(|(name, _)| normalize(&name))
+            .collect();
+
         let mut values = Self {
             fields: Vec::new(),
-            versions: versions.map(|(name, _)| normalize(&name)).collect(),
+            versions,
         };
         values.add(service);
         values
@@ -153,7 +168,8 @@ impl ApprovedValues {
 
     pub(crate) fn add(&mut self, service: &Service) {
         for field in &service.wrap_fields {
-            if !self.fields.contains(field) && !self.versions.contains(&normalize(&field.0)) {
+            let (name, _) = field;
+            if !self.fields.contains(field) && !self.versions.contains(&normalize(name)) {
                 self.fields.push(field.clone());
             }
         }
@@ -162,14 +178,19 @@ impl ApprovedValues {
     /// The approved values of an unwrap field. If there are none, stored metadata may set any
     /// value.
     pub(crate) fn of(&self, name: &str) -> Vec<&str> {
-        let values = |is_match: &dyn Fn(&str) -> bool| {
-            let fields = self.fields.iter().filter(|(other, _)| is_match(other));
-            fields.map(|(_, value)| value.as_str()).collect::<Vec<_>>()
-        };
-        match values(&|other| normalize(other) == normalize(name)) {
-            same if same.is_empty() && names_key(name) => values(&selects_key),
-            same => same,
+        let same_name = self.values_where(|other| normalize(other) == normalize(name));
+        if same_name.is_empty() && names_key(name) {
+            return self.values_where(selects_key);
         }
+        same_name
+    }
+
+    fn values_where(&self, matches_name: impl Fn(&str) -> bool) -> Vec<&str> {
+        self.fields
+            .iter()
+            .filter(|(name, _)| matches_name(name))
+            .map(|(_, value)| value.as_str())
+            .collect()
     }
 
     /// Whether an unwrap field selects the key, and only among approved ones.
@@ -188,6 +209,7 @@ impl ApprovedValues {
             if self.versions.contains(&normalize(name)) {
                 check_version_text(value)?;
             }
+
             let approved = self.of(name);
             // A field may name the operation, so `decrypt` matches an approved `encrypt`.
             let is_match = |other: &&str| other == value || opposite(other).as_ref() == Some(value);
@@ -198,15 +220,20 @@ impl ApprovedValues {
                 )));
             }
         }
+
         // Without a field that names the key, some services use the key that the ciphertext names,
         // which may not be the approved one.
         if fields.iter().any(|(name, _)| self.restricts_key(name)) {
             return Ok(Vec::new());
         }
-        let mut declared = service.unwrap_field_names.iter();
-        let Some(name) = declared.find(|name| self.restricts_key(name)) else {
+        let Some(name) = service
+            .unwrap_field_names
+            .iter()
+            .find(|name| self.restricts_key(name))
+        else {
             return Ok(Vec::new());
         };
+
         let mut keys = self
             .of(name)
             .into_iter()
@@ -228,12 +255,13 @@ fn jwe_header(fields: &[(String, String)]) -> Result<Vec<(String, String)>, Erro
     else {
         return Ok(Vec::new());
     };
+
     let json = URL_SAFE_NO_PAD.decode(encoded).unwrap_or_default();
     let mut json = serde_json::Deserializer::from_slice(&json);
-    let members = json
-        .deserialize_map(Members)
-        .and_then(|it| json.end().map(|()| it));
-    members.map_err(|_| Error::Metadata("`protected` is not a JWE header".to_owned()))
+    let invalid = |_| Error::Metadata("`protected` is not a JWE header".to_owned());
+    let members = json.deserialize_map(Members).map_err(invalid)?;
+    json.end().map_err(invalid)?;
+    Ok(members)
 }
 
 /// Reads every member of an object. If a name is repeated, a service may use either value.
@@ -262,9 +290,11 @@ pub(crate) fn selects_key(name: &str) -> bool {
 }
 
 pub(crate) fn keys_in_body(service: &Service) -> Vec<Value> {
-    let fields = service.wrap_values().into_iter();
-    fields
-        .filter_map(|(name, value)| selects_key(&name).then_some(value))
+    service
+        .wrap_values()
+        .into_iter()
+        .filter(|(name, _)| selects_key(name))
+        .map(|(_, value)| value)
         .collect()
 }
 

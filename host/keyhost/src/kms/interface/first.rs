@@ -42,10 +42,12 @@ impl Interface for First {
     /// A `login` that is declared as a map would accept the operator's login, with its password.
     /// No other plain type accepts an object.
     fn withhold(&self, declared: &mut Descriptor) -> Vec<Attribute> {
-        let withheld = declared.attributes.extract_if(.., |attribute| {
-            attribute.name == login::ATTRIBUTE && attribute.kind == AttributeType::MapOfString
-        });
-        withheld.collect()
+        declared
+            .attributes
+            .extract_if(.., |attribute| {
+                attribute.name == login::ATTRIBUTE && attribute.kind == AttributeType::MapOfString
+            })
+            .collect()
     }
 
     fn key_fields(&self) -> Vec<&'static str> {
@@ -65,8 +67,9 @@ impl Interface for First {
     /// The service resolves an alias such as `0` or `latest` to an actual version, which is stored
     /// but appears in no grant. So only a positive number restricts the stored version.
     fn fixes_version(&self, value: &Value) -> bool {
-        let text = value.as_str();
-        text.is_some_and(|text| text.parse::<NonZeroU64>().is_ok())
+        value
+            .as_str()
+            .is_some_and(|text| text.parse::<NonZeroU64>().is_ok())
     }
 
     fn scheme_names(&self, component: &Component) -> Result<Vec<String>, CallError> {

@@ -29,14 +29,18 @@ pub(crate) fn unwrap(service: &Service, stored: &StoredParts) -> Result<String, 
         _ => (name.clone(), text.as_str().into()),
     };
     let stored: Vec<_> = stored.fields.iter().map(typed).collect();
+
     fields::check_size(stored.iter().map(|(_, value)| value))?;
     fields::check_names(&names)?;
-    let mut undeclared = names.iter();
-    if let Some(name) = undeclared.find(|name| !service.unwrap_field_names.contains(name)) {
+    if let Some(name) = names
+        .iter()
+        .find(|name| !service.unwrap_field_names.contains(name))
+    {
         return Err(Rule::Fields.violated(format!(
             "the unwrap request has the undeclared field `{name}`"
         )));
     }
+
     let all = service.fixed_unwrap_fields.iter().cloned().chain(stored);
     let (open, close) = enclosure(service.unwrap_object.as_deref());
     Ok(format!("{open}{}{close}", Value::from_iter(all)))
@@ -67,7 +71,10 @@ fn prepend(before: &str, name: &str, value: &[u8], object: &[u8]) -> Secret {
 }
 
 fn enclosure(object: Option<&str>) -> (String, &'static str) {
-    object.map_or_else(Default::default, |name| (format!("{{\"{name}\":"), "}"))
+    match object {
+        Some(name) => (format!("{{\"{name}\":"), "}"),
+        None => (String::new(), ""),
+    }
 }
 
 #[cfg(test)]

@@ -51,6 +51,7 @@ impl HttpTransport {
         if let Some(retries) = integer(attributes, "max_retries", 0..=10)? {
             client = client.max_attempts(u32::from(retries) + 1);
         }
+
         Ok(Self {
             client: client
                 .build()
@@ -68,21 +69,14 @@ impl HttpTransport {
 
     /// Describes the credentials for error messages.
     pub(crate) fn identity(&self) -> String {
-        let certificate = self
-            .certificate
-            .iter()
-            .map(|path| format!("the client certificate {path}"));
-        let headers = self
-            .secret_headers
-            .first()
-            .map(|_| "`secret_headers`".to_owned());
-        let parts: Vec<_> = self
-            .credentials
-            .identity()
-            .into_iter()
-            .chain(certificate)
-            .chain(headers)
-            .collect();
+        let mut parts = Vec::from_iter(self.credentials.identity());
+        if let Some(path) = &self.certificate {
+            parts.push(format!("the client certificate {path}"));
+        }
+        if !self.secret_headers.is_empty() {
+            parts.push("`secret_headers`".to_owned());
+        }
+
         if parts.is_empty() {
             "anonymous (the credentials are unset or empty)".to_owned()
         } else {
@@ -95,6 +89,7 @@ impl HttpTransport {
             Some(token) if self.scheme == Scheme::BodyToken => &body::with_token(body, token)?,
             _ => body,
         };
+
         let mut secret_headers = self.secret_headers.clone();
         let mut secrets: Vec<_> = secret_headers
             .iter()
@@ -102,6 +97,7 @@ impl HttpTransport {
             .collect();
         secrets.extend(token.cloned());
         let mut headers = self.public_headers(url);
+
         match (&self.credentials, self.scheme, token) {
             (Credentials::Basic(basic), ..) => {
                 secret_headers.push(("Authorization".to_owned(), basic.header()));
@@ -122,6 +118,7 @@ impl HttpTransport {
                 secret_headers.push(("Authorization".to_owned(), value));
             }
         }
+
         let mut request = Request::post(url).map_err(failed)?.body(body.expose());
         for (name, value) in &headers {
             request = request.header(name, value).map_err(failed)?;
@@ -129,7 +126,10 @@ impl HttpTransport {
         for (name, value) in &secret_headers {
             request = request.secret_header(name, value).map_err(failed)?;
         }
-        let request = secrets.iter().fold(request, Request::redact);
+        for secret in &secrets {
+            request = request.redact(secret);
+        }
+
         let response = self.client.send(&request).map_err(failed)?;
         Ok(Response::new(
             response.status.as_u16(),
@@ -146,6 +146,7 @@ impl HttpTransport {
         } else {
             &self.service.unwrap_media_type
         };
+
         let mut headers = vec![
             (
                 "Content-Type".to_owned(),
@@ -170,6 +171,7 @@ impl Transport for HttpTransport {
         };
         let first = token(None)?;
         let response = self.send(url, body, first.as_ref())?;
+
         // The token may have expired, so retry once with a new one. OpenBao reports an expired
         // token as 403 rather than 401.
         if matches!(response.status, 401 | 403) {
@@ -199,6 +201,7 @@ fn tls(settings: &Settings) -> Result<Tls, Error> {
             ))),
         }
     };
+
     let mut tls = Tls::default();
     tls.ca_certificates = read("tls_ca_file")?;
     tls.client_identity = match (read("tls_certificate_file")?, read("tls_key_file")?) {
@@ -217,15 +220,16 @@ fn headers<T: From<String>>(
     settings: &Settings,
     attribute: &str,
 ) -> Result<Vec<(String, T)>, Error> {
-    let map = settings
-        .attributes
-        .get(attribute)
-        .and_then(Value::as_object);
-    let header = |(name, value): (&String, &Value)| match value {
-        Value::String(value) => Ok((name.clone(), value.clone().into())),
-        _ => Err(Error::Configuration(format!(
-            "{attribute} must be a map of strings"
-        ))),
+    let Some(Value::Object(map)) = settings.attributes.get(attribute) else {
+        return Ok(Vec::new());
     };
-    map.into_iter().flatten().map(header).collect()
+
+    map.iter()
+        .map(|(name, value)| match value {
+            Value::String(value) => Ok((name.clone(), value.clone().into())),
+            _ => Err(Error::Configuration(format!(
+                "{attribute} must be a map of strings"
+            ))),
+        })
+        .collect()
 }

@@ -62,26 +62,33 @@ pub(super) fn find(body: &[u8], credentials: &[Secret], hidden: Hidden<'_>) -> O
         Hidden::AnyKey(service) => (None, service),
         Hidden::Login => (None, &Service::default()),
     };
+
     let secrets = redactions(credentials.iter().chain(key));
     let masked = matches!(hidden, Hidden::Login).then(|| secrets.sanitize(reason));
     let reason = masked.as_deref().unwrap_or(reason);
     if secrets.occur_in(reason.as_bytes()) || has_byte_list(reason) || has_raw_bytes(reason) {
         return None;
     }
-    let words = Vec::from_iter(reason.split_whitespace());
-    Some(secrets.sanitize(&match key {
+
+    let words: Vec<_> = reason.split_whitespace().collect();
+    let shown = match key {
         Some(_) => words.join(" "),
         None => safe_beginning(&words, service)?,
-    }))
+    };
+    Some(secrets.sanitize(&shown))
 }
 
 /// The reason in a JSON body, or all of a body that is plain text.
 fn text(body: &[u8]) -> Option<String> {
     if let Ok(body) = serde_json::from_slice::<Value>(body) {
-        let mut places = REASONS.iter().filter_map(|pointer| body.pointer(pointer));
-        let reason = places.find_map(Value::as_str).or(body.as_str());
-        return reason.map(str::to_owned);
+        return REASONS
+            .iter()
+            .filter_map(|pointer| body.pointer(pointer))
+            .find_map(Value::as_str)
+            .or(body.as_str())
+            .map(str::to_owned);
     }
+
     let text = str::from_utf8(body).ok()?.trim();
     // Markup, damaged JSON and binary data are not written for people.
     let is_plain = !text.is_empty()
@@ -113,77 +120,97 @@ pub(super) fn redactions<'a>(secrets: impl IntoIterator<Item = &'a Secret>) -> R
 fn safe_beginning(words: &[&str], service: &Service) -> Option<String> {
     let description = Value::from_iter(service.attributes()).to_string();
     let public = BTreeSet::from_iter(parts(&description));
+
     let mut shown = Vec::new();
-    let mut opaque = Vec::new();
-    for clause in words.split_inclusive(|it| it.ends_with(['.', ':'])) {
+    let mut opaque_words = Vec::new();
+    let mut opaque_size = 0;
+    for clause in words.split_inclusive(|word| word.ends_with(['.', ':'])) {
         // A key's ID often precedes the cause.
         let clause = clause
             .iter()
-            .map(|it| if is_uuid(it) { REDACTED } else { it });
-        let sizes = clause.clone().map(|it| (it, opaque_bytes(it, &public)));
-        opaque.extend(sizes.filter(|it| it.1 > 0));
-        let is_one_code = matches!(opaque[..], [(only, _)] if only.len() < MINIMUM_LENGTH);
-        if !is_one_code && opaque.iter().map(|it| it.1).sum::<usize>() >= MIN_HIDDEN {
-            return (!shown.is_empty()).then(|| format!("{} {REDACTED}", shown.join(" ")));
+            .map(|word| if is_uuid(word) { REDACTED } else { word });
+        for word in clause.clone() {
+            let size = opaque_bytes(word, &public);
+            if size > 0 {
+                opaque_words.push(word);
+                opaque_size += size;
+            }
+        }
+
+        let is_one_code = matches!(opaque_words[..], [only] if only.len() < MINIMUM_LENGTH);
+        if !is_one_code && opaque_size >= MIN_HIDDEN {
+            if shown.is_empty() {
+                return None;
+            }
+            shown.push(REDACTED);
+            break;
         }
         shown.extend(clause);
     }
+
     Some(shown.join(" "))
 }
 
 fn is_uuid(word: &str) -> bool {
-    let is_hex = |part: &str| part.bytes().all(|it| it.is_ascii_hexdigit());
+    let is_hex = |part: &str| part.bytes().all(|byte| byte.is_ascii_hexdigit());
     parts(word).map(str::len).eq([8, 4, 4, 4, 12]) && parts(word).all(is_hex)
 }
 
 fn parts(text: &str) -> impl Iterator<Item = &str> {
-    let is_punctuation =
-        |it: char| it.is_ascii_punctuation() || " 、。，：（）「」‘’“”".contains(it);
-    text.split(is_punctuation).filter(|it| !it.is_empty())
+    let is_punctuation = |c: char| c.is_ascii_punctuation() || " 、。，：（）「」‘’“”".contains(c);
+    text.split(is_punctuation).filter(|part| !part.is_empty())
 }
 
 /// How many bytes of a word could be data.
 fn opaque_bytes(word: &str, public: &BTreeSet<&str>) -> usize {
-    let (known, others): (Vec<_>, Vec<_>) = parts(word).partition(|it| public.contains(it));
+    let (known, others): (Vec<_>, Vec<_>) = parts(word).partition(|part| public.contains(part));
     // The key's own path may have a project number or a version.
     let is_path = word.contains('/') && known.len() > others.len();
+
     // Groups of base64 are the most likely to form words, so the others count twice.
     let weight = |part: &str| {
         let is_mixed = part.contains(char::is_uppercase) && part.contains(char::is_lowercase);
-        part.len() << u8::from(is_mixed)
+        if is_mixed { 2 * part.len() } else { part.len() }
     };
+
     let is_safe = |part: &&str| is_ordinary(part) || is_path && part.parse::<u64>().is_ok();
     others
         .into_iter()
-        .filter(|it| !is_safe(it))
+        .filter(|part| !is_safe(part))
         .map(weight)
         .sum()
 }
 
 /// Whether the text looks like a word in capitals, or like words in lowercase or camel case.
 fn is_ordinary(text: &str) -> bool {
-    let is_word = |word: &[u8]| match word.len() {
-        ..3 => SHORT_WORDS
-            .split(' ')
-            .any(|it| it.as_bytes().eq_ignore_ascii_case(word)),
-        length => {
-            length <= LONGEST_WORD
-                && word
-                    .iter()
-                    .any(|it| b"aeiouy".contains(&it.to_ascii_lowercase()))
-                && (length < 6 || !word.iter().all(u8::is_ascii_hexdigit))
-        }
-    };
-    match text.as_bytes() {
-        _ if !text.chars().all(char::is_alphabetic) => false,
-        _ if !text.is_ascii() => !text.chars().skip(1).any(char::is_uppercase),
-        capitals if capitals.iter().all(u8::is_ascii_uppercase) => {
-            capitals.len() > 4 && is_word(capitals)
-        }
-        letters => letters
-            .chunk_by(|_, next| next.is_ascii_lowercase())
-            .all(is_word),
+    if !text.chars().all(char::is_alphabetic) {
+        return false;
     }
+    if !text.is_ascii() {
+        return !text.chars().skip(1).any(char::is_uppercase);
+    }
+
+    let letters = text.as_bytes();
+    if letters.iter().all(u8::is_ascii_uppercase) {
+        return letters.len() > 4 && is_word(letters);
+    }
+    letters
+        .chunk_by(|_, next| next.is_ascii_lowercase())
+        .all(is_word)
+}
+
+fn is_word(letters: &[u8]) -> bool {
+    if letters.len() < 3 {
+        return SHORT_WORDS
+            .split(' ')
+            .any(|word| word.as_bytes().eq_ignore_ascii_case(letters));
+    }
+
+    let has_vowel = letters
+        .iter()
+        .any(|letter| b"aeiouy".contains(&letter.to_ascii_lowercase()));
+    let may_be_hex = letters.len() >= 6 && letters.iter().all(u8::is_ascii_hexdigit);
+    letters.len() <= LONGEST_WORD && has_vowel && !may_be_hex
 }
 
 /// Whether the text lists enough bytes for a key, as in `[12, 255, …]` or `0c:ff:…`.
@@ -192,23 +219,31 @@ fn has_byte_list(text: &str) -> bool {
         let digits = word.trim_start_matches("0x").trim_start_matches('x');
         digits.len() <= 3 && digits.bytes().all(|byte| byte.is_ascii_hexdigit())
     };
-    let words = text.split(|c: char| !c.is_ascii_alphanumeric());
-    let words: Vec<_> = words.filter(|word| !word.is_empty()).collect();
-    let mut runs = words.split(|word| !is_byte(word));
-    runs.any(|run| run.len() >= MINIMUM_LENGTH)
+
+    let words: Vec<_> = text
+        .split(|c: char| !c.is_ascii_alphanumeric())
+        .filter(|word| !word.is_empty())
+        .collect();
+    words
+        .split(|word| !is_byte(word))
+        .any(|run| run.len() >= MINIMUM_LENGTH)
 }
 
 /// Whether the text quotes binary data, as in Python's `b'a\xc2,\x0f'`. Most bytes of a key are not
 /// printable, so they appear as escapes, control characters or replacement characters.
 fn has_raw_bytes(text: &str) -> bool {
     let is_unprintable = |rest: &str, digits: usize, radix| {
-        let value = rest.get(..digits).map(|it| u32::from_str_radix(it, radix));
+        let value = rest
+            .get(..digits)
+            .map(|number| u32::from_str_radix(number, radix));
         matches!(value, Some(Ok(..0x20 | 0x7f..)))
     };
+
     let escapes = [("\\x", 2, 16), ("\\u", 4, 16), ("\\", 3, 8), ("%", 2, 16)];
     let escaped = escapes.into_iter().flat_map(|(prefix, digits, radix)| {
-        let rests = text.split(prefix).skip(1);
-        rests.filter(move |rest| is_unprintable(rest, digits, radix))
+        text.split(prefix)
+            .skip(1)
+            .filter(move |rest| is_unprintable(rest, digits, radix))
     });
     let is_raw = |c: &char| *c == '\u{fffd}' || (c.is_control() && !c.is_whitespace());
     escaped.count() + text.chars().filter(is_raw).count() >= MIN_RAW_BYTES
@@ -256,6 +291,7 @@ mod tests {
             let body = json!({ "message": reason }).to_string();
             find(body.as_bytes(), &[], Hidden::AnyKey(&service))
         };
+
         let mut random = Random::new(Some(1));
         for _ in 0..200 {
             let key = random.bytes(32).expect("seeded");
@@ -279,6 +315,7 @@ mod tests {
                 assert_eq!(shown(&format!("cannot decode {text}")), None);
             }
         }
+
         let reason = r"no key a%2Fb%2Fc%2Fd in C:\users\xavier, 100% déjà vu";
         assert!(!has_raw_bytes(reason));
     }
@@ -339,17 +376,20 @@ mod tests {
     fn a_uuid_does_not_hide_the_cause_and_is_shown_if_the_key_is_known() {
         let key = Secret::new(vec![7; 32]);
         let service = Service::default();
+
         let text = "Key 5f0c9a1e-7b3d-4c62-9e84-d21a6b70f3c5 is disabled (code 409)";
         let shown = reason(text, Hidden::AnyKey(&service));
         assert_eq!(
             shown.as_deref(),
             Some("Key [redacted] is disabled (code 409)")
         );
+
         let login = "AADSTS7000215: Invalid secret for app '5f0c9a1e-7b3d-4c62-9e84-d21a6b70f3c5'. Timestamp: 2026-01-02 03:04:05Z";
         assert_eq!(
             reason(login, Hidden::Login).as_deref(),
             Some("AADSTS7000215: Invalid secret for app [redacted] Timestamp: [redacted]")
         );
+
         for text in [
             text,
             "alg must be one of AES256-GCM, AES128-CBC, RSA-OAEP-256",
@@ -385,6 +425,7 @@ mod tests {
         let encoded = str::from_utf8(encoded.expose()).expect("ASCII");
         let service = Service::default();
         let echo = format!("bad key {encoded}");
+
         for (body, hidden, expected) in [
             ("no such\nkey\n", Hidden::Key(&key), Some("no such key")),
             (r#""no such key""#, Hidden::Key(&key), Some("no such key")),

@@ -42,8 +42,10 @@ impl Response {
     /// Returns the body of a successful wrap response, for the component to read. Fails if the body
     /// contains the data key or a credential.
     pub(crate) fn for_component(&self, key: &Secret) -> Result<String, Error> {
-        let body = serde_json::from_slice::<Map<_, _>>(self.success(Hidden::Key(key))?);
-        let text = Value::from(body.map_err(|_| not_an_object())?).to_string();
+        let body = self.success(Hidden::Key(key))?;
+        let object: Map<_, _> = serde_json::from_slice(body).map_err(|_| not_an_object())?;
+        let text = Value::from(object).to_string();
+
         let echoes =
             |credential: &Secret| echoes_credential(&text, credential.expose().trim_ascii());
         if redactions([key]).occur_in(text.as_bytes()) || self.credentials.iter().any(echoes) {
@@ -59,14 +61,9 @@ impl Response {
             body = field(body, name)?;
         }
         if let Some((name, id)) = &service.key_id {
-            let actual = field(body, name).ok();
-            let actual = actual.and_then(|json| serde_json::from_slice::<String>(json).ok());
-            if actual.as_ref() != Some(id) {
-                return Err(Rule::KeyId.violated(format!(
-                    "`{name}` in the unwrap response is not the approved key \"{id}\""
-                )));
-            }
+            check_key_id(body, name, id)?;
         }
+
         let key_field = key_field::in_response(service);
         let encoding = &service.encoding;
         let invalid = || {
@@ -76,15 +73,14 @@ impl Response {
         };
         let text: Zeroizing<String> =
             serde_json::from_slice(field(body, key_field)?).map_err(|_| invalid())?;
+
         // Whoever wrote the metadata knows the request, so a repeated value is no secret.
-        let unpadded = |text: &str| Secret::from(text.trim_end_matches('=').as_bytes());
-        let encoded = unpadded(&text);
-        let mut sent = request.split('"').chain(request.split('/'));
-        if !encoded.is_empty() && sent.any(|sent| unpadded(sent) == encoded) {
+        if repeats_request(&text, request) {
             return Err(Rule::KeyField.violated(format!(
                 "`{key_field}` in the unwrap response repeats a value of the request, so it is not the data key"
             )));
         }
+
         let engine = if encoding == "base64url" {
             URL_SAFE_NO_PAD
         } else {
@@ -104,6 +100,7 @@ impl Response {
                 MAX_RESPONSE >> 10
             )));
         }
+
         match self.status {
             200..300 => Ok(self.body.expose()),
             status => Err(Error::Status(
@@ -112,6 +109,30 @@ impl Response {
             )),
         }
     }
+}
+
+/// Checks that the field `name` of an unwrap response names the approved key `id`.
+fn check_key_id(body: &[u8], name: &str, id: &str) -> Result<(), Error> {
+    let actual = field(body, name)
+        .ok()
+        .and_then(|json| serde_json::from_slice::<String>(json).ok());
+    if actual.as_deref() != Some(id) {
+        return Err(Rule::KeyId.violated(format!(
+            "`{name}` in the unwrap response is not the approved key \"{id}\""
+        )));
+    }
+    Ok(())
+}
+
+/// Whether an encoded key is one of a request's strings or path segments, apart from padding.
+fn repeats_request(encoded: &str, request: &str) -> bool {
+    let unpadded = |text: &str| Secret::from(text.trim_end_matches('=').as_bytes());
+    let encoded = unpadded(encoded);
+    !encoded.is_empty()
+        && request
+            .split('"')
+            .chain(request.split('/'))
+            .any(|sent| unpadded(sent) == encoded)
 }
 
 /// Whether a response echoes a credential. Matching is narrow, since a false positive would make
@@ -125,6 +146,7 @@ fn echoes_credential(json: &str, credential: &[u8]) -> bool {
         };
         return !credential.is_empty() && (found(b":\"") || found(b"[\"") || found(b" "));
     }
+
     let tail = Secret::from(&credential[credential.len().saturating_sub(TAIL)..]);
     redactions([&tail]).occur_in(json.as_bytes())
 }
@@ -149,6 +171,7 @@ fn not_an_object() -> Error {
 pub fn parse_all(body: &[u8], key: &Secret, token: &Secret) -> String {
     let mut service = Service::default();
     service.key_field = "plaintext".to_owned();
+
     let mut visible = String::new();
     for (status, object, name) in [
         (200, None, None),
@@ -159,13 +182,15 @@ pub fn parse_all(body: &[u8], key: &Secret, token: &Secret) -> String {
         service.response_object = object.map(str::to_owned);
         service.response_key_field = name.map(str::to_owned);
         let response = Response::new(status, body.into(), vec![token.clone()]);
+
         visible += &response
             .for_component(key)
             .unwrap_or_else(|error| error.to_string());
         for key_id in [None, Some(("kid".to_owned(), "k".to_owned()))] {
             service.key_id = key_id;
-            let key = response.key(&service, r#"{"ciphertext":"AAAA"}"#);
-            visible.extend(key.err().map(|error| error.to_string()));
+            if let Err(error) = response.key(&service, r#"{"ciphertext":"AAAA"}"#) {
+                visible += &error.to_string();
+            }
         }
     }
     visible

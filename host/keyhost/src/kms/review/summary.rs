@@ -23,6 +23,21 @@ pub(crate) struct Row {
 }
 
 impl Row {
+    fn plain(label: &str, value: &str) -> Self {
+        Self {
+            label: label.to_owned(),
+            value: shown_text::sanitize(value),
+            is_markable: false,
+        }
+    }
+
+    fn markable(label: &str, value: &str) -> Self {
+        Self {
+            is_markable: true,
+            ..Self::plain(label, value)
+        }
+    }
+
     pub(crate) fn text(&self) -> String {
         line(&self.label, &self.value)
     }
@@ -47,12 +62,16 @@ pub(super) fn review(component: &KmsComponent, protocol: &Protocol) -> String {
 fn compare_with_attributes(component: &KmsComponent, protocol: &Protocol) -> String {
     let mut chosen = protocol.given.attributes.clone();
     chosen.retain(|name, value| !component.is_default(name, value));
+
     let mut known = BTreeSet::new();
-    chosen
-        .values()
-        .for_each(|value| collect_words(value, &mut known));
-    let mark =
-        |word: &str| if known.contains(word) { " " } else { "^" }.repeat(word.chars().count());
+    for value in chosen.values() {
+        collect_words(value, &mut known);
+    }
+    let mark = |word: &str| {
+        let symbol = if known.contains(word) { " " } else { "^" };
+        symbol.repeat(word.chars().count())
+    };
+
     let mut text = String::new();
     for row in rows(protocol) {
         text += &row.text();
@@ -63,6 +82,7 @@ fn compare_with_attributes(component: &KmsComponent, protocol: &Protocol) -> Str
         }
     }
     text += "  ^ marks what the component chose; the rest comes from your attributes\n";
+
     for name in chosen.keys() {
         if component.reaches_request(&protocol.given.attributes, name, &[], None) == Some(false) {
             text += &format!(
@@ -76,86 +96,84 @@ fn compare_with_attributes(component: &KmsComponent, protocol: &Protocol) -> Str
 /// One row for each detail that a grant approves.
 pub(super) fn rows(protocol: &Protocol) -> Vec<Row> {
     let service = &protocol.service;
-    let mut rows = Vec::new();
-    let mut add = |label: &str, value: &str, is_markable| {
-        let label = label.to_owned();
-        let value = shown_text::sanitize(value);
-        rows.push(Row {
-            label,
-            value,
-            is_markable,
-        });
-    };
-    let wrap = &service.wrap_object;
-    let unwrap = &service.unwrap_object;
+    let mut rows = wrap_rows(service);
+    rows.extend(unwrap_rows(protocol));
+    rows.extend(response_rows(service));
 
-    add("wrap", &service.wrap_url, true);
-    service
-        .wrap_media_type
-        .iter()
-        .for_each(|name| add("  Content-Type", name, false));
+    for (name, value) in &service.headers {
+        rows.push(Row::markable(name, value));
+    }
+    rows.push(Row::plain("authentication", &service.authentication));
+    if service.symmetric {
+        rows.push(Row::plain("symmetric", "yes, according to the component"));
+    }
+    rows
+}
+
+fn wrap_rows(service: &Service) -> Vec<Row> {
+    let object = service.wrap_object.as_deref();
+    let mut rows = vec![Row::markable("wrap", &service.wrap_url)];
+    if let Some(media_type) = &service.wrap_media_type {
+        rows.push(Row::plain("  Content-Type", media_type));
+    }
     for (name, value) in service.wrap_values() {
-        add(&field(wrap, &name), &unquoted(&value), true);
+        rows.push(Row::markable(&field(object, &name), &unquoted(&value)));
     }
-    let key = format!("(the data key, in {})", service.encoding);
-    add(&field(wrap, &service.key_field), &key, false);
 
-    add("unwrap", &service.unwrap_url, true);
-    service
-        .unwrap_media_type
-        .iter()
-        .for_each(|name| add("  Content-Type", name, false));
-    for (name, value) in &service.fixed_unwrap_fields {
-        add(&field(unwrap, name), &unquoted(value), true);
+    let key = format!("(the data key, in {})", service.encoding);
+    rows.push(Row::plain(&field(object, &service.key_field), &key));
+    rows
+}
+
+fn unwrap_rows(protocol: &Protocol) -> Vec<Row> {
+    let service = &protocol.service;
+    let object = service.unwrap_object.as_deref();
+    let mut rows = vec![Row::markable("unwrap", &service.unwrap_url)];
+    if let Some(media_type) = &service.unwrap_media_type {
+        rows.push(Row::plain("  Content-Type", media_type));
     }
+    for (name, value) in &service.fixed_unwrap_fields {
+        rows.push(Row::markable(&field(object, name), &unquoted(value)));
+    }
+
     let mut stored = Vec::new();
     for name in &service.unwrap_field_names {
-        match protocol
-            .approved_values
-            .iter()
-            .flat_map(|approved| approved.of(name))
-            .collect::<Vec<_>>()[..]
-        {
-            [] => stored.push(field(unwrap, name).trim().to_owned()),
-            [only] => add(&field(unwrap, name), only, true),
-            [current, ref earlier @ ..] => {
+        let label = field(object, name);
+        let approved = match &protocol.approved_values {
+            Some(values) => values.of(name),
+            None => Vec::new(),
+        };
+        match approved.as_slice() {
+            [] => stored.push(label.trim().to_owned()),
+            [only] => rows.push(Row::markable(&label, only)),
+            [current, earlier @ ..] => {
                 let earlier = earlier.join(", ");
-                add(
-                    &field(unwrap, name),
-                    &format!("{current}, or from this block's other grants: {earlier}"),
-                    false,
-                );
+                let values = format!("{current}, or from this block's other grants: {earlier}");
+                rows.push(Row::plain(&label, &values));
             }
         }
     }
+
     stored.sort();
-    stored.extend(
-        service
-            .unwrap_url
-            .contains("{version}")
-            .then(|| "{version}".to_owned()),
-    );
-    add("  from metadata", &stored.join(", "), false);
-    let enclosure = service.response_enclosure().map(str::to_owned);
-    if enclosure.is_some() || service.response_key_field.is_some() {
-        let name = key_field::in_response(service);
-        add(
-            "  response",
-            &format!("has the data key in {}", field(&enclosure, name).trim()),
-            false,
-        );
+    if service.unwrap_url.contains("{version}") {
+        stored.push("{version}".to_owned());
     }
-    if let Some((name, id)) = &service.key_id {
-        add("  response", &format!("must have {name} = {id}"), false);
+    rows.push(Row::plain("  from metadata", &stored.join(", ")));
+    rows
+}
+
+fn response_rows(service: &Service) -> Vec<Row> {
+    let mut rows = Vec::new();
+    let enclosure = service.response_enclosure();
+    if enclosure.is_some() || service.response_key_field.is_some() {
+        let place = field(enclosure, key_field::in_response(service));
+        let text = format!("has the data key in {}", place.trim());
+        rows.push(Row::plain("  response", &text));
     }
 
-    service
-        .headers
-        .iter()
-        .for_each(|(name, value)| add(name, value, true));
-    add("authentication", &service.authentication, false);
-    if service.symmetric {
-        add("symmetric", "yes, according to the component", false);
+    if let Some((name, id)) = &service.key_id {
+        let text = format!("must have {name} = {id}");
+        rows.push(Row::plain("  response", &text));
     }
     rows
 }
@@ -163,23 +181,26 @@ pub(super) fn rows(protocol: &Protocol) -> Vec<Row> {
 /// Describes the `kms` grants that a component upgrade withdrew, because they were not bound to a
 /// block's attributes and matched no block's requests.
 pub(super) fn unbound(grants: &[Service]) -> String {
-    let line = |grant| {
+    let mut text = String::new();
+    for grant in grants {
         let name = grant_name(grant);
-        format!(
+        text += &format!(
             "withdrew the grant for {name}, which no block here uses; run `keyhost pin` wherever it is needed\n"
-        )
-    };
-    grants.iter().map(line).collect()
+        );
+    }
+    text
 }
 
 /// A name that distinguishes a grant from others with the same URL.
 pub(super) fn grant_name(grant: &Service) -> String {
-    let fields = grant.wrap_values().into_iter();
-    let fields = fields.map(|(name, value)| format!(", {name} = {:.60}", value.to_string()));
-    shown_text::sanitize(&(grant.wrap_url.clone() + &fields.collect::<String>()))
+    let mut text = grant.wrap_url.clone();
+    for (name, value) in grant.wrap_values() {
+        text += &format!(", {name} = {:.60}", value.to_string());
+    }
+    shown_text::sanitize(&text)
 }
 
-fn field(object: &Option<String>, name: &str) -> String {
+fn field(object: Option<&str>, name: &str) -> String {
     match object {
         Some(object) => format!("  {object}.{name}"),
         None => format!("  {name}"),
@@ -189,9 +210,19 @@ fn field(object: &Option<String>, name: &str) -> String {
 fn collect_words(value: &Value, words: &mut BTreeSet<String>) {
     match value {
         Value::String(text) => words.extend(text.split(DELIMITERS).map(str::to_owned)),
-        Value::Array(items) => items.iter().for_each(|item| collect_words(item, words)),
-        Value::Object(map) => map.values().for_each(|item| collect_words(item, words)),
-        other => words.extend([other.to_string()]),
+        Value::Array(items) => {
+            for item in items {
+                collect_words(item, words);
+            }
+        }
+        Value::Object(map) => {
+            for item in map.values() {
+                collect_words(item, words);
+            }
+        }
+        other => {
+            words.insert(other.to_string());
+        }
     }
 }
 

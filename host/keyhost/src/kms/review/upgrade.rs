@@ -2,6 +2,7 @@
 
 use keyhost_config::Config;
 use keyhost_config::components::ComponentConfig;
+use keyhost_config::reference::Address;
 use keyhost_secrets::message::Explain;
 use keyhost_secrets::shown_text;
 use serde_json::Value;
@@ -47,6 +48,7 @@ impl Upgrade {
         let mut upgrade = Self::default();
         let mut used = Vec::new();
         let mut required = Vec::new();
+
         for address in block::addresses(config, &configured.name) {
             let describe = |component| {
                 let mut protocol = block::configure(config, address, component)?;
@@ -54,13 +56,13 @@ impl Upgrade {
                 grants.approve_earlier_values(&mut protocol);
                 crate::Result::Ok((protocol, grants))
             };
+
             let before = old.and_then(|old| describe(old).ok());
             let attributes = BlockAttributes::of(config, address);
-            used.extend(
-                before
-                    .iter()
-                    .map(|(protocol, _)| attributes.grant(protocol)),
-            );
+            if let Some((protocol, _)) = &before {
+                used.push(attributes.grant(protocol));
+            }
+
             let after = match describe(new) {
                 Ok((after, _)) => after,
                 Err(error) if before.is_none() && current.iter().any(grants::is_unbound) => {
@@ -75,28 +77,9 @@ impl Upgrade {
                 }
             };
             required.push(attributes.grant(&after));
-            upgrade.summary += &match &before {
-                Some((before, _)) if grants::is_same(&before.service, &after.service) => {
-                    format!("The requests of {address} are unchanged.\n")
-                }
-                Some((before, _)) => format!(
-                    "The requests of {address} change:\n{}",
-                    diff(before, &after)
-                ),
-                None => {
-                    let requests = lines(&after).concat();
-                    format!(
-                        "The earlier requests of {address} are unknown. The new ones are:\n{requests}"
-                    )
-                }
-            };
-            let lost = before
-                .iter()
-                .flat_map(|(before, grants)| lost_values(before, grants, &after));
-            upgrade
-                .lost_values
-                .extend(lost.map(|value| format!("{address}: {value}")));
+            upgrade.compare(address, before.as_ref(), &after);
         }
+
         let (all, withdrawn) = grants::bind(&old.unwrap_or(new).without_withheld(current), &used);
         upgrade.summary += &summary::unbound(&withdrawn);
         upgrade.needs_pin = required
@@ -105,6 +88,32 @@ impl Upgrade {
         upgrade.grant = grants::changed(current, &all);
         Ok(upgrade)
     }
+
+    /// Records how one block's requests change.
+    fn compare(
+        &mut self,
+        address: &Address,
+        before: Option<&(Protocol, BlockGrants)>,
+        after: &Protocol,
+    ) {
+        let Some((before, block_grants)) = before else {
+            let requests = lines(after).concat();
+            self.summary += &format!(
+                "The earlier requests of {address} are unknown. The new ones are:\n{requests}"
+            );
+            return;
+        };
+
+        if grants::is_same(&before.service, &after.service) {
+            self.summary += &format!("The requests of {address} are unchanged.\n");
+        } else {
+            self.summary += &format!("The requests of {address} change:\n{}", diff(before, after));
+        }
+
+        for value in lost_values(before, block_grants, after) {
+            self.lost_values.push(format!("{address}: {value}"));
+        }
+    }
 }
 
 /// Lists the field values of earlier grants that the new release would no longer send. Data with
@@ -112,15 +121,18 @@ impl Upgrade {
 /// instead of the metadata.
 fn lost_values(before: &Protocol, grants: &BlockGrants, after: &Protocol) -> Vec<String> {
     let is_stored = |protocol: &Protocol, name: &str| {
-        let mut names = protocol.service.unwrap_field_names.iter();
-        names.any(|other| normalize(other) == normalize(name))
+        protocol
+            .service
+            .unwrap_field_names
+            .iter()
+            .any(|other| normalize(other) == normalize(name))
     };
-    let earlier = grants
+
+    grants
         .earlier(before)
-        .filter(|grant| grant.wrap_url == before.service.wrap_url);
-    let fields = earlier.flat_map(|grant| &grant.wrap_fields);
-    let fields = fields.filter(|field| !before.service.wrap_fields.contains(field));
-    fields
+        .filter(|grant| grant.wrap_url == before.service.wrap_url)
+        .flat_map(|grant| &grant.wrap_fields)
+        .filter(|field| !before.service.wrap_fields.contains(field))
         .filter(|(name, _)| is_stored(before, name) && !is_stored(after, name))
         .map(|(name, value)| shown_text::sanitize(&format!("{name} = {value:?}")))
         .collect()
@@ -137,17 +149,28 @@ fn diff(before: &Protocol, after: &Protocol) -> String {
     let new = lines(after);
     let mut old = &old[..];
     let mut new = &new[..];
+
     let mut text = String::new();
     loop {
-        let (sign, line);
-        (sign, line, old, new) = match (old, new) {
-            ([a, old @ ..], [b, new @ ..]) if a == b => (' ', a, old, new),
-            ([a, old @ ..], _) if !new.contains(a) => ('-', a, old, new),
-            (_, [b, new @ ..]) => ('+', b, old, new),
+        let (sign, line) = match (old.first(), new.first()) {
+            (Some(line), Some(other)) if line == other => {
+                old = &old[1..];
+                new = &new[1..];
+                (' ', line)
+            }
+            (Some(line), _) if !new.contains(line) => {
+                old = &old[1..];
+                ('-', line)
+            }
+            (_, Some(line)) => {
+                new = &new[1..];
+                ('+', line)
+            }
             _ => break,
         };
         text += &format!("{sign}{}", &line[1..]);
     }
+
     // Also name the changed attributes: long values are shortened, so the lines may not show every
     // difference.
     text + &format!(

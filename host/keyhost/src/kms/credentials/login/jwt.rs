@@ -41,63 +41,27 @@ impl Jwt {
             "lifetime_seconds",
         ];
         let jwt = Object::new("login.jwt", attribute, &names)?;
+
         let algorithm = jwt.required("algorithm")?;
-        let padding: &dyn RsaEncoding = match algorithm {
-            "RS256" => &signature::RSA_PKCS1_SHA256,
-            "RS384" => &signature::RSA_PKCS1_SHA384,
-            "RS512" => &signature::RSA_PKCS1_SHA512,
-            "PS256" => &signature::RSA_PSS_SHA256,
-            "PS384" => &signature::RSA_PSS_SHA384,
-            "PS512" => &signature::RSA_PSS_SHA512,
-            _ => {
-                return Err(jwt.invalid(
-                    "algorithm",
-                    "must be RS256, RS384, RS512, PS256, PS384 or PS512",
-                ));
-            }
-        };
+        let padding = padding(algorithm).ok_or_else(|| {
+            jwt.invalid(
+                "algorithm",
+                "must be RS256, RS384, RS512, PS256, PS384 or PS512",
+            )
+        })?;
         let mut header = json!({ "alg": algorithm, "typ": "JWT" });
         if let Some(id) = jwt.string("key_id")? {
             header["kid"] = id.into();
         }
-        let requirement =
-            format!("must be a duration from 1s to {MAX_LIFETIME}s, in whole seconds");
-        let lifetime = jwt.read("lifetime_seconds", &requirement, |value| {
-            value
-                .as_u64()
-                .or_else(|| duration::parse_whole_seconds(value.as_str()?))
-                .filter(|seconds| (1..=MAX_LIFETIME).contains(seconds))
-        })?;
-        let claims = jwt.map("claims")?.cloned().unwrap_or_default();
-        if ["iat", "exp", "jti"]
-            .iter()
-            .any(|name| claims.contains_key(*name))
-        {
-            return Err(jwt.invalid(
-                "claims",
-                "must not have `iat`, `exp` or `jti`, which keyhost sets",
-            ));
-        }
-        let key = match (jwt.string("private_key")?, jwt.string("private_key_file")?) {
-            (Some(pem), None) => {
-                RsaKey::from_pem("`login.jwt.private_key`", &pem.as_bytes().into())?
-            }
-            (None, Some(path)) => {
-                let name = "`login.jwt.private_key_file`";
-                RsaKey::from_pem(name, &attributes::file(settings, name, path)?)?
-            }
-            _ => {
-                return Err(jwt.invalid(
-                    "private_key",
-                    "or `private_key_file` must be set, but not both",
-                ));
-            }
-        };
+
+        let lifetime = lifetime(&jwt)?;
+        let claims = claims(&jwt)?;
+        let key = private_key(&jwt, settings)?;
         Ok(Self {
             field: jwt.required("field")?.to_owned(),
             header,
             claims,
-            lifetime: lifetime.unwrap_or(DEFAULT_LIFETIME),
+            lifetime,
             padding,
             key,
         })
@@ -110,12 +74,64 @@ impl Jwt {
         claims["iat"] = now.into();
         claims["exp"] = (now + self.lifetime).into();
         claims["jti"] = uuid()?.into();
+
         let message = [&self.header, &claims]
             .map(|part| URL_SAFE_NO_PAD.encode(part.to_string()))
             .join(".");
         let signature = self.key.sign(self.padding, message.as_bytes())?;
         let jwt = format!("{message}.{}", URL_SAFE_NO_PAD.encode(signature.expose()));
         Ok((self.field.clone(), jwt))
+    }
+}
+
+fn padding(algorithm: &str) -> Option<&'static dyn RsaEncoding> {
+    match algorithm {
+        "RS256" => Some(&signature::RSA_PKCS1_SHA256),
+        "RS384" => Some(&signature::RSA_PKCS1_SHA384),
+        "RS512" => Some(&signature::RSA_PKCS1_SHA512),
+        "PS256" => Some(&signature::RSA_PSS_SHA256),
+        "PS384" => Some(&signature::RSA_PSS_SHA384),
+        "PS512" => Some(&signature::RSA_PSS_SHA512),
+        _ => None,
+    }
+}
+
+fn lifetime(jwt: &Object<'_>) -> Result<u64, Error> {
+    let requirement = format!("must be a duration from 1s to {MAX_LIFETIME}s, in whole seconds");
+    let lifetime = jwt.read("lifetime_seconds", &requirement, |value| {
+        value
+            .as_u64()
+            .or_else(|| duration::parse_whole_seconds(value.as_str()?))
+            .filter(|seconds| (1..=MAX_LIFETIME).contains(seconds))
+    })?;
+    Ok(lifetime.unwrap_or(DEFAULT_LIFETIME))
+}
+
+fn claims(jwt: &Object<'_>) -> Result<Map<String, Value>, Error> {
+    let claims = jwt.map("claims")?.cloned().unwrap_or_default();
+    if ["iat", "exp", "jti"]
+        .iter()
+        .any(|name| claims.contains_key(*name))
+    {
+        return Err(jwt.invalid(
+            "claims",
+            "must not have `iat`, `exp` or `jti`, which keyhost sets",
+        ));
+    }
+    Ok(claims)
+}
+
+fn private_key(jwt: &Object<'_>, settings: &Settings) -> Result<RsaKey, Error> {
+    match (jwt.string("private_key")?, jwt.string("private_key_file")?) {
+        (Some(pem), None) => RsaKey::from_pem("`login.jwt.private_key`", &pem.as_bytes().into()),
+        (None, Some(path)) => {
+            let name = "`login.jwt.private_key_file`";
+            RsaKey::from_pem(name, &attributes::file(settings, name, path)?)
+        }
+        _ => Err(jwt.invalid(
+            "private_key",
+            "or `private_key_file` must be set, but not both",
+        )),
     }
 }
 

@@ -14,20 +14,20 @@ pub(super) struct Object<'a> {
 
 impl<'a> Object<'a> {
     pub(super) fn new(path: &'a str, value: &'a Value, known: &[&str]) -> Result<Self, Error> {
-        let map = value.as_object();
-        let map = map.ok_or_else(|| Error::Configuration(format!("`{path}` must be an object")))?;
-        match map.keys().find(|name| !known.contains(&name.as_str())) {
-            Some(name) => Err(Error::Configuration(
-                message!(
-                    "`{path}` has no attribute `{}`",
-                    shown_text::sanitize(name),
-                    help = "its attributes are {}",
-                    known.join(", ")
-                )
-                .to_string(),
-            )),
-            None => Ok(Self { path, map }),
+        let map = value
+            .as_object()
+            .ok_or_else(|| Error::Configuration(format!("`{path}` must be an object")))?;
+
+        if let Some(name) = map.keys().find(|name| !known.contains(&name.as_str())) {
+            let message = message!(
+                "`{path}` has no attribute `{}`",
+                shown_text::sanitize(name),
+                help = "its attributes are {}",
+                known.join(", ")
+            );
+            return Err(Error::Configuration(message.to_string()));
         }
+        Ok(Self { path, map })
     }
 
     /// As elsewhere in a block, `null` and an empty string count as unset.
@@ -59,8 +59,9 @@ impl<'a> Object<'a> {
             _ => None,
         };
         self.read(name, "must be a map of strings", |value| {
-            let entries = value.as_object()?.iter();
-            entries
+            value
+                .as_object()?
+                .iter()
                 .filter(|(_, value)| !value.is_null())
                 .map(string)
                 .collect()
@@ -73,8 +74,9 @@ impl<'a> Object<'a> {
         requirement: &str,
         convert: impl FnOnce(&'a Value) -> Option<T>,
     ) -> Result<Option<T>, Error> {
-        let convert = |value| convert(value).ok_or_else(|| self.invalid(name, requirement));
-        self.get(name).map(convert).transpose()
+        self.get(name)
+            .map(|value| convert(value).ok_or_else(|| self.invalid(name, requirement)))
+            .transpose()
     }
 
     pub(super) fn invalid(&self, name: &str, cause: &str) -> Error {

@@ -28,10 +28,9 @@ pub(crate) struct ApiKey {
 
 /// Whether `host` has the form `api-ZONE.exoscale.com`.
 pub(in super::super) fn is_host(host: &str) -> bool {
-    let zone = host
-        .strip_prefix("api-")
-        .and_then(|rest| rest.strip_suffix(".exoscale.com"));
-    zone.is_some_and(|zone| !zone.contains('.'))
+    host.strip_prefix("api-")
+        .and_then(|rest| rest.strip_suffix(".exoscale.com"))
+        .is_some_and(|zone| !zone.contains('.'))
 }
 
 impl ApiKey {
@@ -51,20 +50,19 @@ impl ApiKey {
             ),
             pair => (pair, "the `api_key` attribute"),
         };
-        match pair.map(|part| part.map(|part| Secret::from(part.expose().trim_ascii()))) {
-            [Some(key), Some(secret)] => Ok(Self {
-                key,
-                secret,
-                identity,
-            }),
-            _ => Err(Error::Configuration(
-                message!(
-                    "no complete Exoscale credentials",
-                    help = "set both `api_key` and `api_secret`, or both EXOSCALE_API_KEY and EXOSCALE_API_SECRET"
-                )
-                .to_string(),
-            )),
-        }
+
+        let [Some(key), Some(secret)] = pair else {
+            let message = message!(
+                "no complete Exoscale credentials",
+                help = "set both `api_key` and `api_secret`, or both EXOSCALE_API_KEY and EXOSCALE_API_SECRET"
+            );
+            return Err(Error::Configuration(message.to_string()));
+        };
+        Ok(Self {
+            key: Secret::from(key.expose().trim_ascii()),
+            secret: Secret::from(secret.expose().trim_ascii()),
+            identity,
+        })
     }
 
     pub(super) fn sign(&self, url: &Url, body: &[u8], now: SystemTime) -> Result<Signed, Error> {
@@ -72,6 +70,7 @@ impl ApiKey {
             .duration_since(UNIX_EPOCH)
             .unwrap_or_default()
             .as_secs();
+
         // The two empty lines are the query values and the headers to sign, of which there are
         // none.
         let start = format!("POST {}\n", url.path());
@@ -80,6 +79,7 @@ impl ApiKey {
         let signature = mac::hmac(&self.secret, message.expose(), HashFunction::Sha256)
             .map_err(|error| Error::Transport(error.to_string()))?;
         let signature = encode(&Secret::new(signature), Encoding::Base64);
+
         let middle = format!(",expires={expires},signature=");
         let parts = [
             b"EXO2-HMAC-SHA256 credential=",

@@ -35,12 +35,27 @@ const DOMAINS: [&str; 19] = [
     "oraclecloud42.com", "oraclecloud51.com", "oraclecloud52.com",
 ];
 
-/// The parts of an API key's ID. Each has its name as a block attribute, and its name in a profile
-/// of `~/.oci/config`.
-const ID_PARTS: [(&str, &str); 3] = [
-    ("tenancy_ocid", "tenancy"),
-    ("user_ocid", "user"),
-    ("fingerprint", "fingerprint"),
+/// A part of an API key's ID.
+struct IdPart {
+    /// Its name as an attribute of the block.
+    attribute: &'static str,
+    /// Its name in a profile of `~/.oci/config`.
+    setting: &'static str,
+}
+
+const ID_PARTS: [IdPart; 3] = [
+    IdPart {
+        attribute: "tenancy_ocid",
+        setting: "tenancy",
+    },
+    IdPart {
+        attribute: "user_ocid",
+        setting: "user",
+    },
+    IdPart {
+        attribute: "fingerprint",
+        setting: "fingerprint",
+    },
 ];
 
 pub(crate) struct ApiKey {
@@ -53,25 +68,27 @@ pub(crate) struct ApiKey {
 /// domain. Other hosts in these domains are refused, because Oracle's customers control their
 /// responses.
 pub(in super::super) fn is_host(host: &str) -> bool {
-    let mut starts = DOMAINS
+    DOMAINS
         .iter()
-        .filter_map(|domain| host.strip_suffix(domain));
-    starts.any(|start| match start.split('.').collect::<Vec<_>>()[..] {
-        [vault, "kms", _, ""] | [vault, "kms", _, "oci", ""] => vault.ends_with("-crypto"),
-        _ => false,
-    })
+        .filter_map(|domain| host.strip_suffix(domain))
+        .any(|start| match start.split('.').collect::<Vec<_>>()[..] {
+            [vault, "kms", _, ""] | [vault, "kms", _, "oci", ""] => vault.ends_with("-crypto"),
+            _ => false,
+        })
 }
 
 impl ApiKey {
     /// Reads the API key, either entirely from the block or entirely from a profile. Mixing the two
     /// would let a typo select another identity.
     pub(super) fn find(settings: &Settings) -> Result<Self, Error> {
-        let mut names = ID_PARTS
+        let attribute = ID_PARTS
             .iter()
-            .map(|(name, _)| *name)
-            .chain(["private_key", "private_key_path"]);
+            .map(|part| part.attribute)
+            .chain(["private_key", "private_key_path"])
+            .find(|name| is_set(settings, name));
         let profile = string(&settings.attributes, "config_file_profile");
-        match (names.find(|name| is_set(settings, name)), profile) {
+
+        match (attribute, profile) {
             (Some(name), Some(_)) => Err(invalid(format!(
                 "set either `{name}` or `config_file_profile`, not both"
             ))),
@@ -81,10 +98,13 @@ impl ApiKey {
     }
 
     fn from_attributes(settings: &Settings) -> Result<Self, Error> {
-        let id = key_id(|(name, _)| {
-            let value = string(&settings.attributes, name).map(str::to_owned);
-            value.ok_or_else(|| invalid(format!("`{name}` is missing from the Oracle credentials")))
+        let id = key_id(|part| {
+            let name = part.attribute;
+            string(&settings.attributes, name)
+                .map(str::to_owned)
+                .ok_or_else(|| invalid(format!("`{name}` is missing from the Oracle credentials")))
         })?;
+
         let key = match (
             settings.secret("private_key"),
             string(&settings.attributes, "private_key_path"),
@@ -97,6 +117,7 @@ impl ApiKey {
                 ));
             }
         };
+
         let identity = format!("the API key {id}");
         Ok(Self { id, key, identity })
     }
@@ -107,8 +128,8 @@ impl ApiKey {
         let settings = Settings::default();
         let path = env::var("OCI_CONFIG_FILE")
             .ok()
-            .filter(|path| !path.is_empty());
-        let path = path.unwrap_or_else(|| "~/.oci/config".to_owned());
+            .filter(|path| !path.is_empty())
+            .unwrap_or_else(|| "~/.oci/config".to_owned());
         let text = settings.read_credential(&path).map_err(|error| {
             invalid(
                 message!(
@@ -124,15 +145,17 @@ impl ApiKey {
             shown_text::sanitize(profile),
             shown_text::path(path.as_ref())
         );
+
         let mut ini = Ini::new_cs();
         ini.set_inline_comment_symbols(Some(&[]));
         // The parser's error is dropped, because it quotes the file.
-        let sections = ini.read(String::from_utf8_lossy(text.expose()).into_owned());
-        let sections =
-            sections.map_err(|_| invalid(format!("cannot read {identity}: invalid syntax")))?;
+        let sections = ini
+            .read(String::from_utf8_lossy(text.expose()).into_owned())
+            .map_err(|_| invalid(format!("cannot read {identity}: invalid syntax")))?;
         if !sections.contains_key(profile) {
             return Err(invalid(format!("{identity} does not exist")));
         }
+
         let get = |name| ini.get(profile, name).or_else(|| ini.get("DEFAULT", name));
         if get("security_token_file").is_some() {
             return Err(invalid(
@@ -143,9 +166,10 @@ impl ApiKey {
                 .to_string(),
             ));
         }
+
         let require =
             |name| get(name).ok_or_else(|| invalid(format!("{identity} has no `{name}`")));
-        let id = key_id(|(_, name)| require(name))?;
+        let id = key_id(|part| require(part.setting))?;
         let key = read_key(&settings, "key_file", &require("key_file")?)?;
         Ok(Self { id, key, identity })
     }
@@ -163,6 +187,7 @@ impl ApiKey {
             ("content-type", JSON.to_owned()),
             ("x-content-sha256", body_digest.clone()),
         ];
+
         let message = signed
             .each_ref()
             .map(|(name, value)| format!("{name}: {value}"))
@@ -173,39 +198,38 @@ impl ApiKey {
             signed.each_ref().map(|(name, _)| *name).join(" "),
             self.id,
         );
+
         // `host` and `content-length` are left out, because the HTTP client sets them.
         let headers = signed
             .into_iter()
-            .filter(|(name, _)| matches!(*name, "date" | "content-type" | "x-content-sha256"));
+            .filter(|(name, _)| matches!(*name, "date" | "content-type" | "x-content-sha256"))
+            .map(|(name, value)| (name.to_owned(), value))
+            .collect();
         Ok(Signed {
             authorization: authorization.into(),
-            headers: headers
-                .map(|(name, value)| (name.to_owned(), value))
-                .collect(),
+            headers,
             secrets: vec![signature.into(), body_digest.into()],
         })
     }
 }
 
 /// Builds the key's ID, `TENANCY/USER/FINGERPRINT`.
-fn key_id(
-    value: impl Fn((&'static str, &'static str)) -> Result<String, Error>,
-) -> Result<String, Error> {
-    let mut parts = Vec::new();
-    for names in ID_PARTS {
-        let part = value(names)?;
-        if !part
+fn key_id(read: impl Fn(&IdPart) -> Result<String, Error>) -> Result<String, Error> {
+    let mut values = Vec::new();
+    for part in &ID_PARTS {
+        let value = read(part)?;
+        if !value
             .bytes()
             .all(|byte| byte.is_ascii_alphanumeric() || b".:-_".contains(&byte))
         {
             return Err(invalid(format!(
                 "the Oracle credentials have an invalid character in the {}",
-                names.1
+                part.setting
             )));
         }
-        parts.push(part);
+        values.push(value);
     }
-    Ok(parts.join("/"))
+    Ok(values.join("/"))
 }
 
 fn read_key(settings: &Settings, name: &str, path: &str) -> Result<RsaKey, Error> {
