@@ -129,6 +129,10 @@ impl KeyProvider for Age {
         self.recipients.skipped().to_vec()
     }
 
+    fn has_unusable_key(&self) -> bool {
+        self.identities.has_unusable_key()
+    }
+
     fn service(&self) -> String {
         let mut fingerprints: Vec<_> = self
             .recipients

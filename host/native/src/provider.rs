@@ -131,6 +131,13 @@ pub trait KeyProvider: Send + Sync {
         Vec::new()
     }
 
+    /// After [`Error::AccessDenied`], whether one of the user's private keys could not be used, for
+    /// example because it is unreadable or stayed locked.
+    #[doc(hidden)]
+    fn has_unusable_key(&self) -> bool {
+        false
+    }
+
     /// Describes the source of new keys, on one line and without credentials. A team key file
     /// stores and compares this string, so it must not change between releases.
     #[doc(hidden)]

@@ -120,10 +120,9 @@ impl<T> Protocol<T> {
                 Err(ProgramError::FailedWithoutTerminal(name, status))
             }
             Ok(status) => Err(ProgramError::Failed(name, status)),
-            Err(Failure::Start(cause)) if may_be_secret(&name) => Err(ProgramError::Start(
-                "that the block names".to_owned(),
-                cause,
-            )),
+            Err(Failure::Start(cause)) if may_be_secret(command, &name) => Err(
+                ProgramError::Start("that the block names".to_owned(), cause),
+            ),
             Err(Failure::Start(cause)) => Err(ProgramError::Start(name, cause)),
             Err(Failure::Pipe(cause)) => Err(ProgramError::Pipe(name, cause)),
             Err(Failure::TimeLimit) => Err(ProgramError::Timeout(name, timeout.as_secs())),
@@ -159,10 +158,12 @@ impl<T> Protocol<T> {
     }
 }
 
-/// A command's first word that is neither a path nor a program may be the secret itself.
-fn may_be_secret(name: &str) -> bool {
+/// A command's first word that is neither a path nor a program may be the secret itself. `name` is
+/// that word as messages show it.
+fn may_be_secret(command: &Command, name: &str) -> bool {
     let is_path = name.starts_with(['.', '/']);
-    !is_path && !name.starts_with("[redacted") && !program::is_installed(name)
+    let is_redacted = shown_text::is_key_material(command.get_program());
+    !is_path && !is_redacted && !program::is_installed(name)
 }
 
 /// Appends `bytes`, and wipes the old allocation if the buffer has to grow.

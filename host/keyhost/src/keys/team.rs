@@ -36,7 +36,7 @@ use super::git;
 use super::key_provider::KeyProviders;
 use super::key_provider::registry::ProviderType;
 use super::key_provider::resolve::ProviderBlocks;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use contents::Contents;
 use error::TeamError;
 use file::{HEADER, KeyFile};
@@ -343,6 +343,7 @@ impl TeamBlock {
         let prompter = providers.user.prompter();
 
         let mut causes = Vec::new();
+        let mut has_unusable_key = false;
         for effort in [Effort::Silent, Effort::Prompt, Effort::Any] {
             if effort > max_effort {
                 break;
@@ -350,10 +351,14 @@ impl TeamBlock {
 
             if effort < Effort::Any && !files.is_empty() {
                 let may_prompt = effort == Effort::Prompt;
-                match private_keys(self).unwrap_secret(&files, may_prompt, &prompter) {
+                let keys = private_keys(self);
+                match keys.unwrap_secret(&files, may_prompt, &prompter) {
                     Ok(secret) => return Ok(secret),
                     Err(Metadata(_)) => return Err(TeamError::Modified(file.to_owned())),
-                    Err(error) if may_prompt => causes.insert(0, error.explain()),
+                    Err(error) if may_prompt => {
+                        has_unusable_key |= keys.has_unusable_key();
+                        causes.insert(0, error.explain());
+                    }
                     Err(_) => {}
                 }
             }
@@ -364,7 +369,10 @@ impl TeamBlock {
                 {
                     match key.unwrap_secret(providers, &member.secret) {
                         Ok(secret) => return Ok(secret),
-                        Err(error) => causes.push(with_address(key, error.explain())),
+                        Err(error) => {
+                            has_unusable_key |= is_about_unusable_key(&error);
+                            causes.push(with_address(key, error.explain()));
+                        }
                     }
                 }
             }
@@ -375,6 +383,7 @@ impl TeamBlock {
             file: file.to_owned(),
             reasons: causes.iter().map(Message::to_string).collect(),
             is_member,
+            has_unusable_key,
             causes,
         })
     }
@@ -443,6 +452,11 @@ fn age_files<'a>(members: &[&'a Member]) -> Vec<&'a [u8]> {
         .filter(|member| matches!(member.holder, Holder::Key(_)))
         .map(|member| &member.secret[..])
         .collect()
+}
+
+/// Whether a provider member, such as an `age` block, could not use one of the user's private keys.
+fn is_about_unusable_key(error: &Error) -> bool {
+    error.to_string().contains(" cannot use ")
 }
 
 fn with_address(key: &ProviderKey, cause: Message) -> Message {

@@ -11,6 +11,7 @@ use std::io::{self, Read};
 use std::os::unix::ffi::OsStringExt;
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::{env, fs, iter, mem};
 
@@ -61,6 +62,8 @@ pub struct Identities {
     advice: Option<&'static str>,
     /// Whether the user named no key, so that `~/.ssh` is searched.
     is_default: bool,
+    /// Whether the last failed search reported a key that it could not use.
+    has_unusable_key: AtomicBool,
 }
 
 /// The result of trying one private key. The outer error says why that key failed, and the search
@@ -104,6 +107,7 @@ impl Identities {
             sources: Mutex::new(sources),
             advice,
             is_default: false,
+            has_unusable_key: AtomicBool::new(false),
         }
     }
 
@@ -172,6 +176,10 @@ impl Identities {
     /// Whether the user has the public half of an SSH key with one of `tags`, but no private one.
     pub(super) fn lacks_private_key(&self, tags: &[String]) -> bool {
         self.is_default && ssh_directory::missing_private_key(tags).is_some()
+    }
+
+    pub(super) fn has_unusable_key(&self) -> bool {
+        self.has_unusable_key.load(Ordering::Relaxed)
     }
 
     /// After a search for `tags` that found nothing, whether the user may have a key that it could
@@ -245,6 +253,8 @@ impl Identities {
         if self.is_default && may_prompt {
             search.explain_ssh_keys(tags);
         }
+        self.has_unusable_key
+            .store(search.has_unusable_key, Ordering::Relaxed);
         Err(search.into_error(self.advice, self.is_default))
     }
 }
@@ -293,6 +303,8 @@ struct Search<'p, F> {
     /// The names of the key sources in which a key matched none of the recipients.
     unmatched: Vec<String>,
     problems: Vec<Message>,
+    /// Whether one of the `problems` is a private key that could not be used.
+    has_unusable_key: bool,
     is_cancelled: bool,
 }
 
@@ -303,6 +315,7 @@ impl<'p, T, F: Fn(&PrivateKey) -> Attempt<T>> Search<'p, F> {
             prompter,
             unmatched: Vec::new(),
             problems: Vec::new(),
+            has_unusable_key: false,
             is_cancelled: false,
         }
     }
@@ -374,6 +387,7 @@ impl<'p, T, F: Fn(&PrivateKey) -> Attempt<T>> Search<'p, F> {
     }
 
     fn report(&mut self, name: &str, reason: Unusable) {
+        self.has_unusable_key = true;
         self.is_cancelled |= reason == Unusable::Cancelled;
         self.problems
             .push(message!("cannot use {name}: ", then = reason));
@@ -395,8 +409,11 @@ impl<'p, T, F: Fn(&PrivateKey) -> Attempt<T>> Search<'p, F> {
             // The user is a recipient, so the advice on becoming one would mislead.
             self.unmatched.clear();
             self.problems.push(problem);
-        } else if self.unmatched.is_empty() {
-            self.problems.extend(ssh_directory::unsupported_key());
+        } else if self.unmatched.is_empty()
+            && let Some(problem) = ssh_directory::unsupported_key()
+        {
+            self.has_unusable_key = true;
+            self.problems.push(problem);
         }
     }
 

@@ -156,6 +156,12 @@ impl PrivateKeys {
         })
     }
 
+    /// After [`PrivateKeys::unwrap_secret`] was denied, whether a private key could not be used,
+    /// for example because it is unreadable or stayed locked.
+    pub fn has_unusable_key(&self) -> bool {
+        self.0.has_unusable_key()
+    }
+
     /// Whether one of this user's private keys matches one of the members' age `files`, as far as
     /// that is known without a prompt.
     pub fn fit(&self, files: &[&[u8]]) -> bool {

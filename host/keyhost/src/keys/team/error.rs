@@ -54,6 +54,9 @@ pub enum TeamError {
         reasons: Vec<String>,
         /// Whether the user is known to have a member's key, which could not be used.
         is_member: bool,
+        /// Whether one of the user's private keys could not be tried.
+        #[doc(hidden)]
+        has_unusable_key: bool,
         /// The messages of `reasons`.
         #[doc(hidden)]
         causes: Vec<Message>,
@@ -135,8 +138,9 @@ impl Explain for TeamError {
                 file,
                 causes,
                 is_member,
+                has_unusable_key,
                 ..
-            } => locked(file, causes, *is_member),
+            } => locked(file, causes, *is_member || *has_unusable_key),
             Self::NewerGeneration {
                 file,
                 number,
@@ -240,13 +244,14 @@ fn missing(file: &str) -> Message {
     }
 }
 
-fn locked(file: &str, causes: &[Message], is_member: bool) -> Message {
+fn locked(file: &str, causes: &[Message], may_be_member: bool) -> Message {
     let message = message!(
         "cannot unlock {file} as any of its members",
         causes = causes
     );
-    // A user who could not be prompted, or whose key could not be read, may still be a member.
-    if is_member || terminal::was_needed(&message) || message.to_string().contains(" cannot use ") {
+
+    // A user who could not be prompted may be a member too.
+    if may_be_member || terminal::was_needed(&message) {
         return message;
     }
     message.help("to become a member, have one run `keyhost team add` with your public key")

@@ -77,6 +77,10 @@ mod unavailable {
             unavailable()
         }
 
+        pub(crate) fn has_unusable_key(&self) -> bool {
+            false
+        }
+
         pub(crate) fn fit(&self, _: &[&[u8]]) -> bool {
             false
         }

@@ -24,8 +24,6 @@ const MAXIMUM_REASONS: usize = 3;
 /// because it depends on the machine's load.
 const MAXIMUM_WORK_FACTOR: u8 = 22;
 
-const NO_KEY: &str = "it contains no private key";
-
 const BINARY_HEADER: &str = "age-encryption.org/v1";
 const ARMOR_HEADER: &str = "-----BEGIN AGE ENCRYPTED FILE-----";
 
@@ -50,12 +48,14 @@ pub(in crate::age) enum Prompt {
 pub(in crate::age) struct KeyFile {
     pub(super) keys: Vec<PrivateKey>,
     pub(super) skipped: Vec<String>,
+    /// Whether the file has no entries at all. `skipped` then says so.
+    is_empty: bool,
 }
 
 impl KeyFile {
     /// Whether every entry of the file is a usable key.
     pub(super) fn is_complete(&self) -> bool {
-        self.skipped.iter().all(|reason| reason == NO_KEY)
+        self.is_empty || self.skipped.is_empty()
     }
 
     /// Whether [`KeyFile::unlock`] would ask for a passphrase.
@@ -141,7 +141,8 @@ impl KeyFile {
             file.keys.extend(keys.flatten());
         }
         if file.keys.is_empty() && file.skipped.is_empty() {
-            file.skipped.push(NO_KEY.to_owned());
+            file.is_empty = true;
+            file.skipped.push("it contains no private key".to_owned());
         }
         file
     }
