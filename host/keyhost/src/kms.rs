@@ -1,5 +1,6 @@
 //! Runs KMS components: their descriptions, grants, logins and signatures.
 
+mod attribute_use;
 mod attributes;
 mod block;
 mod component;
@@ -13,9 +14,11 @@ mod protocol;
 mod provider;
 mod review;
 
+#[doc(hidden)]
+pub use attribute_use::neighbours;
 pub use component::KmsComponent;
 #[doc(hidden)]
-pub use component::{neighbours, visible_descriptor};
+pub use component::visible_descriptor;
 #[doc(hidden)]
 pub use description::fields::unquoted;
 pub use error::{Error, Rule};

@@ -1,8 +1,5 @@
 //! A KMS component, and the division of a block's attributes between it and the host.
 
-#[cfg(test)]
-mod tests;
-
 use keyhost_policy::descriptor::{Attribute, Descriptor};
 use keyhost_policy::kms::Service;
 use keyhost_sandbox::plugins::component::{Component, Given};
@@ -14,7 +11,6 @@ use serde_json::{Map, Value};
 use super::credentials::scheme::Scheme;
 use super::description::fixed::ApprovedValues;
 use super::error::{Error, Rule};
-use super::grants::is_same;
 use super::interface::{self, Interface};
 use super::protocol::Protocol;
 use super::protocol::response::MAX_KEY;
@@ -47,22 +43,15 @@ impl KmsComponent {
     pub fn new(component: &Component, declared: &Descriptor) -> Result<Self, Error> {
         let digest = component.contents().digest;
         let is_bundled = keyhost_components::named(&declared.id).is_some_and(|bundled| {
-            Digest::of(bundled.bytes) == digest || EARLIER_RELEASES.contains(&&*digest.to_string())
+            Digest::of(bundled.bytes) == digest
+                || EARLIER_RELEASES.contains(&digest.to_string().as_str())
         });
         let is_trusted = is_bundled && declared.id != http_kms::ID;
+
         let interface = interface::of(component);
-        let mut schemes = Vec::new();
-        for name in interface.scheme_names(component)? {
-            let scheme = Scheme::parse(&name, interface.schemes(), is_trusted)?;
-            if !schemes.contains(&scheme) {
-                schemes.push(scheme);
-            }
-        }
-        if schemes.is_empty() {
-            return Err(Rule::Authentication
-                .violated("the component declares no authentication scheme; use `none`"));
-        }
+        let schemes = declared_schemes(component, interface, is_trusted)?;
         check_attributes(declared, interface)?;
+
         let mut declared = declared.clone();
         let withheld = interface.withhold(&mut declared);
         Ok(Self {
@@ -110,23 +99,18 @@ impl KmsComponent {
     /// The descriptor of the whole block: the component's attributes, then the host's.
     pub fn descriptor(&self) -> Descriptor {
         let mut descriptor = self.declared.clone();
-        let host = attributes::of(&self.schemes).into_iter();
-        descriptor
-            .attributes
-            .extend(host.filter(|attribute| !self.sees(&attribute.name)));
+        for attribute in attributes::of(&self.schemes) {
+            if !self.sees(&attribute.name) {
+                descriptor.attributes.push(attribute);
+            }
+        }
         descriptor
     }
 
     /// Validates the service that the component describes for a block. Sends no request.
     pub fn configure(&self, attributes: &Map<String, Value>) -> Result<Protocol, Error> {
-        let visible = attributes.iter().filter(|(name, _)| self.sees(name));
-        let given = Given {
-            attributes: visible
-                .map(|(name, value)| (name.clone(), value.clone()))
-                .chain(self.withheld.iter().filter_map(substitute))
-                .collect(),
-            ..Given::default()
-        };
+        let given = self.given(attributes);
+
         let interface = interface::of(&self.component);
         let service = self
             .component
@@ -134,21 +118,25 @@ impl KmsComponent {
             .map_err(Error::from)
             .and_then(|_| interface.service(&self.component, &given, self.authentication()))
             .map_err(|error| self.mention_withheld(error))?;
+
         let scheme = self.scheme(&service.authentication)?;
         let (mut endpoints, encoding) = description::check(&service, interface, &given.attributes)?;
         if endpoints.wrap.path().ends_with('/') {
             self.require_values(&given.attributes)?;
         }
+
         let host = endpoints.wrap.host_str().unwrap_or_default().to_owned();
         match attributes::string(attributes, "endpoint_override") {
             Some(origin) => endpoints.override_origin(origin)?,
             None => scheme.check_host(&host)?,
         }
+
         // OpenTofu allows key lengths below keyhost's minimum, and a block with such a length must
         // still decrypt. `Protocol::wrap` enforces the minimum for new data.
         let key_length = attributes::integer(attributes, "key_length", 1..=MAX_KEY)?;
         // A trusted component, such as `azure_vault`, restricts the values in stored metadata itself.
         let approved_values = (!self.is_trusted).then(|| ApprovedValues::new(&service, interface));
+
         Ok(Protocol {
             component: self.component.clone(),
             given,
@@ -162,23 +150,38 @@ impl KmsComponent {
         })
     }
 
+    /// The part of a block that the component may see.
+    fn given(&self, attributes: &Map<String, Value>) -> Given {
+        Given {
+            attributes: attributes
+                .iter()
+                .filter(|(name, _)| self.sees(name))
+                .map(|(name, value)| (name.clone(), value.clone()))
+                .chain(self.withheld.iter().filter_map(substitute))
+                .collect(),
+            ..Given::default()
+        }
+    }
+
     /// Tells a URL that ends in `/encrypt/` on purpose from `/encrypt/NAME` with an empty name.
     fn require_values(&self, attributes: &Map<String, Value>) -> Result<(), Error> {
-        let is_empty =
-            |it: &&Attribute| it.required && attributes.get(&it.name).is_some_and(|it| it == "");
-        match self.declared.attributes.iter().find(is_empty) {
-            Some(it) => Err(Rule::Urls.violated(format!(
-                "`{}` is empty, and the URL ends in an empty segment",
-                it.name
-            ))),
-            None => Ok(()),
+        for Attribute { name, required, .. } in &self.declared.attributes {
+            if *required && attributes.get(name).is_some_and(|value| value == "") {
+                return Err(Rule::Urls.violated(format!(
+                    "`{name}` is empty, and the URL ends in an empty segment"
+                )));
+            }
         }
+        Ok(())
     }
 
     /// The grants without the values of withheld attributes, which 0.2.0 recorded.
     pub(super) fn without_withheld(&self, grants: &[Service]) -> Vec<Service> {
         let mut grants = grants.to_vec();
-        for recorded in grants.iter_mut().flat_map(|it| &mut it.block_attributes) {
+        for recorded in grants
+            .iter_mut()
+            .flat_map(|grant| &mut grant.block_attributes)
+        {
             for attribute in &self.withheld {
                 if recorded.remove(&attribute.name).is_some() {
                     recorded.extend(substitute(attribute));
@@ -206,61 +209,23 @@ impl KmsComponent {
     }
 
     fn scheme(&self, name: &str) -> Result<Scheme, Error> {
-        let mut schemes = self.schemes.iter().copied();
-        schemes.find(|scheme| scheme.name() == name).ok_or_else(|| {
-            Rule::Authentication.violated(format!(
+        let Some(scheme) = self.schemes.iter().find(|scheme| scheme.name() == name) else {
+            return Err(Rule::Authentication.violated(format!(
                 "the description uses the authentication scheme `{name}`, which the component does not declare"
-            ))
-        })
-    }
-
-    /// Whether changing the attribute `name` changes a request or makes it fail to build. `others`
-    /// are values to try besides generated ones, and `stored` is example metadata for the unwrap
-    /// request.
-    ///
-    /// Returns `None` if the result is inconclusive: the component does not see the attribute,
-    /// accepts no other value, or may legitimately ignore the attribute.
-    #[doc(hidden)]
-    pub fn reaches_request(
-        &self,
-        attributes: &Map<String, Value>,
-        name: &str,
-        others: &[Value],
-        stored: Option<&str>,
-    ) -> Option<bool> {
-        let value = attributes.get(name).filter(|_| self.sees(name))?;
-        // An optional attribute can legitimately have no effect: another attribute might override
-        // its default, or its value might just be copied into the metadata as a label.
-        let is_label = stored.is_some_and(|stored| stored.contains(&value.to_string()));
-        let is_required = self.declared.attribute(name)?.required;
-        let must_have_effect = is_required || !is_label && !self.is_default(name, value);
-        let original = self.configure(attributes).ok()?;
-        let parts = |protocol: &Protocol| Some(protocol.stored_parts(stored?).ok()?.0);
-        let stored_values = parts(&original);
-        let mut has_effect = None;
-        for other in variations(value)
-            .iter()
-            .chain(others)
-            .filter(|other| *other != value)
-        {
-            let mut attributes = attributes.clone();
-            attributes.insert(name.to_owned(), other.clone());
-            let Ok(changed) = self.configure(&attributes) else {
-                continue;
-            };
-            if !is_same(&original.service, &changed.service) || parts(&changed) != stored_values {
-                return Some(true);
-            }
-            has_effect = must_have_effect.then_some(false);
-        }
-        has_effect
+            )));
+        };
+        Ok(*scheme)
     }
 }
 
 /// What a component gets in place of a withheld attribute, so that it can still parse its block.
 fn substitute(attribute: &Attribute) -> Option<(String, Value)> {
-    let empty = attribute.required.then(|| Map::new().into());
-    Some((attribute.name.clone(), attribute.default.clone().or(empty)?))
+    let value = match &attribute.default {
+        Some(default) => default.clone(),
+        None if attribute.required => Map::new().into(),
+        None => return None,
+    };
+    Some((attribute.name.clone(), value))
 }
 
 /// Removes from a component's descriptor the attributes that the host withholds from it. Only a KMS
@@ -270,6 +235,26 @@ pub fn visible_descriptor(component: &Component, mut declared: Descriptor) -> De
         interface::of(component).withhold(&mut declared);
     }
     declared
+}
+
+fn declared_schemes(
+    component: &Component,
+    interface: &dyn Interface,
+    is_trusted: bool,
+) -> Result<Vec<Scheme>, Error> {
+    let mut schemes = Vec::new();
+    for name in interface.scheme_names(component)? {
+        let scheme = Scheme::parse(&name, interface.schemes(), is_trusted)?;
+        if !schemes.contains(&scheme) {
+            schemes.push(scheme);
+        }
+    }
+
+    if schemes.is_empty() {
+        return Err(Rule::Authentication
+            .violated("the component declares no authentication scheme; use `none`"));
+    }
+    Ok(schemes)
 }
 
 fn check_attributes(declared: &Descriptor, interface: &dyn Interface) -> Result<(), Error> {
@@ -283,61 +268,17 @@ fn check_attributes(declared: &Descriptor, interface: &dyn Interface) -> Result<
             attribute.name
         )));
     }
-    match declared
+
+    if let Some(attribute) = declared
         .attributes
         .iter()
         .find(|attribute| attribute.kind.is_hidden())
     {
-        Some(attribute) => Err(Rule::Attributes.violated(format!(
+        return Err(Rule::Attributes.violated(format!(
             "a KMS component takes only plain attributes, but `{}` is {}",
             attribute.name, attribute.kind
-        ))),
-        None => Ok(()),
+        )));
     }
-}
 
-/// Values that differ only slightly from `value`, so that the component is likely to accept them.
-fn variations(value: &Value) -> Vec<Value> {
-    match value {
-        Value::Bool(flag) => vec![(!flag).into()],
-        Value::Number(number) => {
-            let number = number.as_u64().unwrap_or_default();
-            vec![
-                number.saturating_add(1).into(),
-                number.saturating_mul(2).into(),
-                (number / 2).into(),
-            ]
-        }
-        Value::String(text) => neighbours(text).into_iter().map(Value::from).collect(),
-        Value::Array(items) => items
-            .split_last()
-            .map(|(_, rest)| rest.into())
-            .into_iter()
-            .collect(),
-        Value::Object(map) => vec![map.clone().into_iter().skip(1).collect()],
-        Value::Null => Vec::new(),
-    }
-}
-
-/// Strings that differ from `text` in its last, middle or first letter or digit.
-pub fn neighbours(text: &str) -> Vec<String> {
-    let positions = text.match_indices(|character: char| character.is_ascii_alphanumeric());
-    let positions: Vec<_> = positions.map(|(position, _)| position).collect();
-    let middle = positions.get(positions.len() / 2);
-    let chosen = [positions.last(), middle, positions.first()].into_iter();
-    Vec::from_iter(chosen.flatten().map(|it| change_character(text, *it)))
-}
-
-/// Replaces the character at `index` with another of its class, so that a number, a hexadecimal
-/// string or a lowercase or uppercase name stays valid.
-fn change_character(text: &str, index: usize) -> String {
-    let replacement = match text.as_bytes()[index] {
-        b'1' => '2',
-        b'0'..=b'9' => '1',
-        b'a' => 'b',
-        b'A' => 'B',
-        b'b'..=b'z' => 'a',
-        _ => 'A',
-    };
-    format!("{}{replacement}{}", &text[..index], &text[index + 1..])
+    Ok(())
 }

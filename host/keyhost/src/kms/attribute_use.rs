@@ -1,0 +1,121 @@
+//! Finds out whether a component uses an attribute, by trying other values for it.
+//!
+//! The compliance suite and the review of a grant report the result. Whether a request is allowed
+//! never depends on it.
+
+#[cfg(test)]
+mod tests;
+
+use serde_json::{Map, Value};
+
+use super::component::KmsComponent;
+use super::grants::is_same;
+use super::protocol::Protocol;
+
+impl KmsComponent {
+    /// Whether changing the attribute `name` changes a request or makes it fail to build. `others`
+    /// are values to try besides generated ones, and `stored` is example metadata for the unwrap
+    /// request.
+    ///
+    /// Returns `None` if the result is inconclusive: the component does not see the attribute,
+    /// accepts no other value, or may legitimately ignore the attribute.
+    #[doc(hidden)]
+    pub fn reaches_request(
+        &self,
+        attributes: &Map<String, Value>,
+        name: &str,
+        others: &[Value],
+        stored: Option<&str>,
+    ) -> Option<bool> {
+        if !self.sees(name) {
+            return None;
+        }
+        let value = attributes.get(name)?;
+
+        // An optional attribute can legitimately have no effect: another attribute might override
+        // its default, or its value might just be copied into the metadata as a label.
+        let is_label = stored.is_some_and(|stored| stored.contains(&value.to_string()));
+        let is_required = self.declared.attribute(name)?.required;
+        let must_have_effect = is_required || !is_label && !self.is_default(name, value);
+
+        let original = self.configure(attributes).ok()?;
+        let parts = |protocol: &Protocol| {
+            let (parts, _) = protocol.stored_parts(stored?).ok()?;
+            Some(parts)
+        };
+        let stored_values = parts(&original);
+
+        let mut has_effect = None;
+        for other in variations(value).iter().chain(others) {
+            if other == value {
+                continue;
+            }
+
+            let mut attributes = attributes.clone();
+            attributes.insert(name.to_owned(), other.clone());
+            let Ok(changed) = self.configure(&attributes) else {
+                continue;
+            };
+
+            if !is_same(&original.service, &changed.service) || parts(&changed) != stored_values {
+                return Some(true);
+            }
+            if must_have_effect {
+                has_effect = Some(false);
+            }
+        }
+
+        has_effect
+    }
+}
+
+/// Values that differ only slightly from `value`, so that the component is likely to accept them.
+fn variations(value: &Value) -> Vec<Value> {
+    match value {
+        Value::Bool(flag) => vec![(!flag).into()],
+        Value::Number(number) => {
+            let number = number.as_u64().unwrap_or_default();
+            vec![
+                number.saturating_add(1).into(),
+                number.saturating_mul(2).into(),
+                (number / 2).into(),
+            ]
+        }
+        Value::String(text) => neighbours(text).into_iter().map(Value::from).collect(),
+        Value::Array(items) => match items.split_last() {
+            Some((_, rest)) => vec![rest.into()],
+            None => Vec::new(),
+        },
+        Value::Object(map) => vec![map.clone().into_iter().skip(1).collect()],
+        Value::Null => Vec::new(),
+    }
+}
+
+/// Strings that differ from `text` in its last, middle or first letter or digit.
+pub fn neighbours(text: &str) -> Vec<String> {
+    let positions: Vec<_> = text
+        .match_indices(|character: char| character.is_ascii_alphanumeric())
+        .map(|(position, _)| position)
+        .collect();
+    let middle = positions.get(positions.len() / 2);
+
+    [positions.last(), middle, positions.first()]
+        .into_iter()
+        .flatten()
+        .map(|position| change_character(text, *position))
+        .collect()
+}
+
+/// Replaces the character at `index` with another of its class, so that a number, a hexadecimal
+/// string or a lowercase or uppercase name stays valid.
+fn change_character(text: &str, index: usize) -> String {
+    let replacement = match text.as_bytes()[index] {
+        b'1' => '2',
+        b'0'..=b'9' => '1',
+        b'a' => 'b',
+        b'A' => 'B',
+        b'b'..=b'z' => 'a',
+        _ => 'A',
+    };
+    format!("{}{replacement}{}", &text[..index], &text[index + 1..])
+}
