@@ -197,54 +197,31 @@ impl CaseFile {
     /// # Errors
     /// [`CaseError`] with line and column.
     pub fn parse(file: &str, text: &str) -> Result<Self, CaseError> {
-        let line = |offset: usize| text.get(..offset).unwrap_or(text).matches('\n').count() + 1;
-        let at = |offset: usize, message: &str| {
-            let before = text.get(..offset).unwrap_or(text);
-            let start = before.rfind('\n').map_or(0, |position| position + 1);
-            let column = before[start..].chars().count() + 1;
-            CaseError(format!("{file}:{}:{column}: {message}", line(offset)))
-        };
-        let located = |error: toml::de::Error| {
-            let start = error.span().map_or(0, |span| span.start);
-            at(start, &error.message().replace('\n', "; "))
-        };
+        let source = Source { file, text };
+        let located = |error| source.toml_error(&error);
+
         let mut table = DeTable::parse(text).map_err(located)?;
         let exchanges = take(table.get_mut(), "exchange").map_err(located)?;
-        let written: Vec<Spanned<Example>> = take(table.get_mut(), "example").map_err(located)?;
+        let examples = take(table.get_mut(), "example").map_err(located)?;
         let declared_at = table
             .get_ref()
             .get("declared")
             .map(|value| value.span().start);
         let declared = take(table.get_mut(), "declared").map_err(located)?;
         let cases = Cases::deserialize(Deserializer::from(table)).map_err(located)?;
-        let mut examples = Vec::new();
-        for example in written {
-            let start = example.span().start;
-            let mut example = example.into_inner();
-            if examples.len() == MAXIMUM_EXAMPLES {
-                return Err(at(
-                    start,
-                    &format!("a case file can have at most {MAXIMUM_EXAMPLES} examples"),
-                ));
-            }
-            example
-                .validate(&cases)
-                .map_err(|problem| at(start, problem))?;
-            example.line = line(start);
-            examples.push(example);
-        }
+        let examples = validate_examples(examples, &cases, &source)?;
+
         match (cases.version, declared_at) {
-            (1, Some(offset)) => Err(at(offset, "[declared] needs version = 2")),
+            (1, Some(offset)) => Err(source.error(offset, "[declared] needs version = 2")),
             (1 | 2, _) => Ok(Self {
                 cases,
                 exchanges,
                 declared,
                 examples,
             }),
-            (other, _) => Err(at(
-                0,
-                &format!("unsupported version {other}; expected 1 or 2"),
-            )),
+            (other, _) => {
+                Err(source.error(0, &format!("unsupported version {other}; expected 1 or 2")))
+            }
         }
     }
 }
@@ -254,8 +231,70 @@ fn take<'a, T: Deserialize<'a> + Default>(
     table: &mut DeTable<'a>,
     name: &str,
 ) -> Result<T, toml::de::Error> {
-    let section = table.remove(name).map(ValueDeserializer::from);
-    section.map_or_else(|| Ok(T::default()), T::deserialize)
+    match table.remove(name) {
+        Some(section) => T::deserialize(ValueDeserializer::from(section)),
+        None => Ok(T::default()),
+    }
+}
+
+/// Validates the examples, and gives each its line.
+fn validate_examples(
+    written: Vec<Spanned<Example>>,
+    cases: &Cases,
+    source: &Source<'_>,
+) -> Result<Vec<Example>, CaseError> {
+    let mut examples = Vec::new();
+    for example in written {
+        let start = example.span().start;
+        if examples.len() == MAXIMUM_EXAMPLES {
+            return Err(source.error(
+                start,
+                &format!("a case file can have at most {MAXIMUM_EXAMPLES} examples"),
+            ));
+        }
+
+        let mut example = example.into_inner();
+        example
+            .validate(cases)
+            .map_err(|problem| source.error(start, problem))?;
+        example.line = source.line(start);
+        examples.push(example);
+    }
+
+    Ok(examples)
+}
+
+/// The text of a case file, in which errors are located by byte offset.
+struct Source<'a> {
+    file: &'a str,
+    text: &'a str,
+}
+
+impl Source<'_> {
+    fn toml_error(&self, error: &toml::de::Error) -> CaseError {
+        let start = error.span().map_or(0, |span| span.start);
+        self.error(start, &error.message().replace('\n', "; "))
+    }
+
+    fn error(&self, offset: usize, message: &str) -> CaseError {
+        let line = self.line(offset);
+        let column = self.column(offset);
+        CaseError(format!("{}:{line}:{column}: {message}", self.file))
+    }
+
+    fn line(&self, offset: usize) -> usize {
+        self.before(offset).matches('\n').count() + 1
+    }
+
+    fn column(&self, offset: usize) -> usize {
+        let before = self.before(offset);
+        let start = before.rfind('\n').map_or(0, |position| position + 1);
+        before[start..].chars().count() + 1
+    }
+
+    fn before(&self, offset: usize) -> &str {
+        self.text.get(..offset).unwrap_or(self.text)
+    }
 }
 
 impl Cases {

@@ -63,12 +63,16 @@ pub(crate) fn completed(
     let mut reported = Vec::new();
     let mut more = 0;
     for finding in findings {
-        match reported.len() < MAXIMUM_FINDINGS {
-            _ if reported.contains(&finding) => {}
-            true => reported.push(finding),
-            false => more += 1,
+        if reported.contains(&finding) {
+            continue;
+        }
+        if reported.len() < MAXIMUM_FINDINGS {
+            reported.push(finding);
+        } else {
+            more += 1;
         }
     }
+
     if more > 0 {
         reported.push(Finding::new(
             format!("{more} more"),
@@ -76,6 +80,7 @@ pub(crate) fn completed(
             "similar failures",
         ));
     }
+
     Ok((reported, summary.into()))
 }
 

@@ -47,10 +47,10 @@ pub(crate) fn matches(expected: &Value, actual: &Value) -> bool {
 }
 
 pub(crate) fn count_equal(expected: &Map<String, Value>, actual: &Map<String, Value>) -> usize {
-    let is_equal = |(name, value): &(&String, &Value)| {
-        actual.get(*name).is_some_and(|other| matches(value, other))
-    };
-    expected.iter().filter(is_equal).count()
+    expected
+        .iter()
+        .filter(|(name, value)| actual.get(*name).is_some_and(|other| matches(value, other)))
+        .count()
 }
 
 /// Compares the values that `expected` lists. `noun` says what they are, such as "header".
@@ -73,6 +73,7 @@ pub(crate) fn listed(
             other,
         ));
     }
+
     Ok(())
 }
 
@@ -83,6 +84,7 @@ pub(crate) fn exactly(
     actual: &Map<String, Value>,
 ) -> Result<(), Difference> {
     listed(noun, expected, actual)?;
+
     match actual.keys().find(|name| !expected.contains_key(*name)) {
         Some(name) => Err(Difference::new(
             format!("no other {noun}"),

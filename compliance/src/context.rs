@@ -144,10 +144,8 @@ impl<'a> Context<'a> {
 
     /// Adds a note to the running check.
     pub(crate) fn note(&self, text: &str) {
-        let (mut notes, text) = (
-            self.notes.lock().unwrap_or_else(PoisonError::into_inner),
-            shown(text),
-        );
+        let text = shown(text);
+        let mut notes = self.notes.lock().unwrap_or_else(PoisonError::into_inner);
         if !notes.contains(&text) {
             notes.push(text);
         }
@@ -178,25 +176,25 @@ impl<'a> Context<'a> {
 
     /// Whether the component makes its own HTTP requests.
     pub(crate) fn uses_network(&self) -> bool {
-        let mut imports = self.subject.imports().iter();
-        imports.any(|import| import.starts_with("wasi:http/"))
+        self.subject
+            .imports()
+            .iter()
+            .any(|import| import.starts_with("wasi:http/"))
     }
 
     /// Whether a block has the address of the mock, which is the only host that is granted.
     pub(crate) fn names_mock(&self, settings: &Settings) -> bool {
         let mut text = Value::from(settings.attributes.clone()).to_string();
-        text.extend(
-            settings
-                .secrets
-                .iter()
-                .map(|(_, it)| String::from_utf8_lossy(it)),
-        );
-        let mut hosts = self
+        for (_, secret) in &settings.secrets {
+            text += &String::from_utf8_lossy(secret);
+        }
+
+        let names_granted_host = self
             .hosted
             .iter()
-            .flat_map(|it| &it.component().grants().network);
-        hosts.any(|host| text.contains(host))
-            || self.service.is_simulated() && text.contains(&self.service.url)
+            .flat_map(|hosted| &hosted.component().grants().network)
+            .any(|host| text.contains(host));
+        names_granted_host || self.service.is_simulated() && text.contains(&self.service.url)
     }
 
     pub(crate) fn cases(&self) -> Result<&'a Cases, String> {
@@ -204,8 +202,9 @@ impl<'a> Context<'a> {
     }
 
     pub(crate) fn descriptor(&self) -> Result<&Descriptor, String> {
-        let descriptor = self.descriptor.as_ref();
-        descriptor.map_err(|_| "the component returned no descriptor".to_owned())
+        self.descriptor
+            .as_ref()
+            .map_err(|_| "the component returned no descriptor".to_owned())
     }
 
     pub(crate) fn decode(&self, syntax: Syntax, text: &str) -> Result<Settings, Failure> {
@@ -215,6 +214,7 @@ impl<'a> Context<'a> {
                 message: format!("a block in a case file must be at most {LONGEST_BLOCK} bytes"),
             });
         }
+
         let none = BTreeMap::new();
         let keys = self.cases.map_or(&none, |cases| &cases.keys);
         self.subject.decode(syntax, text, keys)
@@ -258,8 +258,8 @@ impl<'a> Context<'a> {
         attributes: impl Fn(&C) -> &BTreeMap<String, Value>,
     ) -> Result<(&'a C, Settings), String> {
         let case = case.ok_or_else(|| format!("the case file has no {name} case"))?;
-        let settings = self.settings(attributes(case));
-        let settings = settings
+        let settings = self
+            .settings(attributes(case))
             .map_err(|failure| format!("the {name} case does not decode: {}", failure.message))?;
         Ok((case, settings))
     }
@@ -267,34 +267,45 @@ impl<'a> Context<'a> {
     /// Requests a new key, with the attributes in the case file's `[provide]` section.
     pub(crate) fn first_response(&self) -> Result<(Settings, Provided), String> {
         let (_, settings) = self.provide_case()?;
-        let provided = self.subject.provide(&settings, None);
-        let provided = provided.map_err(|_| "the provide case returned no keys")?;
+        let provided = self
+            .subject
+            .provide(&settings, None)
+            .map_err(|_| "the provide case returned no keys")?;
+
         let metadata = provided.decision.metadata.as_deref();
         if !metadata.is_none_or(is_object) {
             return Err("the provide case returned invalid metadata".to_owned());
         }
+
         Ok((settings, provided))
     }
 
     /// The decoded block of each valid case in a list, with its metadata if it has any.
     pub(crate) fn valid_cases(&self) -> impl Iterator<Item = (Settings, Option<String>)> {
-        let cases = self.cases.into_iter().flat_map(move |cases| {
+        let decoded = self.cases.into_iter().flat_map(move |cases| {
             let stored = cases
                 .metadata
                 .iter()
-                .filter(|case| case.valid || case.metadata.is_none());
-            let stored =
-                stored.map(|case| (self.settings(&case.attributes), case.metadata.clone()));
-            let configured = cases.config.iter().filter(|case| case.valid_build);
-            let configured = configured.map(|case| self.settings(&case.attributes));
+                .filter(|case| case.valid || case.metadata.is_none())
+                .map(|case| (self.settings(&case.attributes), case.metadata.clone()));
+            let configured = cases
+                .config
+                .iter()
+                .filter(|case| case.valid_build)
+                .map(|case| self.settings(&case.attributes));
+
             let hcl = cases.hcl.iter().map(|case| (Syntax::Hcl, case));
-            let written = hcl.chain(cases.json.iter().map(|case| (Syntax::Json, case)));
-            let written = written.filter(|(_, case)| case.valid && case.valid_build);
-            let written = written.map(|(syntax, case)| self.decode(syntax, &case.text));
+            let json = cases.json.iter().map(|case| (Syntax::Json, case));
+            let written = hcl
+                .chain(json)
+                .filter(|(_, case)| case.valid && case.valid_build)
+                .map(|(syntax, case)| self.decode(syntax, &case.text));
+
             stored.chain(configured.chain(written).map(|settings| (settings, None)))
         });
-        let cases = self.until_timeout(cases);
-        cases.filter_map(|(settings, metadata)| Some((settings.ok()?, metadata)))
+
+        self.until_timeout(decoded)
+            .filter_map(|(settings, metadata)| Some((settings.ok()?, metadata)))
     }
 
     /// Metadata that the component must read, with its block: new metadata, then the case file's.
@@ -303,20 +314,21 @@ impl<'a> Context<'a> {
             let metadata = self.subject.decide(&settings, None).ok()?.metadata;
             Some((settings, metadata))
         });
-        let all = first
+
+        first
             .into_iter()
-            .chain(self.valid_cases().take(MAXIMUM_CASES));
-        all.filter_map(|(settings, metadata)| Some((settings, metadata?)))
+            .chain(self.valid_cases().take(MAXIMUM_CASES))
+            .filter_map(|(settings, metadata)| Some((settings, metadata?)))
             .collect()
     }
 
     /// The block of `[provide]`, `[helper]` or `[ephemeral]`.
     pub(crate) fn main_block(&self) -> Result<Settings, String> {
-        Ok(match self.subject.kind() {
-            Kind::KeyProvider => self.provide_case()?.1,
-            Kind::CredentialsHelper => self.helper_case()?.1,
-            Kind::EphemeralResource => self.ephemeral_case()?.1,
-        })
+        match self.subject.kind() {
+            Kind::KeyProvider => self.provide_case().map(|(_, settings)| settings),
+            Kind::CredentialsHelper => self.helper_case().map(|(_, settings)| settings),
+            Kind::EphemeralResource => self.ephemeral_case().map(|(_, settings)| settings),
+        }
     }
 
     /// The main block, with the attributes of an example.
@@ -326,19 +338,20 @@ impl<'a> Context<'a> {
             Kind::CredentialsHelper => Some(&cases.helper.as_ref()?.attributes),
             Kind::EphemeralResource => Some(&cases.ephemeral.as_ref()?.attributes),
         });
+
         let mut attributes = main.cloned().unwrap_or_default();
         attributes.extend(example.attributes.clone());
         // TOML has no null.
         attributes.retain(|_, value| value != "${null}");
+
         self.settings(&attributes)
     }
 
     /// The blocks of the examples that do not fail at once.
     pub(crate) fn example_blocks(&self) -> impl Iterator<Item = Settings> {
-        let examples = self
-            .until_timeout(self.examples)
-            .filter(|example| example.fails.is_none());
-        examples.filter_map(|example| self.example_block(example).ok())
+        self.until_timeout(self.examples)
+            .filter(|example| example.fails.is_none())
+            .filter_map(|example| self.example_block(example).ok())
     }
 
     /// The blocks of the valid cases and examples, starting with the main block.
@@ -348,8 +361,10 @@ impl<'a> Context<'a> {
             .valid_cases()
             .take(MAXIMUM_CASES)
             .map(|(settings, _)| settings);
-        let blocks = main.into_iter().chain(others).chain(self.example_blocks());
-        blocks
+
+        main.into_iter()
+            .chain(others)
+            .chain(self.example_blocks())
             .filter_map(|settings| Some(Block::of(&settings, self.probe()?.descriptor)))
             .collect()
     }
@@ -364,29 +379,31 @@ impl<'a> Context<'a> {
 
     /// The parts of the case file that may hold a value which no valid block has.
     pub(crate) fn text(&self) -> String {
+        let Some(cases) = self.cases else {
+            return String::new();
+        };
+
+        let stored = cases
+            .metadata
+            .iter()
+            .filter_map(|case| case.metadata.clone());
+        let configured = cases
+            .config
+            .iter()
+            .flat_map(|case| case.attributes.values())
+            .map(ToString::to_string);
+        let written = cases
+            .hcl
+            .iter()
+            .chain(&cases.json)
+            .map(|case| case.text.clone());
+
         let mut text = String::new();
-        for cases in self.cases.iter() {
-            let stored = cases
-                .metadata
-                .iter()
-                .filter_map(|case| case.metadata.clone());
-            let configured = cases
-                .config
-                .iter()
-                .flat_map(|case| case.attributes.values());
-            let written = cases
-                .hcl
-                .iter()
-                .chain(&cases.json)
-                .map(|case| case.text.clone());
-            for part in stored
-                .chain(configured.map(ToString::to_string))
-                .chain(written)
-            {
-                text += &part.replace("\":", "\" ");
-                text.push(' ');
-            }
+        for part in stored.chain(configured).chain(written) {
+            text += &part.replace("\":", "\" ");
+            text.push(' ');
         }
+
         text.truncate(text.floor_char_boundary(MAXIMUM_TEXT));
         text
     }

@@ -15,7 +15,9 @@ pub(crate) struct Crashes(Mutex<Vec<Crash>>);
 impl Crashes {
     pub(crate) fn record(&self, crash: &Crash) {
         let mut crashes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_new = !crashes.iter().any(|it| identity(it).eq(identity(crash)));
+        let is_new = !crashes
+            .iter()
+            .any(|known| identity(known).eq(identity(crash)));
         if is_new && crashes.len() < MAXIMUM_CRASHES {
             crashes.push(crash.clone());
         }
@@ -24,8 +26,10 @@ impl Crashes {
     /// Describes the crash that a check's `result` names, if any.
     pub(crate) fn describe(&self, component: &str, check: &str, result: &str) -> Option<String> {
         let crashes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_named = |crash: &&Crash| identity(crash).all(|part| result.contains(part));
-        Some(describe(component, check, crashes.iter().find(is_named)?))
+        let crash = crashes
+            .iter()
+            .find(|crash| identity(crash).all(|part| result.contains(part)))?;
+        Some(describe(component, check, crash))
     }
 }
 
@@ -44,10 +48,12 @@ fn describe(component: &str, check: &str, crash: &Crash) -> String {
         .rposition(|name| name.starts_with("core::panicking::"));
     let mut functions = Vec::from_iter(&crash.backtrace[panic.unwrap_or(0)..]);
     functions.dedup();
+
     // If the component logged its own stack trace, these are only its interpreter's frames.
     if crash.log.iter().any(|line| line.starts_with("  at ")) {
         functions.clear();
     }
+
     let mut text = format!("CRASHED {check} of {component}: {}", crash.reason);
     text.extend(functions.iter().map(|name| format!("\n  in {name}")));
     text.extend(crash.log.iter().map(|line| format!("\n  log: {line}")));

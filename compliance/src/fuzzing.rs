@@ -18,10 +18,12 @@ pub fn case_file(text: &str) {
     let Ok(file) = CaseFile::parse("fuzz.toml", text) else {
         return;
     };
+
     for case in file.cases.metadata.iter().take(CASES) {
         let metadata = case.metadata.as_deref().unwrap_or_default();
         shape(metadata, true);
         inner_variants(metadata).take(100).for_each(drop);
+
         for value in case.attributes.values().take(CASES) {
             for kind in [
                 AttributeType::String,
@@ -30,10 +32,11 @@ pub fn case_file(text: &str) {
             ] {
                 let attribute = Attribute::optional("a", kind, &case.name);
                 values::first(&attribute, Some(value), &[]);
-                values::more(&attribute, Some(value), (metadata, ""), false);
+                values::more(&attribute, Some(value), metadata, "", false);
             }
         }
     }
+
     for example in file.examples.iter().take(CASES) {
         let mut script = Script::new(example, 0);
         for entry in example.http.iter().take(CASES) {
@@ -46,13 +49,14 @@ pub fn case_file(text: &str) {
             }
         }
     }
+
     for exchange in file.exchanges.into_iter().take(CASES) {
         let response = Value::from(exchange.response);
         let stored: Vec<_> = leaves(&response)
             .into_iter()
-            .map(|(_, it)| unquoted(it))
+            .map(|(_, value)| unquoted(value))
             .collect();
         let returned = returned(&response, &Vec::from_iter(&stored));
-        variants(&response, &returned, (&[], false), 1);
+        variants(&response, &returned, &[], false, 1);
     }
 }

@@ -1,14 +1,12 @@
 //! Loads a `.wasm` file into keyhost's sandbox, and runs the suite on it.
 
-use std::collections::{BTreeMap, HashSet};
+mod configured_blocks;
+
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use keyhost::unit::Evaluated;
-use keyhost_config::Config;
 use keyhost_config::components::ComponentConfig;
-use keyhost_config::lookup::relative;
-use keyhost_config::reference::Address;
 use keyhost_policy::grants::Grants;
 use keyhost_policy::kind::PluginKind;
 use keyhost_policy::limits::{Limit, Limits};
@@ -20,19 +18,16 @@ use keyhost_sandbox::engine::{Engine, outside_tokio};
 use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::{file, shown_text};
-use serde_json::Value;
 
 use crate::case::{CaseFile, Declared};
 use crate::check::{Check, Judgement, Note, Outcome};
 use crate::context::{Context, Options, Previous};
-use crate::generator::{Block, Probe, made_up_secret};
 use crate::hosted::HostedComponent;
 use crate::mock::{self, Mock};
 use crate::report::{Report, Responses, Verdict};
 use crate::runner;
-use crate::subject::Settings;
 use crate::suites::properties::attributes_that_select_the_key;
-use crate::suites::upgrade::CHECKS;
+use crate::suites::upgrade;
 
 /// The maximum size of a case file, in bytes.
 const MAXIMUM_CASES_SIZE: usize = 1 << 20;
@@ -85,6 +80,9 @@ pub enum HarnessError {
     #[error("{0}")]
     Cases(String),
 }
+
+/// The paths of a component and of its case file.
+type Release<'a> = (&'a Path, Option<&'a Path>);
 
 impl Harness {
     /// A harness that runs every check with the default options, and grants nothing.
@@ -163,7 +161,8 @@ impl Harness {
     #[doc(hidden)]
     #[must_use]
     pub fn with_host(mut self, cache: Cache, log: Option<Arc<dyn LogSink>>) -> Self {
-        (self.cache, self.log) = (cache, log);
+        self.cache = cache;
+        self.log = log;
         self
     }
 
@@ -175,116 +174,71 @@ impl Harness {
             cases: self.cases.as_ref().map(|cases| cases.name.clone()),
             result: Ok(Vec::new()),
         });
+
         let result = outside_tokio(|| self.run(component, &mut report));
         if let Err(reason) = result.map_err(Message::new).flatten() {
             report.verdict.result = Err(reason.sanitized_line());
         }
+
         report
     }
 
+    /// Fills in the report step by step, so that it keeps the digests if a later step fails.
     fn run(&self, path: &Path, report: &mut Report) -> Result<(), Message> {
-        let mock = self.mock.as_ref();
-        let limits = Limits::default();
-        let loaded = match &self.cases {
+        let cases = match &self.cases {
             Some(cases) => Some(cases.clone()),
-            None => LoadedCases::beside(path, mock)?,
+            None => LoadedCases::beside(path, self.mock.as_ref())?,
         };
-        report.cases_sha256 = loaded.as_ref().map(|cases| cases.digest.to_string());
-        let cases = loaded.map(|cases| cases.parse(mock)).transpose();
-        let cases = cases.map_err(Message::new)?;
-        let component = self.load(path, cases.as_ref(), self.grants(&self.grants), &limits)?;
+        report.cases_sha256 = cases.as_ref().map(|cases| cases.digest.to_string());
+
+        let cases = self.parse_cases(cases)?;
+        let release = self.load(path, cases, &self.grants, &Limits::default())?;
+        self.describe_component(&release.component, report);
+
+        let previous = self.load_previous(&release)?;
+        self.run_checks(&release, previous.as_ref(), report);
+        Ok(())
+    }
+
+    /// Records the component's digest, and what responds to its requests.
+    fn describe_component(&self, component: &HostedComponent, report: &mut Report) {
         report.sha256 = Some(component.digest().to_string());
+
         if component.service.is_simulated() || component.hosted_kms().is_some() {
             report.responses = Some(Responses::Examples);
         } else if component.uses_network() {
-            report.responses = mock.map(|_| Responses::Mock);
-            report.needs_mock = mock.is_none();
+            match self.mock {
+                Some(_) => report.responses = Some(Responses::Mock),
+                None => report.needs_mock = true,
+            }
         }
+    }
 
-        let previous = self.previous.as_deref().map(|path| {
-            let own = LoadedCases::beside(path, mock)?
-                .map(|own| own.parse(mock))
-                .transpose();
-            let cases = own.map_err(Message::new)?.or(cases.clone());
-            Ok::<_, Message>((self.load_previous(path, cases.as_ref(), &limits)?, cases))
-        });
-        let previous = previous.transpose()?;
-        let previous = previous.as_ref().map(|(component, cases)| Previous {
-            context: Context::hosted(component, cases.as_ref(), self.options),
+    fn run_checks(
+        &self,
+        release: &LoadedRelease,
+        previous: Option<&LoadedRelease>,
+        report: &mut Report,
+    ) {
+        let previous = previous.map(|previous| Previous {
+            context: previous.context(self.options),
             blocks: Vec::new(),
         });
-        let mut context = Context::hosted(&component, cases.as_ref(), self.options);
+        let mut context = release.context(self.options);
         context.previous = previous.as_ref();
-        context
-            .declared
-            .take_if(|it| self.allows_gaps && **it == Declared::default());
+        if self.allows_gaps && context.declared == Some(&Declared::default()) {
+            context.declared = None;
+        }
+
         let (judgements, notes) = runner::run_in(&context, &self.checks);
-        let name = &report.verdict.component;
-        report.crash = judgements
-            .iter()
-            .find_map(|Judgement { check, outcome, .. }| {
-                let describe = |result| component.crashes.describe(name, check.id, result);
-                match outcome {
-                    Outcome::Failed(findings) | Outcome::Warned(findings) => findings
-                        .iter()
-                        .find_map(|finding| describe(&finding.actual)),
-                    Outcome::Skipped(reason) => describe(reason),
-                    Outcome::Passed(_) => None,
-                }
-            });
+
+        report.crash = first_crash(&release.component, &report.verdict.component, &judgements);
         report.verdict.result = Ok(judgements);
         if self.allows_gaps {
             report.verdict.allow_gaps();
         }
         report.notes = [notes, report.verdict.unexplained_skips()].concat();
         report.selects_key = attributes_that_select_the_key(&context);
-        Ok(())
-    }
-
-    /// The only host that a component can reach is the mock.
-    fn grants(&self, grants: &[Grant]) -> Grants {
-        Grants {
-            secrets: grants.contains(&Grant::Secrets),
-            choose_keys: grants.contains(&Grant::ChooseKeys),
-            storage: true,
-            network: match &self.mock {
-                Some(mock) => vec![mock.host()],
-                None if grants.contains(&Grant::Network) => Grants::to_look_at().network,
-                None => Vec::new(),
-            },
-        }
-    }
-
-    fn load(
-        &self,
-        path: &Path,
-        cases: Option<&CaseFile>,
-        grants: Grants,
-        limits: &Limits,
-    ) -> Result<HostedComponent, Message> {
-        let request = Request {
-            grants,
-            ..Request::new(path, None, limits)
-        };
-        let examples = cases.map_or(&[][..], |cases| &cases.examples);
-        let log = self.log.clone();
-        let mock = self.mock.as_ref();
-        let component =
-            HostedComponent::load(&self.engine, &self.cache, &request, log, mock, examples);
-        let component = component.map_err(|refused| explain(&refused, limits))?;
-        Ok(component.with_exchanges(cases.map_or(&[], |cases| &cases.exchanges)))
-    }
-
-    /// Loads a release for the upgrade check. It may need other imports than the one under test,
-    /// and they give it only test secrets and the mock.
-    fn load_previous(
-        &self,
-        path: &Path,
-        cases: Option<&CaseFile>,
-        limits: &Limits,
-    ) -> Result<HostedComponent, Message> {
-        let grants = [&self.grants[..], &[Grant::Secrets, Grant::Network]].concat();
-        self.load(path, cases, self.grants(&grants), limits)
     }
 
     /// Checks that `new` recovers the keys of `old`, also for the blocks that use the `installed`
@@ -296,34 +250,127 @@ impl Harness {
         new: Release<'_>,
         (environments, installed): (&[Evaluated], &ComponentConfig),
     ) -> (Outcome, Vec<Note>) {
-        let load = |(path, cases): Release<'_>| {
-            let mock = self.mock.as_ref();
-            let cases = cases.map(|path| LoadedCases::read(path, mock)?.parse(mock));
-            let cases = cases.transpose().map_err(Message::new)?;
-            Ok::<_, Message>((
-                self.load_previous(path, cases.as_ref(), &installed.limits)?,
-                cases,
-            ))
-        };
-        let ((old, old_cases), (new, new_cases)) = match (load(old), load(new)) {
+        let old = self.load_release(old, &installed.limits);
+        let new = self.load_release(new, &installed.limits);
+        let (old, new) = match (old, new) {
             (Ok(old), Ok(new)) => (old, new),
             (Err(reason), _) | (_, Err(reason)) => {
                 return (Outcome::Skipped(reason.sanitized_line()), Vec::new());
             }
         };
-        let old = Context::hosted(&old, old_cases.as_ref(), self.options);
-        let blocks = old
-            .probe()
-            .map(|probe| blocks(environments, &installed.name, &old, probe));
-        let blocks = blocks.unwrap_or_default();
+
+        let old = old.context(self.options);
         let previous = Previous {
+            blocks: configured_blocks::find(environments, &installed.name, &old),
             context: old,
-            blocks,
         };
-        let mut context = Context::hosted(&new, new_cases.as_ref(), self.options);
+
+        let mut context = new.context(self.options);
         context.previous = Some(&previous);
-        runner::run_one(&CHECKS[0], &context)
+        runner::run_one(&upgrade::OLD_KEYS, &context)
     }
+
+    /// Loads the release that [`Self::against`] names. Without a case file of its own, it gets that
+    /// of `current`.
+    fn load_previous(&self, current: &LoadedRelease) -> Result<Option<LoadedRelease>, Message> {
+        let Some(path) = &self.previous else {
+            return Ok(None);
+        };
+
+        let own_cases = LoadedCases::beside(path, self.mock.as_ref())?;
+        let cases = self
+            .parse_cases(own_cases)?
+            .or_else(|| current.cases.clone());
+        let previous = self.load(path, cases, &self.upgrade_grants(), &Limits::default())?;
+        Ok(Some(previous))
+    }
+
+    /// Loads either side of [`Self::check_upgrade`].
+    fn load_release(
+        &self,
+        (path, cases): Release<'_>,
+        limits: &Limits,
+    ) -> Result<LoadedRelease, Message> {
+        let cases = cases
+            .map(|path| LoadedCases::read(path, self.mock.as_ref()))
+            .transpose()
+            .map_err(Message::new)?;
+        let cases = self.parse_cases(cases)?;
+
+        self.load(path, cases, &self.upgrade_grants(), limits)
+    }
+
+    fn parse_cases(&self, cases: Option<LoadedCases>) -> Result<Option<CaseFile>, Message> {
+        cases
+            .map(|cases| cases.parse(self.mock.as_ref()))
+            .transpose()
+            .map_err(Message::new)
+    }
+
+    /// The grants of a release in the upgrade check. It may need other imports than the one under
+    /// test, and they give it only test secrets and the mock.
+    fn upgrade_grants(&self) -> Vec<Grant> {
+        [&self.grants[..], &[Grant::Secrets, Grant::Network]].concat()
+    }
+
+    fn load(
+        &self,
+        path: &Path,
+        cases: Option<CaseFile>,
+        grants: &[Grant],
+        limits: &Limits,
+    ) -> Result<LoadedRelease, Message> {
+        let request = Request {
+            grants: self.sandbox_grants(grants),
+            ..Request::new(path, None, limits)
+        };
+        let examples = cases.as_ref().map_or(&[][..], |cases| &cases.examples);
+        let exchanges = cases.as_ref().map_or(&[][..], |cases| &cases.exchanges);
+
+        let component = HostedComponent::load(
+            &self.engine,
+            &self.cache,
+            &request,
+            self.log.clone(),
+            self.mock.as_ref(),
+            examples,
+        )
+        .map_err(|refused| explain(&refused, limits))?
+        .with_exchanges(exchanges);
+        Ok(LoadedRelease { component, cases })
+    }
+
+    /// The only host that a component can reach is the mock.
+    fn sandbox_grants(&self, grants: &[Grant]) -> Grants {
+        Grants {
+            secrets: grants.contains(&Grant::Secrets),
+            choose_keys: grants.contains(&Grant::ChooseKeys),
+            storage: true,
+            network: match &self.mock {
+                Some(mock) => vec![mock.host()],
+                None if grants.contains(&Grant::Network) => Grants::to_look_at().network,
+                None => Vec::new(),
+            },
+        }
+    }
+}
+
+/// Describes the first trap that kept a check from passing.
+fn first_crash(
+    component: &HostedComponent,
+    name: &str,
+    judgements: &[Judgement],
+) -> Option<String> {
+    judgements.iter().find_map(|judgement| {
+        let describe = |result| component.crashes.describe(name, judgement.check.id, result);
+        match &judgement.outcome {
+            Outcome::Failed(findings) | Outcome::Warned(findings) => findings
+                .iter()
+                .find_map(|finding| describe(&finding.actual)),
+            Outcome::Skipped(reason) => describe(reason),
+            Outcome::Passed(_) => None,
+        }
+    })
 }
 
 /// Explains why a component was not loaded. Missing grants are named as flags, because a test has
@@ -343,13 +390,19 @@ fn required_flags(path: &Path, limits: &Limits) -> Option<String> {
     let interface = Interface::of(&file::read(path, maximum).ok()?).ok()?;
     let kind = interface.kind(None).ok()?;
     interface.check_imports(&Grants::to_look_at(), kind).ok()?;
-    let secrets = interface.imports_secrets().then_some("--grant secrets");
-    let network = match kind {
-        PluginKind::KeyProvider => "--grant network --mock http://127.0.0.1:PORT",
-        _ => "--grant network",
-    };
-    let network = interface.imports_network().then_some(network);
-    let flags = Vec::from_iter(secrets.into_iter().chain(network)).join(" ");
+
+    let mut flags = Vec::new();
+    if interface.imports_secrets() {
+        flags.push("--grant secrets");
+    }
+    if interface.imports_network() {
+        flags.push(match kind {
+            PluginKind::KeyProvider => "--grant network --mock http://127.0.0.1:PORT",
+            _ => "--grant network",
+        });
+    }
+
+    let flags = flags.join(" ");
     Some(if interface.may_choose_keys(kind) {
         format!("`{flags}`, and `--grant choose_keys` to encrypt with keys of its own")
     } else {
@@ -357,95 +410,16 @@ fn required_flags(path: &Path, limits: &Limits) -> Option<String> {
     })
 }
 
-/// The paths of a component and of its case file.
-type Release<'a> = (&'a Path, Option<&'a Path>);
-
-/// The distinct blocks of a provider type, each with a name that says where it applies.
-fn blocks(
-    environments: &[Evaluated],
-    kind: &str,
-    old: &Context<'_>,
-    probe: &Probe<'_>,
-) -> Vec<(String, Result<Block, String>)> {
-    let examples = old.valid_blocks();
-    let mut blocks = Vec::new();
-    let mut seen = HashSet::new();
-    for environment in environments {
-        let files = environment.var_files.iter();
-        let mut place = String::from_iter(
-            files.map(|file| format!(" with {}", shown_text::path(&relative(file)))),
-        );
-        place.extend(
-            environment
-                .workspace
-                .iter()
-                .map(|name| format!(" in workspace {name}")),
-        );
-        let mut by_address = BTreeMap::<_, Vec<_>>::new();
-        match &environment.configs {
-            Ok(configs) => {
-                for config in configs {
-                    let addresses = config.addresses(probe.kind());
-                    for address in addresses.filter(|address| address.kind() == kind) {
-                        let results = by_address.entry(address.to_string()).or_default();
-                        results.push(block(config, address, &examples, probe));
-                    }
-                }
-            }
-            Err(error) => {
-                let results = vec![Err(error.explain().one_line())];
-                by_address.insert("the configuration".to_owned(), results);
-            }
-        }
-        for (address, mut results) in by_address {
-            // One way of loading the configuration is enough to supply a block's variables.
-            if !environment.is_used || results.iter().any(Result::is_ok) {
-                results.retain(Result::is_ok);
-            }
-            results.retain(|result| seen.insert(result.clone()));
-            blocks.extend(
-                results
-                    .into_iter()
-                    .map(|result| (format!("{address}{place}"), result)),
-            );
-        }
-    }
-    blocks
+/// A component in the sandbox, with its case file.
+struct LoadedRelease {
+    component: HostedComponent,
+    cases: Option<CaseFile>,
 }
 
-/// An operator's block, with test secrets. A component that reads a secret may require a format, so
-/// it gets a value from its case file.
-fn block(
-    config: &Config,
-    address: &Address,
-    examples: &[Block],
-    probe: &Probe<'_>,
-) -> Result<Block, String> {
-    let attributes = config.decode_plain(address, probe.descriptor);
-    let attributes = attributes.map_err(|error| error.explain().one_line())?;
-    let settings = Settings {
-        attributes,
-        ..Settings::default()
-    };
-    let mut block = Block::of(&settings, probe.descriptor);
-    for (name, _) in config.written_attributes(address) {
-        let Some(attribute) = probe.attributes.iter().find(|it| it.name == name) else {
-            continue;
-        };
-        let example = examples.iter().find_map(|example| example.get(&name));
-        let value: Option<Value> = if attribute.kind.is_hidden() {
-            Some(
-                example
-                    .filter(|_| probe.sees_secrets())
-                    .cloned()
-                    .unwrap_or_else(|| made_up_secret(&name, 0)),
-            )
-        } else {
-            settings.attributes.get(&name).cloned()
-        };
-        block.set(&name, value);
+impl LoadedRelease {
+    fn context(&self, options: Options) -> Context<'_> {
+        Context::hosted(&self.component, self.cases.as_ref(), options)
     }
-    Ok(block)
 }
 
 /// The text of a valid case file.
@@ -460,9 +434,10 @@ impl LoadedCases {
     fn read(path: &Path, mock: Option<&Mock>) -> Result<Self, HarnessError> {
         let name = shown_text::path(path);
         let failed = |problem: String| HarnessError::Cases(format!("{name} {problem}"));
-        let bytes = file::read(path, MAXIMUM_CASES_SIZE);
-        let bytes = bytes.map_err(|error| failed(format!("cannot be read: {error}")))?;
+        let bytes = file::read(path, MAXIMUM_CASES_SIZE)
+            .map_err(|error| failed(format!("cannot be read: {error}")))?;
         let text = std::str::from_utf8(&bytes).map_err(|_| failed("is not UTF-8".to_owned()))?;
+
         let loaded = Self {
             digest: Digest::of(&bytes),
             text: text.to_owned(),
@@ -475,6 +450,7 @@ impl LoadedCases {
     /// Reads the default case file of a component, if there is one.
     fn beside(component: &Path, mock: Option<&Mock>) -> Result<Option<Self>, Message> {
         let path = component.with_extension("compliance.toml");
+
         // Do not follow a link: it came with the untrusted component, and could point to any file.
         if path.is_symlink() {
             let name = shown_text::path(&path);
@@ -482,8 +458,11 @@ impl LoadedCases {
                 "{name} is a symbolic link; if you trust it, pass it with --cases"
             ));
         }
-        let loaded = path.exists().then(|| Self::read(&path, mock));
-        loaded.transpose().map_err(Message::new)
+        if !path.exists() {
+            return Ok(None);
+        }
+
+        Self::read(&path, mock).map(Some).map_err(Message::new)
     }
 
     fn parse(&self, mock: Option<&Mock>) -> Result<CaseFile, HarnessError> {

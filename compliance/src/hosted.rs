@@ -64,9 +64,10 @@ pub(crate) struct HostedComponent {
 /// check compares. The seed is itself random, because a component could recognize a fixed seed and
 /// behave well only under test.
 fn seed() -> u64 {
-    let bytes = random::bytes(size_of::<u64>()).unwrap_or_default();
-    let bytes = bytes.iter();
-    bytes.fold(0, |seed, byte| seed << 8 | u64::from(*byte))
+    random::bytes(size_of::<u64>())
+        .unwrap_or_default()
+        .iter()
+        .fold(0, |seed, byte| seed << 8 | u64::from(*byte))
 }
 
 impl HostedComponent {
@@ -86,12 +87,14 @@ impl HostedComponent {
             crashes: Arc::clone(&crashes),
         });
         let component = Component::load(engine, cache, &name, request, log)?.without_redaction();
+
         // Examples never stand in for a key provider's service: they would return the right key even
         // for a corrupted ciphertext.
         let is_client = component.kind() != PluginKind::KeyProvider
             && component.contents().interface.imports_network();
         let service = Arc::new(Service::new(mock, if is_client { examples } else { &[] }));
         let component = component.with_observer(service.clone());
+
         Ok(Self {
             descriptor: call(|| component.describe_unchecked()),
             seeded: component.clone().with_seed(seed()),
@@ -117,7 +120,9 @@ impl HostedComponent {
 
     /// Connects a KMS component to a service that replays `exchanges`.
     pub(crate) fn with_exchanges(mut self, exchanges: &[Exchange]) -> Self {
-        if let (true, Ok(descriptor)) = (self.component.is_kms(), &mut self.descriptor) {
+        if self.component.is_kms()
+            && let Ok(descriptor) = &mut self.descriptor
+        {
             let kms = HostedKms::new(&self.component, descriptor, exchanges.to_vec());
             if let Some(complete) = kms.descriptor() {
                 *descriptor = complete;
@@ -144,7 +149,10 @@ impl HostedComponent {
         let standalone = self.standalone()?;
         let host = host_name(host)?;
         let (answer, token) = call(|| standalone.token(&host_settings(settings), &host))?;
-        Ok((source_name(answer), token.map(|it| it.expose().to_vec())))
+        Ok((
+            source_name(answer),
+            token.map(|token| token.expose().to_vec()),
+        ))
     }
 
     /// The derivations of a new key, each after that of its input.
@@ -190,12 +198,14 @@ impl Subject for HostedComponent {
 
     fn describe(&self) -> Result<Descriptor, Failure> {
         let descriptor = self.descriptor()?;
-        let mut kinds = descriptor.attributes.iter().map(|attribute| attribute.kind);
         Ok(Descriptor {
             id: descriptor.id.clone(),
             version: descriptor.version.clone(),
             attributes: descriptor.attributes.len(),
-            takes_values: kinds
+            takes_values: descriptor
+                .attributes
+                .iter()
+                .map(|attribute| attribute.kind)
                 .any(|kind| !matches!(kind, AttributeType::KeyProvider | AttributeType::Bool)),
             breach: descriptor.check().err().map(|breach| breach.to_string()),
         })
@@ -227,6 +237,7 @@ impl Subject for HostedComponent {
                 .map(drop)
                 .map_err(KmsFailure::into_failure);
         }
+
         let standalone = self.standalone()?;
         call(|| standalone.check(&host_settings(settings)))
     }
@@ -237,6 +248,7 @@ impl Subject for HostedComponent {
                 .decide(settings, metadata)
                 .map_err(KmsFailure::into_failure);
         }
+
         let standalone = self.seeded()?;
         call(|| standalone.provide(&host_settings(settings), metadata)).map(decision)
     }
@@ -247,11 +259,15 @@ impl Subject for HostedComponent {
                 .provide(settings, metadata)
                 .map_err(KmsFailure::into_failure);
         }
+
         let standalone = self.standalone()?;
         let provided = call(|| standalone.provide(&host_settings(settings), metadata))?;
-        let key = provided.key(&self.derived);
         Ok(Provided {
-            key: key.map_err(failed(FailureKind::Failure))?.expose().to_vec(),
+            key: provided
+                .key(&self.derived)
+                .map_err(failed(FailureKind::Failure))?
+                .expose()
+                .to_vec(),
             decision: decision(provided),
         })
     }
@@ -283,6 +299,7 @@ impl Subject for HostedComponent {
         } else {
             &self.component
         };
+
         let settings = host_settings(settings);
         let service = Arc::clone(&self.service);
         let resource = HostedEphemeral::new(component, self.descriptor()?, settings, service)?;
@@ -323,33 +340,44 @@ fn decode(
     block: &str,
     keys: &BTreeMap<String, Keys>,
 ) -> Result<Settings, Failure> {
-    let config = config(kind, syntax, block);
-    let decoded = config.and_then(|config| decode_block(&config, kind, descriptor));
-    let decoded = decoded.map_err(failed(FailureKind::Parsing))?;
-    let secrets = decoded.secrets.iter();
-    let secrets = secrets.map(|(name, secret)| (name.clone(), secret.expose().to_vec()));
-    let keys = decoded.keys.into_iter().map(|(name, source)| {
-        let keys = match source {
-            KeySource::Literal(KeyPair {
-                encryption_key,
-                decryption_key,
-            }) => Keys {
-                encryption_key: encryption_key.expose().to_vec(),
-                decryption_key: decryption_key.map(|key| key.expose().to_vec()),
-            },
-            KeySource::Provider(address) => {
-                let missing = || format!("the case file has no keys for {address}");
-                let keys = keys.get(&address.to_string()).ok_or_else(missing);
-                keys.map_err(failed(FailureKind::Parsing))?.clone()
-            }
-        };
-        Ok((name, keys))
-    });
+    let decoded = config(kind, syntax, block)
+        .and_then(|config| decode_block(&config, kind, descriptor))
+        .map_err(failed(FailureKind::Parsing))?;
+
+    let secrets = decoded
+        .secrets
+        .iter()
+        .map(|(name, secret)| (name.clone(), secret.expose().to_vec()))
+        .collect();
+    let keys = decoded
+        .keys
+        .into_iter()
+        .map(|(name, source)| Ok((name, resolve_keys(source, keys)?)))
+        .collect::<Result<_, Failure>>()?;
+
     Ok(Settings {
-        secrets: secrets.collect(),
-        keys: keys.collect::<Result<_, _>>()?,
         attributes: decoded.attributes,
+        secrets,
+        keys,
     })
+}
+
+fn resolve_keys(source: KeySource, known: &BTreeMap<String, Keys>) -> Result<Keys, Failure> {
+    match source {
+        KeySource::Literal(pair) => Ok(Keys {
+            encryption_key: pair.encryption_key.expose().to_vec(),
+            decryption_key: pair.decryption_key.map(|key| key.expose().to_vec()),
+        }),
+        KeySource::Provider(address) => {
+            known
+                .get(&address.to_string())
+                .cloned()
+                .ok_or_else(|| Failure {
+                    kind: FailureKind::Parsing,
+                    message: format!("the case file has no keys for {address}"),
+                })
+        }
+    }
 }
 
 /// Parses a configuration that contains only a case's block.
@@ -359,10 +387,12 @@ fn config(kind: PluginKind, syntax: Syntax, block: &str) -> Result<Config, Confi
         (PluginKind::KeyProvider, Syntax::Json) => format!("{{\"encryption\": {block}\n}}"),
         _ => block.to_owned(),
     };
+
     let syntax = match syntax {
         Syntax::Hcl => HostSyntax::Hcl,
         Syntax::Json => HostSyntax::Json,
     };
+
     let inputs = Inputs {
         is_foreign: true,
         ..Inputs::default()
@@ -379,15 +409,16 @@ fn decode_block(
 ) -> Result<Decoded, ConfigError> {
     let id = &descriptor.id;
     let block = kind.block();
-    let address = config.addresses(kind).find(|address| address.kind() == id);
-    let missing = || ConfigError::new(format!("there is no {block} \"{id}\" block"));
-    config.decode_alone(address.ok_or_else(missing)?, descriptor)
+    let address = config
+        .addresses(kind)
+        .find(|address| address.kind() == id)
+        .ok_or_else(|| ConfigError::new(format!("there is no {block} \"{id}\" block")))?;
+    config.decode_alone(address, descriptor)
 }
 
 /// Converts the suite's settings to the host's.
 pub(crate) fn host_settings(settings: &Settings) -> HostSettings {
     let secret = |bytes: &Vec<u8>| Secret::new(bytes.clone());
-    let secrets = settings.secrets.iter();
     let keys = settings.keys.iter().map(|(name, keys)| {
         let pair = KeyPair {
             encryption_key: secret(&keys.encryption_key),
@@ -395,9 +426,12 @@ pub(crate) fn host_settings(settings: &Settings) -> HostSettings {
         };
         (name.clone(), pair)
     });
+
     HostSettings {
         attributes: settings.attributes.clone(),
-        secrets: secrets
+        secrets: settings
+            .secrets
+            .iter()
             .map(|(name, bytes)| (name.clone(), secret(bytes)))
             .collect(),
         keys: keys.collect(),

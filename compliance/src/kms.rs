@@ -84,12 +84,15 @@ impl Exchange {
         if self.url != url {
             return Err(Difference::new(format!("the URL {}", self.url), url));
         }
-        if let Some(stated) = self.encoding.filter(|stated| encoding != stated.name()) {
+        if let Some(stated) = self.encoding
+            && encoding != stated.name()
+        {
             return Err(Difference::new(
                 format!("the encoding {}", stated.name()),
                 encoding,
             ));
         }
+
         let expected = Value::from(self.request.clone())
             .to_string()
             .replace(KEY, "*");
@@ -102,16 +105,17 @@ impl Exchange {
 
     /// Whether this request sends a string that only the response to `wrap` can have supplied.
     pub(crate) fn continues(&self, wrap: &Self) -> bool {
-        let [sent, received, known] = [&self.request, &wrap.response, &wrap.request].map(|body| {
-            let body = Value::from(body.clone());
-            BTreeSet::from_iter(
-                leaves(&body)
-                    .iter()
-                    .filter_map(|(_, value)| value.as_str().map(String::from)),
-            )
-        });
-        !(&received - &known).is_disjoint(&sent)
+        let supplied = &strings(&wrap.response) - &strings(&wrap.request);
+        !supplied.is_disjoint(&strings(&self.request))
     }
+}
+
+/// The strings at any depth of a body.
+fn strings(body: &Map<String, Value>) -> BTreeSet<String> {
+    leaves(&Value::from(body.clone()))
+        .iter()
+        .filter_map(|(_, value)| value.as_str().map(String::from))
+        .collect()
 }
 
 fn is_match(example: &Map<String, Value>, request: &Map<String, Value>) -> bool {
@@ -128,19 +132,22 @@ fn find_key<'a>(example: &Map<String, Value>, request: &'a Map<String, Value>) -
         .iter()
         .find_map(|(name, expected)| match (expected, request.get(name)?) {
             (Value::Object(expected), Value::Object(actual)) => find_key(expected, actual),
-            (_, actual) => actual.as_str().filter(|_| expected == KEY),
+            (_, actual) if expected == KEY => actual.as_str(),
+            _ => None,
         })
 }
 
 fn field_names(request: &Map<String, Value>) -> Vec<String> {
-    let names = |(name, value): (&String, &Value)| match value {
-        Value::Object(inner) => inner
-            .keys()
-            .map(|inner| format!("{name}.{inner}"))
-            .collect(),
-        _ => vec![name.clone()],
-    };
-    request.iter().flat_map(names).collect()
+    request
+        .iter()
+        .flat_map(|(name, value)| match value {
+            Value::Object(inner) => inner
+                .keys()
+                .map(|inner| format!("{name}.{inner}"))
+                .collect(),
+            _ => vec![name.clone()],
+        })
+        .collect()
 }
 
 /// A fake KMS that answers only the example requests, and remembers the plaintext data key of the
@@ -173,10 +180,12 @@ impl Replay {
                 field_names(&request).join(", ")
             ));
         };
+
         let mut key = self.key.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(sent) = find_key(&exchange.request, &request) {
             sent.clone_into(&mut key);
         }
+
         let response = Value::from(exchange.response.clone()).to_string();
         // Limit the number of replacements, so that an untrusted case file cannot exhaust memory
         // with many placeholders.

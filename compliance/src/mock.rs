@@ -50,6 +50,7 @@ impl FromStr for Mock {
             Some(rest) => ("https", rest),
             None => ("http", text.strip_prefix("http://").unwrap_or(text)),
         };
+
         match rest.trim_end_matches('/').parse::<SocketAddrV4>() {
             Ok(address) if address.ip().is_loopback() && address.port() != 0 => {
                 Ok(Self { scheme, address })

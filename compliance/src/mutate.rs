@@ -37,10 +37,10 @@ impl Mutator {
     /// Creates a generator from metadata that the component returned.
     pub(crate) fn new(seed: u64, metadata: &str) -> Self {
         let fields: Map<String, Value> = serde_json::from_str(metadata).unwrap_or_default();
-        let fields = fields.into_iter();
         Self {
             state: seed,
             fields: fields
+                .into_iter()
                 .map(|(name, value)| (name, value.to_string()))
                 .collect(),
         }
@@ -70,9 +70,9 @@ impl Mutator {
     pub(crate) fn inputs(self, count: usize) -> impl Iterator<Item = String> {
         let documents = document_variants(&self.fields);
         let known = documents.len() + self.fields.len() * (VALUES.split_whitespace().count() + 4);
+
         let changed = self.field_inputs();
-        let random = self.random_inputs();
-        let random = random.take(count.saturating_sub(known));
+        let random = self.random_inputs().take(count.saturating_sub(known));
         documents.into_iter().chain(changed).chain(random)
     }
 
@@ -91,6 +91,7 @@ impl Mutator {
         let mut bytes = object(&self.fields).into_bytes();
         let offset = self.below(bytes.len());
         let field = self.below(self.fields.len());
+
         match self.below(4) {
             // Replace one byte with a printable one.
             0 => bytes[offset] = b' ' + self.byte() % 95,
@@ -108,6 +109,7 @@ impl Mutator {
                 return with_value(&self.fields, field, &format!("[{value}]"));
             }
         }
+
         String::from_utf8_lossy(&bytes).into_owned()
     }
 }
@@ -117,10 +119,12 @@ impl Mutator {
 fn field_variants(fields: &Fields, position: usize) -> Vec<String> {
     let long = json!("x".repeat(60_000)).to_string();
     let nested = nested(20);
-    let values = VALUES.split_whitespace().chain([long.as_str(), &nested]);
-    let mut inputs: Vec<_> = values
+    let mut inputs: Vec<_> = VALUES
+        .split_whitespace()
+        .chain([long.as_str(), &nested])
         .map(|value| with_value(fields, position, value))
         .collect();
+
     let mut others = fields.clone();
     let (name, _) = others.remove(position);
     inputs.extend([object(&others), with_extra_field(fields, &name, "1")]);
@@ -140,8 +144,10 @@ fn with_value(fields: &Fields, position: usize, value: &str) -> String {
 /// Variants of the whole document, and unrelated documents.
 fn document_variants(fields: &Fields) -> Vec<String> {
     let own = object(fields);
-    let upper = fields.iter();
-    let upper = upper.map(|(name, value)| (name.to_uppercase(), value.clone()));
+    let upper = fields
+        .iter()
+        .map(|(name, value)| (name.to_uppercase(), value.clone()));
+
     let mut inputs = vec![
         object(&upper.collect()),
         format!(" \t\n{own}\r\n"),
@@ -152,6 +158,7 @@ fn document_variants(fields: &Fields) -> Vec<String> {
         json!({ "x": "x".repeat(65_536) }).to_string(),
         with_extra_field(fields, "unknown", &nested(8)),
     ];
+
     inputs.extend([
         "", " ", "null", "true", "0", "[]", "\"\"", "{", "}", "{}", "{}{}", "[{}]", "\u{feff}{}", "{\"\":0}",
         "{\"magic\":\"Hello world!\"}",
@@ -173,8 +180,8 @@ fn nested(depth: usize) -> String {
 }
 
 fn object(fields: &Fields) -> String {
-    let fields = fields.iter();
     let fields: Vec<_> = fields
+        .iter()
         .map(|(name, value)| format!("{}:{value}", json!(name)))
         .collect();
     format!("{{{}}}", fields.join(","))
@@ -192,19 +199,20 @@ fn fields(document: &Value) -> Vec<(String, &Value)> {
                     .map(|(name, child)| (escape(name), child))
                     .collect()
             }
-            Value::Array(items) => {
-                let ends = BTreeSet::from([0, items.len().saturating_sub(1)]).into_iter();
-                ends.filter_map(|index| Some((index.to_string(), items.get(index)?)))
-                    .collect()
-            }
+            Value::Array(items) => BTreeSet::from([0, items.len().saturating_sub(1)])
+                .into_iter()
+                .filter_map(|index| Some((index.to_string(), items.get(index)?)))
+                .collect(),
             _ => Vec::new(),
         };
+
         let children = children
             .into_iter()
             .take((MAXIMUM_FIELDS + 1).saturating_sub(found.len()));
         found.extend(children.map(|(name, child)| (format!("{pointer}/{name}"), child)));
         next += 1;
     }
+
     found.split_off(1)
 }
 
@@ -224,6 +232,7 @@ pub(crate) fn shape(metadata: &str, has_tags: bool) -> BTreeSet<String> {
             Value::String(text) => text.len() <= 10,
             other => other.is_boolean() || other.as_u64().is_some_and(|number| number < 8),
         };
+
         // An array's last index depends on its length.
         let pointer = pointer.replace(|character: char| character.is_ascii_digit(), "");
         if has_tags && is_tag {
@@ -232,6 +241,7 @@ pub(crate) fn shape(metadata: &str, has_tags: bool) -> BTreeSet<String> {
             format!("{pointer} {:?}", std::mem::discriminant(value))
         }
     };
+
     fields(&document).into_iter().map(describe).collect()
 }
 
@@ -242,46 +252,53 @@ pub(crate) fn inner_variants(metadata: &str) -> impl Iterator<Item = String> + u
         .into_iter()
         .map(|(pointer, _)| pointer)
         .collect();
-    pointers.into_iter().flat_map(move |pointer| {
-        let mut marked = document.clone();
-        let original = marked
-            .pointer_mut(&pointer)
-            .map(|it| std::mem::replace(it, MARKER.into()));
-        let marked = marked.to_string();
-        let marker = Value::from(MARKER).to_string();
-        let text = original
-            .as_ref()
-            .and_then(Value::as_str)
-            .map(damaged)
-            .unwrap_or_default();
-        let mut values: Vec<_> = text
-            .into_iter()
-            .map(|it| Value::from(it).to_string())
-            .collect();
-        let mut variants = Vec::new();
-        // `Mutator` covers the values of the top-level fields.
-        if let Some((parent, name)) = pointer
-            .rsplit_once('/')
-            .filter(|(parent, _)| !parent.is_empty())
-        {
-            values.extend(VALUES.split_whitespace().map(str::to_owned));
-            let mut without = document.clone();
-            match without.pointer_mut(parent) {
-                Some(Value::Object(map)) => {
-                    drop(map.remove(&name.replace("~1", "/").replace("~0", "~")))
-                }
-                Some(Value::Array(items)) => drop(items.pop()),
-                _ => {}
-            }
-            variants.push(without.to_string());
+
+    pointers
+        .into_iter()
+        .flat_map(move |pointer| variants_at(&document, &pointer))
+}
+
+fn variants_at(document: &Value, pointer: &str) -> Vec<String> {
+    let mut values = Vec::new();
+    if let Some(Value::String(text)) = document.pointer(pointer) {
+        values.extend(damaged(text).iter().map(|text| json!(text).to_string()));
+    }
+
+    let mut variants = Vec::new();
+    // `Mutator` covers the values of the top-level fields.
+    if let Some((parent, name)) = pointer.rsplit_once('/')
+        && !parent.is_empty()
+    {
+        values.extend(VALUES.split_whitespace().map(str::to_owned));
+        variants.push(without_child(document, parent, name));
+    }
+
+    let mut marked = document.clone();
+    if let Some(field) = marked.pointer_mut(pointer) {
+        *field = MARKER.into();
+    }
+    let marked = marked.to_string();
+    let marker = Value::from(MARKER).to_string();
+    for value in &values {
+        variants.push(marked.replacen(&marker, value, 1));
+    }
+
+    variants
+}
+
+/// The document without the field `name` of the object at `parent`, or without an array's last item.
+fn without_child(document: &Value, parent: &str, name: &str) -> String {
+    let mut document = document.clone();
+    match document.pointer_mut(parent) {
+        Some(Value::Object(map)) => {
+            map.remove(&name.replace("~1", "/").replace("~0", "~"));
         }
-        variants.extend(
-            values
-                .iter()
-                .map(|value| marked.replacen(&marker, value, 1)),
-        );
-        variants
-    })
+        Some(Value::Array(items)) => {
+            items.pop();
+        }
+        _ => {}
+    }
+    document.to_string()
 }
 
 /// A string that is cut short, has a character across a byte offset, or has a wrong part.
@@ -289,26 +306,32 @@ fn damaged(text: &str) -> Vec<String> {
     let cuts =
         [1, text.len() / 2, text.len().saturating_sub(1)].map(|at| text.floor_char_boundary(at));
     let mut texts: Vec<_> = cuts.iter().map(|at| text[..*at].to_owned()).collect();
+
     for at in [0, 1, cuts[1] | 1] {
         // The length in bytes stays the same.
         if let (Some(before), Some(after)) = (text.get(..at), text.get(at + 2..)) {
             texts.push(format!("{before}é{after}"));
         }
     }
+
     let is_separator = |character: char| "$:,;.|=".contains(character);
     let trimmed = text.trim_end_matches('=');
-    let ends = trimmed.match_indices(is_separator).map(|(at, _)| at);
+    if !trimmed.contains(is_separator) {
+        return texts;
+    }
+
+    let ends = trimmed
+        .match_indices(is_separator)
+        .map(|(at, _)| at)
+        .chain([trimmed.len()]);
     let mut start = 0;
-    for end in ends
-        .chain([trimmed.len()])
-        .take(MAXIMUM_PARTS)
-        .filter(|_| trimmed.contains(is_separator))
-    {
+    for end in ends.take(MAXIMUM_PARTS) {
         texts.push(text[..end].to_owned());
         let parts = ["", "0", "-1", "x", "99999999999999999999"];
         texts.extend(parts.map(|part| format!("{}{part}{}", &text[..start], &text[end..])));
         start = end + 1;
     }
+
     texts
 }
 

@@ -68,9 +68,11 @@ impl fmt::Display for Report {
         let details = Details::of(std::slice::from_ref(self));
         let verdicts = std::slice::from_ref(&self.verdict);
         formatter.write_str(&text::render_with(verdicts, true, false, &details))?;
-        self.crash
-            .iter()
-            .try_for_each(|crash| writeln!(formatter, "\n{crash}"))
+
+        if let Some(crash) = &self.crash {
+            writeln!(formatter, "\n{crash}")?;
+        }
+        Ok(())
     }
 }
 
@@ -108,37 +110,40 @@ pub struct Verdict {
 impl Verdict {
     /// Whether the component passes. With `strict`, warnings count as failures.
     pub fn passed(&self, strict: bool) -> bool {
-        self.result.as_ref().is_ok_and(|judgements| {
-            let none_failed = self.failed_checks(strict).is_empty();
-            // A component does not pass if a suite has skipped checks and none that ran.
-            let is_tested = |suite| {
-                let [passed, failed, skipped, _] = self.counts(suite);
-                passed + failed > 0 || skipped == 0
-            };
-            none_failed && !judgements.is_empty() && suites::names().into_iter().all(is_tested)
+        let Ok(judgements) = &self.result else {
+            return false;
+        };
+        if judgements.is_empty() || !self.failed_checks(strict).is_empty() {
+            return false;
+        }
+
+        // A component does not pass if a suite has skipped checks and none that ran.
+        suites::names().into_iter().all(|suite| {
+            let counts = self.counts(suite);
+            counts.ran() > 0 || counts.skipped == 0
         })
     }
 
     /// The IDs of the checks that failed. With `strict`, warnings count as failures.
     #[doc(hidden)]
     pub fn failed_checks(&self, strict: bool) -> Vec<&'static str> {
-        let judgements = self.result.iter().flatten();
-        let failed = judgements.filter(|judgement| match judgement.outcome {
-            Outcome::Failed(_) => true,
-            Outcome::Warned(_) => strict,
-            _ => false,
-        });
-        failed.map(|judgement| judgement.check.id).collect()
+        self.judgements()
+            .filter(|judgement| match judgement.outcome {
+                Outcome::Failed(_) => true,
+                Outcome::Warned(_) => strict,
+                _ => false,
+            })
+            .map(|judgement| judgement.check.id)
+            .collect()
     }
 
     /// How a key provider makes the key of the `[provide]` block, if the host accepted that key.
     #[doc(hidden)]
     pub fn recipe(&self) -> Option<&str> {
-        let mut judgements = self.result.iter().flatten();
-        match &judgements
-            .find(|it| it.check.id == "provide/may-encrypt")?
-            .outcome
-        {
+        let judgement = self
+            .judgements()
+            .find(|judgement| judgement.check.id == "provide/may-encrypt")?;
+        match &judgement.outcome {
             Outcome::Passed(recipe) => Some(recipe),
             _ => None,
         }
@@ -163,34 +168,37 @@ impl Verdict {
 
     /// A note for each check that applies but could not run, if the component passes regardless.
     pub(crate) fn unexplained_skips(&self) -> Vec<Note> {
-        let judgements = self.result.iter().filter(|_| self.passed(false)).flatten();
-        let notes = judgements.filter_map(|Judgement { check, outcome, .. }| match outcome {
-            Outcome::Skipped(reason) if !outcome.is_not_applicable() => Some(Note {
-                check: check.id,
-                text: format!("not covered: {reason}"),
-            }),
-            _ => None,
-        });
-        notes.collect()
+        if !self.passed(false) {
+            return Vec::new();
+        }
+
+        self.judgements()
+            .filter_map(|Judgement { check, outcome, .. }| match outcome {
+                Outcome::Skipped(reason) if !outcome.is_not_applicable() => Some(Note {
+                    check: check.id,
+                    text: format!("not covered: {reason}"),
+                }),
+                _ => None,
+            })
+            .collect()
     }
 
     /// The command that runs only this check.
     fn reproduce(&self, judgement: &Judgement, flags: &[String]) -> String {
-        let cases = self.cases.as_deref();
-        let cases = cases.map_or_else(String::new, |cases| {
-            format!(" --cases {}", quote_path(cases))
-        });
-        let component = quote_path(&self.component);
-        let id = judgement.check.id;
-        let flags = flags.iter().map(|flag| format!(" {}", shell_word(flag)));
-        let flags: String = flags.collect();
-        format!("keyhost compliance {component}{cases}{flags} --suite {id}")
+        let mut command = format!("keyhost compliance {}", quote_path(&self.component));
+        if let Some(cases) = &self.cases {
+            command += &format!(" --cases {}", quote_path(cases));
+        }
+        for flag in flags {
+            command += &format!(" {}", shell_word(flag));
+        }
+
+        format!("{command} --suite {}", judgement.check.id)
     }
 
     /// The IDs of the checks that had nothing to test.
     fn not_applicable(&self) -> Vec<&'static str> {
-        let judgements = self.result.iter().flatten();
-        judgements
+        self.judgements()
             .filter(|judgement| judgement.outcome.is_not_applicable())
             .map(|judgement| judgement.check.id)
             .collect()
@@ -198,25 +206,48 @@ impl Verdict {
 
     /// Whether the check's whole suite was skipped, and no failed check explains why.
     fn is_untested(&self, judgement: &Judgement) -> bool {
-        let mut judgements = self.result.iter().flatten();
         !judgement.outcome.is_not_applicable()
-            && matches!(self.counts(judgement.check.suite()), [0, 0, ..])
-            && !judgements.any(|other| matches!(other.outcome, Outcome::Failed(_)))
+            && self.counts(judgement.check.suite()).ran() == 0
+            && self.failed_checks(false).is_empty()
     }
 
-    /// How many checks of a suite passed, failed, could not run and were not applicable.
-    fn counts(&self, suite: &str) -> [usize; 4] {
-        let mut counts = [0; 4];
-        let judgements = self.result.iter().flatten();
-        for judgement in judgements.filter(|judgement| judgement.check.suite() == suite) {
-            counts[match judgement.outcome {
-                Outcome::Passed(_) | Outcome::Warned(_) => 0,
-                Outcome::Failed(_) => 1,
-                Outcome::Skipped(_) if judgement.outcome.is_not_applicable() => 3,
-                Outcome::Skipped(_) => 2,
-            }] += 1;
+    fn counts(&self, suite: &str) -> Counts {
+        let mut counts = Counts::default();
+        for Judgement { check, outcome, .. } in self.judgements() {
+            if check.suite() != suite {
+                continue;
+            }
+
+            match outcome {
+                Outcome::Passed(_) | Outcome::Warned(_) => counts.passed += 1,
+                Outcome::Failed(_) => counts.failed += 1,
+                Outcome::Skipped(_) if outcome.is_not_applicable() => counts.not_applicable += 1,
+                Outcome::Skipped(_) => counts.skipped += 1,
+            }
         }
         counts
+    }
+
+    /// Empty if the component could not be loaded.
+    fn judgements(&self) -> impl Iterator<Item = &Judgement> {
+        self.result.iter().flatten()
+    }
+}
+
+/// How many checks of a suite had each outcome.
+#[derive(Default)]
+struct Counts {
+    /// Includes the checks that only warned.
+    passed: usize,
+    failed: usize,
+    /// The checks that apply, but could not run.
+    skipped: usize,
+    not_applicable: usize,
+}
+
+impl Counts {
+    fn ran(&self) -> usize {
+        self.passed + self.failed
     }
 }
 
@@ -231,14 +262,13 @@ fn quote_path(path: &str) -> String {
 
 /// The suites that have checks for any of the components.
 fn suites(verdicts: &[Verdict]) -> Vec<&'static str> {
-    let judgements = || {
+    let mut suites = suites::names();
+    suites.retain(|suite| {
         verdicts
             .iter()
-            .flat_map(|verdict| &verdict.result)
-            .flatten()
-    };
-    let mut suites = suites::names();
-    suites.retain(|suite| judgements().any(|judgement| judgement.check.suite() == *suite));
+            .flat_map(Verdict::judgements)
+            .any(|judgement| judgement.check.suite() == *suite)
+    });
     suites
 }
 
@@ -269,8 +299,10 @@ impl Details {
 
     /// The notes of one check of a component.
     fn notes(&self, index: usize, check: &str) -> Vec<&str> {
-        let notes = self.notes.get(index).into_iter().flatten();
-        notes
+        self.notes
+            .get(index)
+            .into_iter()
+            .flatten()
             .filter(|note| note.check == check)
             .map(|note| note.text.as_str())
             .collect()

@@ -37,17 +37,26 @@ impl Explain for UnknownName {
 /// # Errors
 /// [`UnknownName`].
 pub fn select(names: &[String]) -> Result<Vec<Check>, UnknownName> {
-    let selects = |name: &String, check: &Check| name == check.id || name == check.suite();
     let mut checks = checks();
-    let is_known = |name: &&String| checks.iter().any(|check| selects(name, check));
-    if let Some(name) = names.iter().find(|name| !is_known(name)) {
-        return Err(UnknownName {
-            name: name.clone(),
-            suites: suites::names().join(", "),
-        });
+    if names.is_empty() {
+        return Ok(checks);
     }
-    checks.retain(|check| names.is_empty() || names.iter().any(|name| selects(name, check)));
+
+    for name in names {
+        if !checks.iter().any(|check| selects(name, check)) {
+            return Err(UnknownName {
+                name: name.clone(),
+                suites: suites::names().join(", "),
+            });
+        }
+    }
+
+    checks.retain(|check| names.iter().any(|name| selects(name, check)));
     Ok(checks)
+}
+
+fn selects(name: &str, check: &Check) -> bool {
+    name == check.id || name == check.suite()
 }
 
 /// Runs the checks that apply to a component. If its descriptor is invalid, only the `descriptor`
@@ -59,44 +68,8 @@ pub fn run(
     checks: &[Check],
     options: Options,
 ) -> Vec<Judgement> {
-    run_in(&Context::new(subject, cases, options), checks).0
-}
-
-pub(crate) fn run_in(context: &Context<'_>, checks: &[Check]) -> (Vec<Judgement>, Vec<Note>) {
-    let subject = context.subject;
-    let applies = |check: &&Check| match check.suite() {
-        _ if check.kind.is_some_and(|kind| kind != subject.kind()) => false,
-        _ if check.id == "generated/escaping" => context.uses_network(),
-        "kms" => subject.kms().is_some(),
-        "upgrade" => context.previous.is_some(),
-        _ => true,
-    };
-    let mut judgements = Vec::new();
-    let mut all_notes = Vec::new();
-    for check in checks.iter().filter(applies) {
-        let started = Instant::now();
-        let (outcome, notes) = run_one(check, context);
-        all_notes.extend(notes);
-        judgements.push(Judgement {
-            check: *check,
-            outcome,
-            milliseconds: u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX),
-        });
-    }
-    (judgements, all_notes)
-}
-
-pub(crate) fn run_one(check: &Check, context: &Context<'_>) -> (Outcome, Vec<Note>) {
-    let outcome = outcome(check, context);
-    let mut texts = context.take_notes();
-    let more = texts.len().saturating_sub(MAXIMUM_FINDINGS);
-    texts.truncate(MAXIMUM_FINDINGS);
-    texts.extend((more > 0).then(|| format!("{more} more notes")));
-    let notes = texts.into_iter().map(|text| Note {
-        check: check.id,
-        text,
-    });
-    (outcome, notes.collect())
+    let (judgements, _notes) = run_in(&Context::new(subject, cases, options), checks);
+    judgements
 }
 
 /// See [`run`].
@@ -110,27 +83,94 @@ pub fn judge(
     run(subject, cases, checks, options)
 }
 
+/// Runs the checks that apply, one at a time and in order.
+pub(crate) fn run_in(context: &Context<'_>, checks: &[Check]) -> (Vec<Judgement>, Vec<Note>) {
+    let mut judgements = Vec::new();
+    let mut all_notes = Vec::new();
+
+    for check in checks.iter().filter(|check| applies(check, context)) {
+        let started = Instant::now();
+        let (outcome, notes) = run_one(check, context);
+
+        all_notes.extend(notes);
+        judgements.push(Judgement {
+            check: *check,
+            outcome,
+            milliseconds: u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX),
+        });
+    }
+
+    (judgements, all_notes)
+}
+
+/// Whether a check belongs in the component's report at all.
+fn applies(check: &Check, context: &Context<'_>) -> bool {
+    if check
+        .kind
+        .is_some_and(|kind| kind != context.subject.kind())
+    {
+        return false;
+    }
+    if check.id == "generated/escaping" {
+        return context.uses_network();
+    }
+
+    match check.suite() {
+        "kms" => context.subject.kms().is_some(),
+        "upgrade" => context.previous.is_some(),
+        _ => true,
+    }
+}
+
+pub(crate) fn run_one(check: &Check, context: &Context<'_>) -> (Outcome, Vec<Note>) {
+    let outcome = outcome(check, context);
+    let notes = take_notes(check, context);
+    (outcome, notes)
+}
+
 fn outcome(check: &Check, context: &Context<'_>) -> Outcome {
     if context.has_timed_out() {
         return Outcome::Skipped("the suite timed out".to_owned());
     }
+
     // Skip the other suites if the descriptor is invalid, because cases that are decoded with it
     // prove nothing about the component.
-    let described = context.descriptor.as_ref().ok();
-    let is_usable = described.is_some_and(|descriptor| descriptor.breach.is_none());
+    let is_usable = context
+        .descriptor
+        .as_ref()
+        .is_ok_and(|descriptor| descriptor.breach.is_none());
     if !is_usable && check.suite() != "descriptor" {
         return Outcome::Skipped("the component's descriptor is invalid".to_owned());
     }
+
     let result = (check.run)(context);
     if context.has_timed_out() {
         let expected = format!("all checks within {:?}", context.options.time);
         let timeout = Finding::new("the component", expected, "a timeout");
         return Outcome::Failed(vec![timeout]);
     }
+
     match result {
         Err(reason) => Outcome::Skipped(shown(&reason)),
         Ok((findings, summary)) if findings.is_empty() => Outcome::Passed(shown(&summary)),
         Ok((findings, _)) if check.fails => Outcome::Failed(findings),
         Ok((findings, _)) => Outcome::Warned(findings),
     }
+}
+
+/// The notes of the check that has just run. Those beyond [`MAXIMUM_FINDINGS`] are only counted.
+fn take_notes(check: &Check, context: &Context<'_>) -> Vec<Note> {
+    let mut texts = context.take_notes();
+    if texts.len() > MAXIMUM_FINDINGS {
+        let omitted = texts.split_off(MAXIMUM_FINDINGS);
+        texts.push(format!("{} more notes", omitted.len()));
+    }
+
+    texts
+        .into_iter()
+        .map(|text| Note {
+            check: check.id,
+            text,
+        })
+        .collect()
 }

@@ -107,12 +107,18 @@ pub(crate) struct Traffic {
 
 impl Service {
     pub(crate) fn new(mock: Option<&Mock>, examples: &[Example]) -> Self {
-        let responding = examples
-            .iter()
-            .filter(|example| mock.is_none() && !example.http.is_empty());
+        let examples = match mock {
+            Some(_) => Vec::new(),
+            None => examples
+                .iter()
+                .filter(|example| !example.http.is_empty())
+                .cloned()
+                .collect(),
+        };
+
         Self {
             url: mock::url(mock),
-            examples: responding.cloned().collect(),
+            examples,
             state: Mutex::default(),
         }
     }
@@ -182,8 +188,11 @@ impl Observer for Service {
     }
 
     fn simulated_time(&self) -> Option<u64> {
-        let now = self.state().script.as_ref().map(|script| script.now);
-        now.or((!self.examples.is_empty()).then_some(START))
+        match &self.state().script {
+            Some(script) => Some(script.now),
+            None if self.examples.is_empty() => None,
+            None => Some(START),
+        }
     }
 
     fn simulate(&self, request: &http::Request<Vec<u8>>) -> http::Response<Vec<u8>> {
@@ -193,6 +202,7 @@ impl Observer for Service {
             Some(script) => script.respond(&sent),
             None => simulation::closest(&self.examples, &sent),
         };
+
         response.unwrap_or_else(|| {
             state.unanswered.get_or_insert(sent.target.text);
             simulation::not_found()
@@ -202,7 +212,10 @@ impl Observer for Service {
     fn outage(&self) -> Option<Outage> {
         let mut state = self.state();
         state.requests += 1;
-        state.traffic.iter_mut().for_each(|it| it.requests += 1);
+        if let Some(traffic) = &mut state.traffic {
+            traffic.requests += 1;
+        }
+
         match &mut state.variation {
             Variation::FailsAfter(0, outage) => return Some(*outage),
             &mut Variation::FailsOnceAfter(0, outage) => {
@@ -237,6 +250,7 @@ impl Observer for Service {
         let traffic = state.traffic.as_mut()?;
         let response = traffic.sent.len();
         traffic.sent.push(request.to_owned());
+
         let mut body = serde_json::from_slice(body).ok()?;
         let mut is_edited = false;
         each_field("", &mut body, &mut |name, value| {
@@ -248,24 +262,35 @@ impl Observer for Service {
             if let Variation::Edited(edit) = &state.variation
                 && let Some(edited) = edit(&field)
             {
-                (*value, field.value, is_edited) = (edited.clone(), edited, true);
+                *value = edited.clone();
+                field.value = edited;
+                is_edited = true;
             }
             traffic.fields.push(field);
         });
+
         is_edited.then(|| body.to_string().into_bytes())
     }
 
     fn response(&self, status: u16) {
-        self.state().successes += u64::from((200..300).contains(&status));
+        if (200..300).contains(&status) {
+            self.state().successes += 1;
+        }
     }
 }
 
 fn each_field(name: &str, value: &mut Value, visit: &mut impl FnMut(&str, &mut Value)) {
     match value {
-        Value::Array(items) => items.iter_mut().for_each(|it| each_field(name, it, visit)),
-        Value::Object(fields) => fields
-            .iter_mut()
-            .for_each(|(name, it)| each_field(name, it, visit)),
+        Value::Array(items) => {
+            for item in items {
+                each_field(name, item, visit);
+            }
+        }
+        Value::Object(fields) => {
+            for (name, field) in fields {
+                each_field(name, field, visit);
+            }
+        }
         Value::String(_) | Value::Number(_) => visit(name, value),
         Value::Null | Value::Bool(_) => {}
     }

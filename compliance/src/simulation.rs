@@ -34,19 +34,23 @@ impl Script {
         {
             return Some(self.unused.remove(index).respond());
         }
+
         let similar = self.unused.iter().find(|entry| entry.has_route(sent));
         let difference = similar
             .or(self.unused.first())
-            .and_then(|entry| entry.compare(sent).err());
-        self.mismatch.get_or_insert(
-            difference.unwrap_or_else(|| Difference::new("no further request", &sent.target.text)),
-        );
+            .and_then(|entry| entry.compare(sent).err())
+            .unwrap_or_else(|| Difference::new("no further request", &sent.target.text));
+        self.mismatch.get_or_insert(difference);
         None
     }
 
     /// A wrong request causes a wrong `result`, which leaves entries unused. This reports the cause.
     pub(crate) fn finish(self, result: Result<(), Difference>) -> Result<(), Difference> {
-        self.mismatch.map_or(result, Err)?;
+        if let Some(mismatch) = self.mismatch {
+            return Err(mismatch);
+        }
+        result?;
+
         match self.unused.first() {
             Some(entry) => Err(Difference::new(
                 format!("the request {}", entry.request.text),
@@ -63,6 +67,7 @@ pub(crate) fn closest(examples: &[Example], sent: &Sent) -> Option<Response<Vec<
     let entries = examples
         .iter()
         .flat_map(|example| example.http.iter().map(move |entry| (example, entry)));
+
     // Of an example's equal entries, this takes the last, which ends any polling.
     let (_, entry) = entries
         .filter(|(_, entry)| entry.has_route(sent))
@@ -75,6 +80,7 @@ pub(crate) fn closest(examples: &[Example], sent: &Sent) -> Option<Response<Vec<
             );
             (!example.has_failure(), fit, is_usual, Reverse(example.line))
         })?;
+
     Some(entry.respond())
 }
 

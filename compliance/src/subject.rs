@@ -323,9 +323,9 @@ pub struct Keys {
 pub(crate) fn hexadecimal<'de, D: Deserializer<'de>, T: From<Vec<u8>>>(
     deserializer: D,
 ) -> Result<T, D::Error> {
-    let bytes = hex::decode(String::deserialize(deserializer)?);
-    let bytes = bytes.map_err(|_| de::Error::custom("a key must be hexadecimal"));
-    bytes.map(T::from)
+    hex::decode(String::deserialize(deserializer)?)
+        .map_err(|_| de::Error::custom("a key must be hexadecimal"))
+        .map(T::from)
 }
 
 /// A decoded block.

@@ -41,15 +41,16 @@ pub fn checks() -> Vec<Check> {
         (None, examples::CHECKS),
         (None, upgrade::CHECKS),
     ];
-    let of_suite = |(kind, checks): (Option<Kind>, &[Check])| {
-        let checks = checks.iter().copied();
-        let checks = checks.map(|check| Check {
-            kind: check.kind.or(kind),
-            ..check
-        });
-        checks.collect::<Vec<_>>()
-    };
-    suites.into_iter().flat_map(of_suite).collect()
+
+    suites
+        .into_iter()
+        .flat_map(|(kind, checks)| {
+            checks.iter().map(move |check| Check {
+                kind: check.kind.or(kind),
+                ..*check
+            })
+        })
+        .collect()
 }
 
 /// The names of the suites, in the order in which `checks` returns them.

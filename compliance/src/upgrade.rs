@@ -12,11 +12,14 @@ pub type Release<'a> = (&'a dyn Subject, Option<&'a Cases>);
 /// Runs `upgrade/old-keys` on the blocks of the case files.
 #[deprecated(note = "use `Harness::against`, which also compares generated blocks")]
 pub fn check(old: Release<'_>, new: Release<'_>, options: Options) -> Outcome {
+    let context_of = |(subject, cases)| Context::new(subject, cases, options);
     let previous = Previous {
-        context: Context::new(old.0, old.1, options),
+        context: context_of(old),
         blocks: Vec::new(),
     };
-    let mut context = Context::new(new.0, new.1, options);
+    let mut context = context_of(new);
     context.previous = Some(&previous);
-    runner::run_one(&suites::upgrade::CHECKS[0], &context).0
+
+    let (outcome, _notes) = runner::run_one(&suites::upgrade::OLD_KEYS, &context);
+    outcome
 }

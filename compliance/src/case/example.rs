@@ -54,35 +54,44 @@ impl Example {
             self.open.is_some(),
             self.fails.is_some(),
         ];
+        if results.iter().filter(|is_stated| **is_stated).count() != 1 {
+            return Err(
+                "an example needs exactly one of `derives`, `exchange`, `token`, `answer`, `open` and `fails`",
+            );
+        }
+
         let is_key = self.derives.is_some() || self.exchange.is_some();
         let is_helper = self.host.is_some() || self.token.is_some() || self.answer.is_some();
-        Err(
-            if results.iter().filter(|is_stated| **is_stated).count() != 1 {
-                "an example needs exactly one of `derives`, `exchange`, `token`, `answer`, `open` and `fails`"
-            } else if is_key && (is_helper || !self.http.is_empty()) {
-                "a key provider's example cannot have `host` or `http`"
-            } else if self.exchange.as_ref().is_some_and(|list| list.len() != 2) {
-                "`exchange` needs two entries: the wrap request, then the unwrap request"
-            } else if self.open.is_none() && (self.renew.is_some() || self.close.is_some()) {
-                "`renew` and `close` need `open`"
-            } else if is_key && cases.provide.is_none() {
-                "`derives` and `exchange` need a [provide] section"
-            } else if is_helper
-                && (self.host.is_none() || self.open.is_some() || cases.helper.is_none())
-            {
-                "a helper's example needs `host` and a [helper] section, and cannot have `open`"
-            } else if self
-                .host
-                .as_ref()
-                .is_some_and(|host| host.parse::<HostName>().is_err())
-            {
-                "`host` must be a host name with an optional port, such as registry.example.com"
-            } else if !is_key && !is_helper && cases.ephemeral.is_none() {
-                "this example needs either `host` or an [ephemeral] section"
-            } else {
-                return Ok(());
-            },
-        )
+        if is_key && (is_helper || !self.http.is_empty()) {
+            return Err("a key provider's example cannot have `host` or `http`");
+        }
+        if self.exchange.as_ref().is_some_and(|list| list.len() != 2) {
+            return Err("`exchange` needs two entries: the wrap request, then the unwrap request");
+        }
+        if self.open.is_none() && (self.renew.is_some() || self.close.is_some()) {
+            return Err("`renew` and `close` need `open`");
+        }
+
+        if is_key && cases.provide.is_none() {
+            return Err("`derives` and `exchange` need a [provide] section");
+        }
+        if is_helper && (self.host.is_none() || self.open.is_some() || cases.helper.is_none()) {
+            return Err(
+                "a helper's example needs `host` and a [helper] section, and cannot have `open`",
+            );
+        }
+        if let Some(host) = &self.host
+            && host.parse::<HostName>().is_err()
+        {
+            return Err(
+                "`host` must be a host name with an optional port, such as registry.example.com",
+            );
+        }
+        if !is_key && !is_helper && cases.ephemeral.is_none() {
+            return Err("this example needs either `host` or an [ephemeral] section");
+        }
+
+        Ok(())
     }
 
     pub(crate) fn has_failure(&self) -> bool {
@@ -159,10 +168,10 @@ impl TryFrom<Value> for Delay {
     type Error = &'static str;
 
     fn try_from(value: Value) -> Result<Self, Self::Error> {
-        let is_valid = value.is_u64() || value == "never";
-        is_valid
-            .then_some(Self(value))
-            .ok_or("expected a number of seconds, or \"never\"")
+        if !value.is_u64() && value != "never" {
+            return Err("expected a number of seconds, or \"never\"");
+        }
+        Ok(Self(value))
     }
 }
 

@@ -42,17 +42,11 @@ pub(crate) struct Entry {
 
 impl Entry {
     /// Whether the request has the same method, server and path.
-    pub(crate) fn has_route(
-        &self,
-        Sent {
-            target,
-            is_for_mock,
-            ..
-        }: &Sent,
-    ) -> bool {
+    pub(crate) fn has_route(&self, sent: &Sent) -> bool {
         let own = &self.request;
+        let target = &sent.target;
         own.method == target.method
-            && (own.origin == target.origin || own.origin.is_none() && *is_for_mock)
+            && (own.origin == target.origin || own.origin.is_none() && sent.is_for_mock)
             && compare::matches(&own.segments, &target.segments)
     }
 
@@ -68,6 +62,7 @@ impl Entry {
         if !self.has_route(sent) {
             return Err(Difference::new(request, &sent.target.text));
         }
+
         compare::exactly("query parameter", &self.request.query, &sent.target.query)
             .and_then(|()| compare::exactly("field", &self.fields, &sent.fields))
             .and_then(|()| compare::listed("header", &header_values(&self.headers), &sent.headers))
@@ -91,12 +86,13 @@ fn status<'de, D: Deserializer<'de>>(deserializer: D) -> Result<StatusCode, D::E
 
 fn headers<'de, D: Deserializer<'de>>(deserializer: D) -> Result<HeaderMap, D::Error> {
     let written = BTreeMap::<String, String>::deserialize(deserializer)?;
-    let mut headers = HeaderMap::new();
     if written.len() > MAXIMUM_HEADERS {
         return Err(de::Error::custom(format!(
             "expected at most {MAXIMUM_HEADERS} headers"
         )));
     }
+
+    let mut headers = HeaderMap::new();
     for (name, value) in written {
         let name: http::HeaderName = name.parse().map_err(de::Error::custom)?;
         headers.append(name, value.parse().map_err(de::Error::custom)?);
@@ -117,12 +113,13 @@ pub(crate) struct Target {
 
 impl Target {
     fn new(method: &str, url: &Uri) -> Self {
-        let segments = url.path().split('/');
         Self {
             text: format!("{method} {url}"),
             method: method.to_owned(),
             origin: origin(url),
-            segments: segments
+            segments: url
+                .path()
+                .split('/')
                 .map(|segment| percent_decode_str(segment).decode_utf8_lossy())
                 .collect(),
             query: form(url.query().unwrap_or_default().as_bytes()),
@@ -134,13 +131,15 @@ impl TryFrom<String> for Target {
     type Error = &'static str;
 
     fn try_from(text: String) -> Result<Self, Self::Error> {
-        if let [method, url] = Vec::from_iter(text.split_whitespace())[..]
+        let words: Vec<_> = text.split_whitespace().collect();
+        if let [method, url] = words[..]
             && method.bytes().all(|byte| byte.is_ascii_uppercase())
             && let Ok(url) = url.parse::<Uri>()
             && url.path().starts_with('/')
         {
             return Ok(Self::new(method, &url));
         }
+
         Err("expected a method and a percent-encoded path or URL, such as \"GET /v1/token\"")
     }
 }
@@ -162,24 +161,26 @@ impl Sent {
     /// `mock` is the URL for which `{{mock}}` stands.
     pub(crate) fn new(request: &Request<Vec<u8>>, mock: &str) -> Self {
         let body = request.body();
-        let media_type = request.headers().get(CONTENT_TYPE);
-        let is_form = media_type.is_some_and(|name| {
+        let is_form = request.headers().get(CONTENT_TYPE).is_some_and(|name| {
             name.as_bytes()
                 .starts_with(b"application/x-www-form-urlencoded")
         });
+        let fields = if is_form || body.is_empty() {
+            form(body)
+        } else {
+            serde_json::from_slice(body)
+                .unwrap_or_else(|_| by_name([("body", String::from_utf8_lossy(body))]))
+        };
+
         let mut target = Target::new(request.method().as_str(), request.uri());
         target.text = target.text.replacen(&format!(" {mock}/"), " /", 1);
+
         Self {
             is_for_mock: mock
                 .parse()
                 .is_ok_and(|mock| origin(&mock) == target.origin),
             target,
-            fields: if is_form || body.is_empty() {
-                form(body)
-            } else {
-                serde_json::from_slice(body)
-                    .unwrap_or_else(|_| by_name([("body", String::from_utf8_lossy(body))]))
-            },
+            fields,
             headers: header_values(request.headers()),
         }
     }

@@ -19,18 +19,24 @@ pub(crate) struct Block(BTreeMap<String, Value>);
 impl Block {
     /// The block that decodes to `settings`.
     pub(crate) fn of(settings: &Settings, descriptor: &Descriptor) -> Self {
-        let plain = settings.attributes.iter().filter(|(name, value)| {
-            descriptor.attribute(name).is_some_and(|attribute| {
-                !attribute.kind.is_hidden() && attribute.default.as_ref() != Some(*value)
+        let plain = settings
+            .attributes
+            .iter()
+            .filter(|(name, value)| {
+                descriptor.attribute(name).is_some_and(|attribute| {
+                    !attribute.kind.is_hidden() && attribute.default.as_ref() != Some(*value)
+                })
             })
-        });
-        let plain = plain.map(|(name, value)| (name.clone(), value.clone()));
-        let secrets = settings.secrets.iter();
-        let secrets =
-            secrets.map(|(name, text)| (name.clone(), String::from_utf8_lossy(text).into()));
-        let keys = settings.keys.iter();
-        let keys =
-            keys.map(|(name, keys)| (name.clone(), hex::encode(&keys.encryption_key).into()));
+            .map(|(name, value)| (name.clone(), value.clone()));
+        let secrets = settings
+            .secrets
+            .iter()
+            .map(|(name, text)| (name.clone(), String::from_utf8_lossy(text).into()));
+        let keys = settings
+            .keys
+            .iter()
+            .map(|(name, keys)| (name.clone(), hex::encode(&keys.encryption_key).into()));
+
         Self(plain.chain(secrets).chain(keys).collect())
     }
 
@@ -42,6 +48,7 @@ impl Block {
         {
             return Err(format!("there is no attribute `{name}`"));
         }
+
         let mut settings = Settings::default();
         for attribute in &descriptor.attributes {
             let name = attribute.name.clone();
@@ -66,6 +73,7 @@ impl Block {
                 (Some(_), _) => return Err(format!("`{name}` must be {kind}")),
             }
         }
+
         Ok(settings)
     }
 
@@ -96,7 +104,9 @@ impl Block {
 
     /// Sets an attribute even to its default, which another release may not share.
     pub(crate) fn set(&mut self, name: &str, value: Option<Value>) {
-        self.0.extend(value.map(|value| (name.to_owned(), value)));
+        if let Some(value) = value {
+            self.0.insert(name.to_owned(), value);
+        }
     }
 
     /// The attributes in which two blocks differ.
@@ -105,8 +115,10 @@ impl Block {
         other: &Self,
         attributes: &'a [Attribute],
     ) -> Vec<&'a Attribute> {
-        let differs = |attribute: &&Attribute| self.value(attribute) != other.value(attribute);
-        attributes.iter().filter(differs).collect()
+        attributes
+            .iter()
+            .filter(|attribute| self.value(attribute) != other.value(attribute))
+            .collect()
     }
 
     /// A measure by which the simplest block is the smallest.
@@ -121,6 +133,7 @@ impl Block {
             PluginKind::CredentialsHelper => "",
             _ => " \"test\"",
         };
+
         let mut text = format!("{} \"{}\"{name} {{\n", kind.block(), descriptor.id);
         for attribute in &descriptor.attributes {
             if self.0.contains_key(&attribute.name) {
@@ -156,9 +169,10 @@ fn expression(value: &Value) -> String {
             format!("[{}]", items.join(", "))
         }
         Value::Object(map) if !map.is_empty() => {
-            let entry =
-                |(key, value): (&String, _)| format!("{} = {}", quote(key), expression(value));
-            let entries: Vec<_> = map.iter().map(entry).collect();
+            let entries: Vec<_> = map
+                .iter()
+                .map(|(key, value)| format!("{} = {}", quote(key), expression(value)))
+                .collect();
             format!("{{ {} }}", entries.join(", "))
         }
         other => other.to_string(),

@@ -52,16 +52,19 @@ impl<'a> Budget<'a> {
     ) -> Vec<R> {
         let mut items = items.into_iter().peekable();
         let mut results = Vec::new();
+
         while items.peek().is_some() {
             let remaining = self.remaining();
             if remaining == 0 {
                 self.was_exceeded.set(true);
                 break;
             }
+
             let size = (remaining / 4).clamp(2, BATCH_SIZE);
             let batch: Vec<_> = items.by_ref().take(size as usize).collect();
             results.par_extend(batch.into_par_iter().map(&work));
         }
+
         results
     }
 }

@@ -12,9 +12,17 @@ use super::values;
 use super::words::{distinct, mentions};
 use crate::mutate::Mutator;
 
-/// The budgets for changing single attributes, for trying them in other blocks, for pairs, and for
-/// other spellings.
-const BUDGETS: [u64; 4] = [2_400, 900, 300, 1_200];
+/// The budget for changing single attributes.
+const VARYING_BUDGET: u64 = 2_400;
+
+/// The budget for trying attributes without an effect in other blocks.
+const RETRYING_BUDGET: u64 = 900;
+
+/// The budget for pairs of attributes.
+const COMBINING_BUDGET: u64 = 300;
+
+/// The budget for other spellings.
+const RESPELLING_BUDGET: u64 = 1_200;
 
 /// The maximum number of the case file's blocks, and of its values for one attribute.
 const MAXIMUM_CASES: usize = 32;
@@ -57,6 +65,13 @@ struct Family {
     members: Vec<usize>,
 }
 
+/// An attribute in the block of a trial, both as indices.
+#[derive(Clone, Copy)]
+struct Place {
+    attribute: usize,
+    trial: usize,
+}
+
 /// The results of the search.
 #[derive(Default)]
 pub(crate) struct Exploration {
@@ -80,11 +95,20 @@ impl Exploration {
     pub(crate) fn new(probe: &Probe<'_>, given: Vec<Block>, text: &str) -> Self {
         let given = given.iter().map(|block| with_test_secrets(probe, block));
         let given: Vec<_> = distinct(given).into_iter().take(MAXIMUM_CASES).collect();
-        let descriptions = probe.attributes.iter().map(|it| it.description.as_str());
+
+        let descriptions = probe
+            .attributes
+            .iter()
+            .map(|attribute| attribute.description.as_str());
         let hosts = probe.hosts().iter().map(String::as_str);
+
         let mut search = Search {
             probe,
-            text: Vec::from_iter(hosts.chain(descriptions).chain([text])).join(" "),
+            text: hosts
+                .chain(descriptions)
+                .chain([text])
+                .collect::<Vec<_>>()
+                .join(" "),
             given,
             found: Self::default(),
         };
@@ -110,8 +134,9 @@ impl Exploration {
 
     /// The blocks that work, with their responses.
     pub(crate) fn working(&self) -> impl Iterator<Item = (&Trial, &Response)> {
-        let trials = self.trials.iter();
-        trials.filter_map(|trial| Some((trial, trial.result.as_ref().ok()?)))
+        self.trials
+            .iter()
+            .filter_map(|trial| Some((trial, trial.result.as_ref().ok()?)))
     }
 
     /// The working blocks of the case file, and those that needed two changes at once.
@@ -124,32 +149,39 @@ impl Exploration {
         let members = self
             .families
             .iter()
-            .filter(|family| family.members.len() > 2 || self.bases.contains(&family.members[0]));
-        let members =
-            members.flat_map(|family| family.members.iter().take(4).chain(family.members.last()));
-        let indices = distinct(self.bases.iter().chain(members)).into_iter();
-        indices.map(|index| &self.trials[*index].block).collect()
+            .filter(|family| family.members.len() > 2 || self.bases.contains(&family.members[0]))
+            .flat_map(|family| family.members.iter().take(4).chain(family.members.last()));
+
+        distinct(self.bases.iter().chain(members))
+            .into_iter()
+            .map(|index| &self.trials[*index].block)
+            .collect()
     }
 
     /// The groups of working blocks that differ only in the attribute with this index. The first
     /// block of each is the one from which the others were generated.
     pub(crate) fn families(&self, attribute: usize) -> impl Iterator<Item = Vec<&Trial>> {
-        let families = self.families.iter();
-        let families = families.filter(move |family| family.attribute == attribute);
-        families.map(|family| {
-            family
-                .members
-                .iter()
-                .map(|index| &self.trials[*index])
-                .collect()
-        })
+        self.families
+            .iter()
+            .filter(move |family| family.attribute == attribute)
+            .map(|family| {
+                family
+                    .members
+                    .iter()
+                    .map(|index| &self.trials[*index])
+                    .collect()
+            })
     }
 
     /// The largest family in which the attribute has an effect. Only that one has every value: in
     /// another, a second attribute may override them.
     pub(crate) fn widest_family(&self, attribute: usize) -> Option<Vec<&Trial>> {
         self.families(attribute)
-            .filter(|family| family.iter().any(|it| it.effect() != family[0].effect()))
+            .filter(|family| {
+                family
+                    .iter()
+                    .any(|trial| trial.effect() != family[0].effect())
+            })
             .max_by_key(Vec::len)
     }
 
@@ -162,15 +194,18 @@ impl Exploration {
             .bases()
             .next()
             .map(|main| main.block.with(attribute, None));
-        let trials = self.without_respelled().iter();
-        let refused = trials.filter_map(|trial| Some((&trial.block, trial.result.as_ref().err()?)));
-        refused.filter(move |(block, _)| Some(block.with(attribute, None)) == main)
+
+        self.without_respelled()
+            .iter()
+            .filter_map(|trial| Some((&trial.block, trial.result.as_ref().err()?)))
+            .filter(move |(block, _)| Some(block.with(attribute, None)) == main)
     }
 
     /// Whether two blocks that differ only in this attribute have different effects.
     pub(crate) fn has_effect(&self, attribute: usize) -> bool {
-        let mut families = self.families.iter();
-        families.any(|family| family.attribute == attribute && self.distinct(family).len() > 1)
+        self.families
+            .iter()
+            .any(|family| family.attribute == attribute && self.distinct(family).len() > 1)
     }
 
     /// The values of an attribute in working blocks. `None` stands for an attribute that is unset.
@@ -178,40 +213,57 @@ impl Exploration {
         let working = self
             .without_respelled()
             .iter()
-            .filter(|it| it.result.is_ok());
+            .filter(|trial| trial.result.is_ok());
         distinct(working.map(|trial| trial.block.value(attribute).cloned()))
     }
 
     /// The first member of a family for each effect.
     fn distinct(&self, family: &Family) -> Vec<usize> {
         let mut seen = BTreeSet::new();
-        let is_new = |index: &usize| {
-            let response = self.trials[*index].result.as_ref();
-            response.is_ok_and(|response| seen.insert(response.effect))
-        };
-        family.members.iter().copied().filter(is_new).collect()
+        family
+            .members
+            .iter()
+            .copied()
+            .filter(|index| {
+                self.trials[*index]
+                    .result
+                    .as_ref()
+                    .is_ok_and(|response| seen.insert(response.effect))
+            })
+            .collect()
     }
 }
 
 /// Gives each secret its own value, so that a case that repeats one cannot hide which is used. The
 /// case's values stay if the component can read them, because it may require a format.
 fn with_test_secrets(probe: &Probe<'_>, block: &Block) -> Block {
-    let attributes = probe.descriptor.attributes.iter();
-    let secrets = attributes.filter(|it| it.kind.is_hidden() && block.get(&it.name).is_some());
-    let secrets = secrets.filter(|_| !probe.sees_secrets());
-    secrets.fold(block.clone(), |block, attribute| {
-        let length = block
-            .get(&attribute.name)
-            .and_then(Value::as_str)
-            .map_or(0, str::len);
-        let secret = made_up_secret(&attribute.name, 0);
+    let mut block = block.clone();
+    if probe.sees_secrets() {
+        return block;
+    }
+
+    for attribute in &probe.descriptor.attributes {
+        if attribute.kind.is_hidden()
+            && let Some(original) = block.get(&attribute.name)
+        {
+            let secret = test_secret(attribute, original);
+            block = block.with(attribute, Some(&secret));
+        }
+    }
+    block
+}
+
+fn test_secret(attribute: &Attribute, original: &Value) -> Value {
+    let secret = made_up_secret(&attribute.name, 0);
+    match secret.as_str() {
         // A key keeps its length, on which an XOR or an HMAC depends.
-        let secret = match (attribute.kind, secret.as_str()) {
-            (AttributeType::Passphrase, _) | (_, None) => secret.clone(),
-            (_, Some(digits)) => String::from_iter(digits.chars().cycle().take(length)).into(),
-        };
-        block.with(attribute, Some(&secret))
-    })
+        Some(digits) if attribute.kind != AttributeType::Passphrase => {
+            let length = original.as_str().map_or(0, str::len);
+            let key: String = digits.chars().cycle().take(length).collect();
+            key.into()
+        }
+        _ => secret,
+    }
 }
 
 /// Searches for the blocks that a component accepts.
@@ -230,7 +282,8 @@ impl Search<'_> {
     fn run(&mut self) {
         let probe = self.probe;
         let count = self.probe.attributes.len();
-        let budget = Budget::new(probe, BUDGETS[0]);
+        let budget = Budget::new(probe, VARYING_BUDGET);
+
         // One at a time, because the first block supplies the example response of a KMS.
         let for_cases = budget.share(4);
         for block in self.given.clone() {
@@ -240,42 +293,55 @@ impl Search<'_> {
         let Some(&main) = self.found.bases.first() else {
             return;
         };
+
         for attribute in 0..count {
             self.vary(&budget.share(count - attribute), attribute, main);
         }
-        let budget = Budget::new(probe, BUDGETS[1]);
-        let idle = (0..count).filter(|attribute| !self.found.has_effect(*attribute));
-        let idle: Vec<_> = idle.collect();
+
+        let budget = Budget::new(probe, RETRYING_BUDGET);
+        let idle: Vec<_> = (0..count)
+            .filter(|attribute| !self.found.has_effect(*attribute))
+            .collect();
         for (position, attribute) in idle.iter().enumerate() {
             self.retry(&budget.share(idle.len() - position), *attribute);
         }
-        self.combine(&Budget::new(probe, BUDGETS[2]));
-        self.respell(&Budget::new(probe, BUDGETS[3]));
+
+        self.combine(&Budget::new(probe, COMBINING_BUDGET));
+        self.respell(&Budget::new(probe, RESPELLING_BUDGET));
     }
 
     /// Tries each attribute with more separators, and its accepted strings in another case.
     fn respell(&mut self, budget: &Budget<'_>) {
         let attributes = &self.probe.attributes;
         let before = self.found.trials.len();
+
         for (index, attribute) in attributes.iter().enumerate() {
             if attribute.kind.is_hidden()
                 || matches!(attribute.kind, AttributeType::Bool | AttributeType::Number)
             {
                 continue;
             }
-            let family = self.found.widest_family(index);
-            let family = family.unwrap_or_else(|| self.found.bases().collect());
-            let accepted = family.iter().filter_map(|it| it.block.value(attribute));
-            let first = accepted.clone().take(1);
-            let blocks = first
+
+            let family = self
+                .found
+                .widest_family(index)
+                .unwrap_or_else(|| self.found.bases().collect());
+            let accepted = family
+                .iter()
+                .filter_map(|trial| trial.block.value(attribute));
+            let blocks = accepted
+                .clone()
+                .take(1)
                 .flat_map(|value| values::with_separators(attribute, value))
                 .chain(accepted.map(|value| values::in_another_case(attribute, value)))
                 .map(|value| family[0].block.with(attribute, Some(&value)))
                 .collect();
+
             let share = budget.share(attributes.len() - index);
             self.try_blocks(&share, blocks);
             self.found.omits_spellings |= share.was_exceeded();
         }
+
         self.found.respelled = self.found.trials.len() - before;
     }
 
@@ -283,11 +349,15 @@ impl Search<'_> {
     fn try_blocks(&mut self, budget: &Budget<'_>, blocks: Vec<Block>) -> Vec<usize> {
         let probe = self.probe;
         let found = &mut self.found;
+
         let blocks = distinct(blocks);
-        let new = blocks
+        let new: Vec<_> = blocks
             .iter()
-            .filter(|block| !found.indices.contains_key(block));
-        let trials = budget.map(new.cloned().collect::<Vec<_>>(), |block| Trial {
+            .filter(|block| !found.indices.contains_key(block))
+            .cloned()
+            .collect();
+
+        let trials = budget.map(new, |block| Trial {
             result: probe.run(&block),
             block,
         });
@@ -297,8 +367,12 @@ impl Search<'_> {
                 .insert(trial.block.clone(), found.trials.len());
             found.trials.push(trial);
         }
-        let indices = blocks.iter().filter_map(|block| found.indices.get(block));
-        indices.copied().collect()
+
+        blocks
+            .iter()
+            .filter_map(|block| found.indices.get(block))
+            .copied()
+            .collect()
     }
 
     fn works(&self, trial: usize) -> bool {
@@ -306,21 +380,25 @@ impl Search<'_> {
     }
 
     fn add_bases(&mut self, trials: Vec<usize>) {
-        let working: Vec<_> = trials.into_iter().filter(|it| self.works(*it)).collect();
+        let working: Vec<_> = trials
+            .into_iter()
+            .filter(|trial| self.works(*trial))
+            .collect();
         self.found.bases = distinct(self.found.bases.iter().copied().chain(working));
     }
 
     fn try_values(
         &mut self,
         budget: &Budget<'_>,
-        (attribute, base): (usize, usize),
+        place: Place,
         values: impl IntoIterator<Item = Option<Value>>,
     ) -> Vec<usize> {
-        let declared = &self.probe.attributes[attribute];
-        let block = &self.found.trials[base].block;
+        let declared = &self.probe.attributes[place.attribute];
+        let block = &self.found.trials[place.trial].block;
         let blocks = values
             .into_iter()
             .map(|value| block.with(declared, value.as_ref()));
+
         let tried = self.try_blocks(budget, blocks.collect());
         if budget.was_exceeded() {
             self.found.unfinished.insert(declared.name.clone());
@@ -344,39 +422,50 @@ impl Search<'_> {
             .filter_map(|block| block.get(&attribute.name));
         let mut known = distinct(known.cloned());
         known.truncate(MAXIMUM_KNOWN_VALUES);
+
         let mut values = values::first(attribute, current.or(known.first()), &known);
         if attribute.kind.is_hidden() && !self.probe.sees_secrets() {
             // The component can tell only whether the secret is set.
             values.truncate(usize::from(current.is_none()));
         }
-        let unset = (!attribute.required).then_some(None);
-        unset
-            .into_iter()
-            .chain(values.into_iter().map(Some))
-            .collect()
+
+        let mut values: Vec<_> = values.into_iter().map(Some).collect();
+        if !attribute.required {
+            values.insert(0, None);
+        }
+        values
     }
 
     /// Tries every value of an attribute in one block.
     fn vary(&mut self, budget: &Budget<'_>, index: usize, base: usize) {
         let attribute = &self.probe.attributes[index];
-        let place = (index, base);
+        let place = Place {
+            attribute: index,
+            trial: base,
+        };
         let current = self.found.trials[base].block.value(attribute).cloned();
         let mut tried = self.try_values(
             budget,
             place,
             self.first_values(attribute, current.as_ref()),
         );
-        let value_of = |trial: &usize| self.found.trials[*trial].block.value(attribute);
-        let accepted = tried.iter().filter(|trial| self.works(**trial));
-        let accepted: Vec<_> = accepted.filter_map(value_of).cloned().collect();
+
+        let accepted: Vec<_> = tried
+            .iter()
+            .filter(|trial| self.works(**trial))
+            .filter_map(|trial| self.found.trials[*trial].block.value(attribute))
+            .cloned()
+            .collect();
         let hints = distinct(tried.iter().filter_map(|trial| self.rejection(*trial))).join(" ");
         let is_open = accepted.iter().any(values::is_unknown);
         let sample = current.as_ref().or(accepted.first());
-        let more = values::more(attribute, sample, (&hints, &self.text), is_open);
+        let more = values::more(attribute, sample, &hints, &self.text, is_open);
         tried.extend(self.try_values(budget, place, more.into_iter().map(Some)));
+
         if attribute.kind == AttributeType::Number {
             tried.extend(self.search_bounds(budget, place, &tried));
         }
+
         self.add_family(index, base, &tried);
         self.repair(budget, index, &tried);
     }
@@ -397,29 +486,36 @@ impl Search<'_> {
             let Some(message) = self.rejection(trial).map(str::to_owned) else {
                 continue;
             };
-            for (index, other) in attributes
-                .iter()
-                .enumerate()
-                .filter(|(index, _)| *index != changed)
-            {
+
+            for (index, other) in attributes.iter().enumerate() {
                 let are_secrets = other.kind.is_hidden() && attributes[changed].kind.is_hidden();
                 // An error about the changed value alone needs no repair.
-                if !(are_secrets || mentions(&message, &other.name))
-                    || !seen.insert((index, message.clone()))
-                {
-                    continue;
+                let is_involved =
+                    index != changed && (are_secrets || mentions(&message, &other.name));
+                if is_involved && seen.insert((index, message.clone())) {
+                    let place = Place {
+                        attribute: index,
+                        trial,
+                    };
+                    self.repair_at(budget, place, &message);
                 }
-                let current = self.found.trials[trial].block.value(other).cloned();
-                let mut values = self.first_values(other, current.as_ref());
-                let more = values::more(other, current.as_ref(), (&message, ""), false);
-                values.extend(more.into_iter().take(MAXIMUM_REPAIRS).map(Some));
-                for value in values {
-                    let repaired = self.try_values(budget, (index, trial), [value]);
-                    if repaired.first().is_some_and(|trial| self.works(*trial)) {
-                        self.add_bases(repaired);
-                        break;
-                    }
-                }
+            }
+        }
+    }
+
+    /// Tries values for one attribute of a block that was rejected with `message`, until one works.
+    fn repair_at(&mut self, budget: &Budget<'_>, place: Place, message: &str) {
+        let attribute = &self.probe.attributes[place.attribute];
+        let current = self.found.trials[place.trial].block.value(attribute);
+        let mut values = self.first_values(attribute, current);
+        let more = values::more(attribute, current, message, "", false);
+        values.extend(more.into_iter().take(MAXIMUM_REPAIRS).map(Some));
+
+        for value in values {
+            let repaired = self.try_values(budget, place, [value]);
+            if repaired.first().is_some_and(|trial| self.works(*trial)) {
+                self.add_bases(repaired);
+                break;
             }
         }
     }
@@ -430,17 +526,16 @@ impl Search<'_> {
         if attribute.kind.is_hidden() && attribute.required && !self.probe.sees_secrets() {
             return;
         }
-        let variants = self
-            .variants()
-            .into_iter()
-            .filter(|(other, _)| *other != index);
-        let mut variants: Vec<_> = variants.map(|(_, members)| members).collect();
+
+        let mut variants = self.variants();
+        variants.retain(|family| family.attribute != index);
         // An attribute with few values is probably a mode, on which others may depend.
-        variants.sort_by_key(Vec::len);
+        variants.sort_by_key(|family| family.members.len());
         let variants = variants
             .iter()
-            .flat_map(|members| members.iter().skip(1).take(4));
+            .flat_map(|family| family.members.iter().skip(1).take(4));
         let bases = distinct(self.found.bases.iter().skip(1).chain(variants).copied());
+
         for base in bases.into_iter().take(MAXIMUM_RETRIES) {
             let mut values = self.found.values(attribute);
             if values.len() > 2 {
@@ -451,7 +546,12 @@ impl Search<'_> {
                     self.first_values(attribute, self.found.trials[base].block.value(attribute)),
                 );
             }
-            let tried = self.try_values(budget, (index, base), values);
+
+            let place = Place {
+                attribute: index,
+                trial: base,
+            };
+            let tried = self.try_values(budget, place, values);
             self.add_family(index, base, &tried);
             if self.found.has_effect(index) {
                 return self.vary(budget, index, base);
@@ -460,35 +560,26 @@ impl Search<'_> {
     }
 
     /// For each attribute with an effect, working blocks in which it has different effects.
-    fn variants(&self) -> Vec<(usize, Vec<usize>)> {
-        let families = self.found.families.iter();
-        let variants = families.map(|family| (family.attribute, self.found.distinct(family)));
-        variants.filter(|(_, members)| members.len() > 1).collect()
+    fn variants(&self) -> Vec<Family> {
+        self.found
+            .families
+            .iter()
+            .map(|family| Family {
+                attribute: family.attribute,
+                members: self.found.distinct(family),
+            })
+            .filter(|family| family.members.len() > 1)
+            .collect()
     }
 
     /// Finds the smallest and the largest accepted number by bisection, and tries both.
-    fn search_bounds(
-        &mut self,
-        budget: &Budget<'_>,
-        place: (usize, usize),
-        tried: &[usize],
-    ) -> Vec<usize> {
+    fn search_bounds(&mut self, budget: &Budget<'_>, place: Place, tried: &[usize]) -> Vec<usize> {
         let probe = self.probe;
-        let attribute = &self.probe.attributes[place.0];
-        let numbers = tried.iter().chain([&place.1]).filter_map(|trial| {
-            let number = self.found.trials[*trial].block.value(attribute)?.as_i64()?;
-            Some((number, self.rejection(*trial).is_none()))
-        });
-        let numbers = Vec::from_iter(BTreeSet::from_iter(numbers));
-        let lowest = numbers.iter().position(|(_, is_accepted)| *is_accepted);
-        let highest = numbers.iter().rposition(|(_, is_accepted)| *is_accepted);
-        let gaps = [
-            lowest.and_then(|at| Some((numbers[at].0, numbers[at.checked_sub(1)?].0))),
-            highest.and_then(|at| Some((numbers[at].0, numbers.get(at + 1)?.0))),
-        ];
-        let block = self.found.trials[place.1].block.clone();
+        let attribute = &probe.attributes[place.attribute];
+        let block = &self.found.trials[place.trial].block;
+
         let mut bounds = Vec::new();
-        for (mut accepted, mut rejected) in gaps.into_iter().flatten() {
+        for (mut accepted, mut rejected) in self.gaps(place, tried) {
             while accepted.abs_diff(rejected) > 1 {
                 let middle = accepted.midpoint(rejected);
                 let changed = block.with(attribute, Some(&middle.into()));
@@ -500,57 +591,95 @@ impl Search<'_> {
             }
             bounds.push(Some(accepted.into()));
         }
+
         self.try_values(budget, place, bounds)
+    }
+
+    /// The lowest and the highest number that was accepted, each with the nearest rejected one beyond
+    /// it, if there is one.
+    fn gaps(&self, place: Place, tried: &[usize]) -> Vec<(i64, i64)> {
+        let attribute = &self.probe.attributes[place.attribute];
+        let sorted: BTreeSet<_> = tried
+            .iter()
+            .chain([&place.trial])
+            .filter_map(|trial| {
+                let number = self.found.trials[*trial].block.value(attribute)?.as_i64()?;
+                Some((number, self.rejection(*trial).is_none()))
+            })
+            .collect();
+        let (numbers, accepted): (Vec<_>, Vec<_>) = sorted.into_iter().unzip();
+
+        let mut gaps = Vec::new();
+        if let Some(lowest) = accepted.iter().position(|is_accepted| *is_accepted)
+            && lowest > 0
+        {
+            gaps.push((numbers[lowest], numbers[lowest - 1]));
+        }
+        if let Some(highest) = accepted.iter().rposition(|is_accepted| *is_accepted)
+            && highest + 1 < numbers.len()
+        {
+            gaps.push((numbers[highest], numbers[highest + 1]));
+        }
+        gaps
     }
 
     /// Combines values of two attributes, for every pair in turn.
     fn combine(&mut self, budget: &Budget<'_>) {
-        let attributes = &self.probe.attributes;
         let variants = self.variants();
+        let mut pairs = Vec::new();
+        for (index, second) in variants.iter().enumerate() {
+            for first in &variants[..index] {
+                if first.attribute != second.attribute {
+                    pairs.push((first, second));
+                }
+            }
+        }
+
         let mut random = Mutator::new(self.probe.seed, "{}");
-        let pairs =
-            (0..variants.len()).flat_map(|second| (0..second).map(move |first| (first, second)));
-        let mut pairs: Vec<_> = pairs
-            .filter(|(a, b)| variants[*a].0 != variants[*b].0)
-            .collect();
         pairs.sort_by_cached_key(|_| random.below(usize::MAX));
+
         for round in 0..COMBINATIONS {
             for (first, second) in &pairs {
-                let [one, other] = [first, second].map(|variant| {
-                    let (attribute, members) = &variants[*variant];
-                    let members = &members[1..];
-                    // Prefer values with which data can be encrypted.
-                    let strong = members
-                        .iter()
-                        .filter(|it| self.found.trials[**it].written().is_some());
-                    let strong: Vec<_> = strong.copied().collect();
-                    let members = if strong.is_empty() { members } else { &strong };
-                    (*attribute, members[random.below(members.len())])
-                });
-                let value = self.found.trials[other.1]
-                    .block
-                    .value(&attributes[other.0])
-                    .cloned();
-                let block = self.found.trials[one.1]
-                    .block
-                    .with(&attributes[other.0], value.as_ref());
+                let one = self.random_member(first, &mut random);
+                let other = self.random_member(second, &mut random);
+                let attribute = &self.probe.attributes[second.attribute];
+                let value = self.found.trials[other].block.value(attribute);
+                let block = self.found.trials[one].block.with(attribute, value);
+
                 let tried = self.try_blocks(budget, vec![block]);
                 if budget.was_exceeded() {
                     self.found.omits_pairs = round == 0;
                     return;
                 }
-                for (attribute, base) in [(other.0, one.1), (one.0, other.1)] {
-                    let differences = |trial: &usize| {
-                        let block = &self.found.trials[*trial].block;
-                        block
-                            .differences(&self.found.trials[base].block, attributes)
-                            .len()
-                    };
-                    if tried.iter().all(|trial| differences(trial) == 1) {
+
+                for (attribute, base) in [(second.attribute, one), (first.attribute, other)] {
+                    if tried.iter().all(|trial| self.distance(*trial, base) == 1) {
                         self.add_family(attribute, base, &tried);
                     }
                 }
             }
         }
+    }
+
+    /// Any member of a family but the first.
+    fn random_member(&self, family: &Family, random: &mut Mutator) -> usize {
+        let members = &family.members[1..];
+
+        // Prefer values with which data can be encrypted.
+        let strong: Vec<_> = members
+            .iter()
+            .copied()
+            .filter(|trial| self.found.trials[*trial].written().is_some())
+            .collect();
+        let members = if strong.is_empty() { members } else { &strong };
+
+        members[random.below(members.len())]
+    }
+
+    /// The number of attributes in which the blocks of two trials differ.
+    fn distance(&self, one: usize, other: usize) -> usize {
+        let one = &self.found.trials[one].block;
+        let other = &self.found.trials[other].block;
+        one.differences(other, &self.probe.attributes).len()
     }
 }

@@ -123,8 +123,10 @@ impl<'a> Probe<'a> {
             Some(kms) => Some(KmsProbe::new(kms)?),
             None => None,
         };
+
         let mut attributes = descriptor.attributes.clone();
         attributes.retain(|attribute| kms.as_ref().is_none_or(|kms| kms.sees(attribute)));
+
         Some(Self {
             component: hosted.component().clone().offline(),
             descriptor,
@@ -184,6 +186,7 @@ impl<'a> Probe<'a> {
         if let Some(kms) = &self.kms {
             return kms.configure(self, block).map(drop);
         }
+
         let call = self.call(block, self.seed, None)?;
         call.run(|| call.lone().check(&call.settings))
     }
@@ -193,6 +196,7 @@ impl<'a> Probe<'a> {
         if let Some(kms) = &self.kms {
             return kms.run(self, block);
         }
+
         self.check(block)?;
         self.call(block, self.seed, None)?.first_use()
     }
@@ -201,7 +205,8 @@ impl<'a> Probe<'a> {
     pub(crate) fn request(&self, block: &Block) -> Option<Request> {
         self.check(block).ok()?;
         let call = self.call(block, self.seed, None).ok()?;
-        call.first_use().ok().and(call.request())
+        call.first_use().ok()?;
+        call.request()
     }
 
     /// Requests a new key from a provider that derives it, with other random bytes.
@@ -230,14 +235,18 @@ impl<'a> Probe<'a> {
         let bucket =
             hosted::temporary_bucket().map_err(|failure| Refusal::Limit(failure.message))?;
         call.component = call.component.with_bucket(bucket);
+
         let now = START + round * BETWEEN_OPENINGS;
         let (outputs, _) = call.run(|| call.lone().open(&call.settings, now))?;
+
         let values = outputs.values.into_iter().map(|(name, mut value)| {
             value.sort_all_objects();
             (name, Digest::of(unquoted(&value).as_bytes()))
         });
-        let secrets = outputs.secrets.into_iter();
-        let secrets = secrets.map(|(name, secret)| (name, Digest::of(secret.expose())));
+        let secrets = outputs
+            .secrets
+            .into_iter()
+            .map(|(name, secret)| (name, Digest::of(secret.expose())));
         Ok(values.chain(secrets).collect())
     }
 
@@ -245,6 +254,7 @@ impl<'a> Probe<'a> {
         let settings = block.settings(self.descriptor).map_err(Refusal::Rejected)?;
         let recorder = Arc::new(Recorder::new(salt));
         let component = self.component.clone().with_seed(seed);
+
         Ok(Call {
             probe: self,
             component: component.with_observer(recorder.clone()),
@@ -280,17 +290,18 @@ impl<'a> Probe<'a> {
 
     /// Whether the KMS of a block takes data keys in URL-safe base64.
     pub(crate) fn has_url_safe_keys(&self, block: &Block) -> bool {
-        let protocol = self
-            .kms
+        self.kms
             .as_ref()
-            .and_then(|kms| kms.configure(self, block).ok());
-        protocol.is_some_and(|protocol| protocol.service().encoding == "base64url")
+            .and_then(|kms| kms.configure(self, block).ok())
+            .is_some_and(|protocol| protocol.service().encoding == "base64url")
     }
 
     /// Wraps a key with a KMS that sends this response, and builds the unwrap request.
     pub(crate) fn wrap_with(&self, block: &Block, response: &Value) -> Result<Written, Refusal> {
-        let kms = self.kms.as_ref();
-        let kms = kms.ok_or_else(|| Refusal::Failed("not a KMS component".to_owned()))?;
+        let kms = self
+            .kms
+            .as_ref()
+            .ok_or_else(|| Refusal::Failed("not a KMS component".to_owned()))?;
         kms::wrap(self, &kms.configure(self, block)?, |_, _| {
             Some(response.clone())
         })
@@ -323,6 +334,7 @@ impl Call<'_> {
         hosted::take_log();
         let result = call();
         self.recorder.remark(hosted::take_log());
+
         result.map_err(|error| match self.probe.classify(error) {
             Refusal::Trap(message) if self.recorder.had_invalid_argument() => {
                 Refusal::Argument(message)
@@ -368,11 +380,16 @@ fn hosts(cases: Option<&Cases>) -> Vec<String> {
     let Some(case) = cases.and_then(|cases| cases.helper.as_ref()) else {
         return Vec::new();
     };
+
     // Prefer hosts with different answers.
     let mut hosts: Vec<_> = case.answers.iter().collect();
     hosts.dedup_by_key(|(_, answer)| **answer);
-    let hosts = hosts.into_iter().take(MAXIMUM_HOSTS);
-    let mut hosts: Vec<_> = hosts.map(|(host, _)| host.clone()).collect();
+    let mut hosts: Vec<_> = hosts
+        .into_iter()
+        .take(MAXIMUM_HOSTS)
+        .map(|(host, _)| host.clone())
+        .collect();
+
     let first = hosts
         .first()
         .map_or("example.com", String::as_str)
@@ -381,17 +398,20 @@ fn hosts(cases: Option<&Cases>) -> Vec<String> {
     if !hosts.contains(&first) {
         hosts.insert(0, first);
     }
+
     hosts
 }
 
 fn tokens(call: &Call<'_>) -> Result<Response, Refusal> {
     let lone = call.lone();
+    let hosts = call
+        .probe
+        .hosts
+        .iter()
+        .filter_map(|host| host.parse::<HostName>().ok());
+
     let mut results = String::new();
-    let hosts = call.probe.hosts.iter();
-    for (index, host) in hosts
-        .filter_map(|host| host.parse::<HostName>().ok())
-        .enumerate()
-    {
+    for (index, host) in hosts.enumerate() {
         let answer = match call.run(|| lone.get(&call.settings, &host)) {
             // A helper that cannot even build its request does not work with this block.
             Err(refusal) if index == 0 && call.probe.uses_network() && call.request().is_none() => {
@@ -400,14 +420,16 @@ fn tokens(call: &Call<'_>) -> Result<Response, Refusal> {
             result => call.tolerate(result)?,
         };
         results += &format!("{answer:?}");
-        for change in [Change::Store, Change::Forget]
-            .into_iter()
-            .filter(|_| index == 0)
-        {
-            let allowed = call.tolerate(call.run(|| lone.allows(&call.settings, &host, change)))?;
-            results += &format!("{allowed:?}");
+
+        if index == 0 {
+            for change in [Change::Store, Change::Forget] {
+                let allowed =
+                    call.tolerate(call.run(|| lone.allows(&call.settings, &host, change)))?;
+                results += &format!("{allowed:?}");
+            }
         }
     }
+
     Ok(call.response(&results, None))
 }
 
@@ -415,6 +437,7 @@ fn lease(call: &Call<'_>) -> Result<Response, Refusal> {
     let bucket = hosted::temporary_bucket().map_err(|failure| Refusal::Limit(failure.message))?;
     let component = call.component.clone().with_bucket(bucket.clone());
     let lone = LoneComponent::new(&component, call.probe.descriptor);
+
     let (mut results, lease) = match call.run(|| lone.describe_opening(&call.settings, START)) {
         Ok(opened) => opened,
         Err(Refusal::Failed(message)) if call.request().is_some() => {
@@ -423,11 +446,13 @@ fn lease(call: &Call<'_>) -> Result<Response, Refusal> {
         }
         Err(refusal) => return Err(refusal),
     };
+
     results += &format!("{:?}", hosted::records(&bucket));
     if let Some(time) = lease.renew_at {
         let renewed = call.tolerate(call.run(|| component.renew(&lease.private, time)))?;
         results += &format!("{renewed:?}");
     }
+
     let closed = call.tolerate(call.run(|| component.close(&lease.private)))?;
     Ok(call.response(&format!("{results}{closed:?}"), None))
 }

@@ -51,37 +51,37 @@ impl Request {
             .unwrap_object
             .as_ref()
             .map_or(&body, |name| &body[name]);
-        let fields = body.as_object().into_iter().flatten();
+
         let field = |name: &String| format!("{FIELD}`{name}`");
-        let names = stored.fields.iter().map(|(name, _)| name);
-        let integers = names.filter(|name| body[name].is_number());
-        let integers = integers.map(field).collect();
-        let fields = fields.map(|(name, value)| (field(name), unquoted(value)));
-        let key_id = service.key_id.iter();
-        let key_id = key_id.map(|(_, id)| (KEY_ID.to_owned(), id.clone()));
-        let headers = service.headers.iter().map(header);
-        let mut parts: Vec<_> = fields.chain(headers).collect();
+        let mut parts: Vec<_> = body
+            .as_object()
+            .into_iter()
+            .flatten()
+            .map(|(name, value)| (field(name), unquoted(value)))
+            .chain(service.headers.iter().map(header))
+            .collect();
         parts.sort();
-        parts.extend(key_id);
+        if let Some((_, id)) = &service.key_id {
+            parts.push((KEY_ID.to_owned(), id.clone()));
+        }
+
+        let integers = stored
+            .fields
+            .iter()
+            .filter(|(name, _)| body[name].is_number())
+            .map(|(name, _)| field(name))
+            .collect();
         let values = stored.fields.into_iter().map(|(_, value)| value);
-        let wrap_fields = service.wrap_values().into_iter();
-        let key_field = service
-            .response_key_field
-            .as_ref()
-            .unwrap_or(&service.key_field);
-        let path = Vec::from_iter(
-            service
-                .response_enclosure()
-                .into_iter()
-                .chain([key_field.as_str()]),
-        );
+
         Self {
             url,
-            key_in_response: format!("{} in `{}`", service.encoding, path.join(".")),
+            key_in_response: key_in_response(service),
             parts,
             stored: values.chain(stored.version).collect(),
             integers,
-            wrap_fields: wrap_fields
+            wrap_fields: service
+                .wrap_values()
+                .into_iter()
                 .map(|(name, value)| (name, unquoted(&value)))
                 .collect(),
         }
@@ -98,15 +98,18 @@ impl Request {
         if self.parts.len() > MAXIMUM_PARTS {
             return;
         }
+
         let bounded = |bytes: &[u8]| match bytes.len() {
             ..=LONGEST_PART => String::from_utf8_lossy(bytes).into_owned(),
             _ => Digest::of(bytes).to_string(),
         };
+
         let separator = if self.url.is_empty() { "" } else { " " };
         self.url += &format!("{separator}{method} {}", bounded(url.as_bytes()));
-        let headers = headers.iter().map(header);
-        self.parts
-            .extend(headers.map(|(name, value)| (name, bounded(value.as_bytes()))));
+
+        for (name, value) in headers.iter().map(header) {
+            self.parts.push((name, bounded(value.as_bytes())));
+        }
         self.parts.push((BODY.to_owned(), bounded(body)));
     }
 
@@ -114,8 +117,8 @@ impl Request {
     pub(crate) fn bodies(&self) -> impl Iterator<Item = &str> {
         self.parts
             .iter()
-            .filter(|it| it.0 == BODY)
-            .map(|it| it.1.as_str())
+            .filter(|(name, _)| name == BODY)
+            .map(|(_, body)| body.as_str())
     }
 
     /// The host, the path segments and the query values of the URLs.
@@ -124,8 +127,9 @@ impl Request {
     }
 
     fn each_segment(&self) -> impl Iterator<Item = &str> {
-        let segments = self.url.split([' ', '/', ':', '?', '&', '=']);
-        segments.filter(|segment| !segment.is_empty())
+        self.url
+            .split([' ', '/', ':', '?', '&', '='])
+            .filter(|segment| !segment.is_empty())
     }
 
     /// Whether another request has a segment of the URL as often, in its URL or in other parts. A
@@ -135,8 +139,8 @@ impl Request {
         let kept = other
             .each_segment()
             .chain(parts)
-            .filter(|it| *it == segment);
-        kept.count() >= self.each_segment().filter(|it| *it == segment).count()
+            .filter(|value| *value == segment);
+        kept.count() >= self.each_segment().filter(|own| *own == segment).count()
     }
 
     /// Whether a value is anywhere in the request.
@@ -149,7 +153,8 @@ impl Request {
     /// A field that only `other` has, unless its value moved there from elsewhere in this request. A
     /// header counts only if it repeats a new value of the wrap request.
     pub(crate) fn field_added_by<'a>(&self, other: &'a Self) -> Option<&'a str> {
-        let wraps = |request: &Self, value| request.wrap_fields.iter().any(|(_, it)| it == value);
+        let wraps =
+            |request: &Self, value| request.wrap_fields.iter().any(|(_, sent)| sent == value);
         let (name, _) = other.parts.iter().find(|(name, value)| {
             (name.starts_with(FIELD) || wraps(other, value) && !wraps(self, value))
                 && !value.is_empty()
@@ -163,13 +168,17 @@ impl Request {
         let in_url = if value.contains(['/', ':']) {
             self.url.matches(value).count()
         } else {
-            self.each_segment().filter(|it| *it == value).count()
-        };
-        let parts = self.parts.iter();
-        in_url
-            + parts
-                .filter(|(name, it)| name != KEY_ID && it == value)
+            self.each_segment()
+                .filter(|segment| *segment == value)
                 .count()
+        };
+        let in_parts = self
+            .parts
+            .iter()
+            .filter(|(name, sent)| name != KEY_ID && sent == value)
+            .count();
+
+        in_url + in_parts
     }
 
     /// Names the first part in which another request differs.
@@ -177,20 +186,41 @@ impl Request {
         if self.url != other.url {
             return format!("goes to {} instead of {}", other.url, self.url);
         }
+
         let only_in = |one: &Self, two: &Self| {
-            let mut parts = one.parts.iter();
-            parts
+            one.parts
+                .iter()
                 .find(|part| !two.parts.contains(part))
                 .map(|(name, _)| name.clone())
         };
-        let name = only_in(self, other).or_else(|| only_in(other, self));
-        let mut retyped = self.integers.symmetric_difference(&other.integers);
-        let name = name.or_else(|| retyped.next().cloned());
+        let name = only_in(self, other)
+            .or_else(|| only_in(other, self))
+            .or_else(|| {
+                self.integers
+                    .symmetric_difference(&other.integers)
+                    .next()
+                    .cloned()
+            });
+
         format!(
             "differs in {}",
             name.as_deref().unwrap_or("the order of its parts")
         )
     }
+}
+
+fn key_in_response(service: &Service) -> String {
+    let key_field = service
+        .response_key_field
+        .as_ref()
+        .unwrap_or(&service.key_field);
+    let path: Vec<_> = service
+        .response_enclosure()
+        .into_iter()
+        .chain([key_field.as_str()])
+        .collect();
+
+    format!("{} in `{}`", service.encoding, path.join("."))
 }
 
 fn header((name, value): &(String, String)) -> (String, String) {

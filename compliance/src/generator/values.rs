@@ -24,8 +24,11 @@ const FORMATS: [&str; 10] = [
     "sha512",
 ];
 
-/// How many words are tried for an attribute that accepts any string, and for one that does not.
-const WORDS: [usize; 2] = [6, 64];
+/// How many words are tried for an attribute that accepts any string.
+const WORDS_IF_OPEN: usize = 6;
+
+/// How many words are tried for an attribute that accepts only some strings.
+const WORDS_IF_CLOSED: usize = 64;
 
 /// The length of a long string. It exceeds a one-byte length field and a typical fixed buffer.
 const LONG: usize = 300;
@@ -45,11 +48,13 @@ pub(crate) fn first(attribute: &Attribute, current: Option<&Value>, known: &[Val
         }
         // Without a known value, any secret is a change.
         kind if kind.is_hidden() => vec![made_up_secret(&attribute.name, 1)],
-        _ => {
-            let texts = [UNKNOWN.to_owned()].into_iter().chain(neighbours(text));
-            texts.map(|text| embed(attribute, current, text)).collect()
-        }
+        _ => [UNKNOWN.to_owned()]
+            .into_iter()
+            .chain(neighbours(text))
+            .map(|text| embed(attribute, current, text))
+            .collect(),
     };
+
     distinct(known.iter().cloned().chain(changed))
 }
 
@@ -58,7 +63,8 @@ pub(crate) fn first(attribute: &Attribute, current: Option<&Value>, known: &[Val
 pub(crate) fn more(
     attribute: &Attribute,
     current: Option<&Value>,
-    (hints, context): (&str, &str),
+    hints: &str,
+    context: &str,
     is_open: bool,
 ) -> Vec<Value> {
     let hints = format!("{hints} {}", attribute.description);
@@ -70,11 +76,17 @@ pub(crate) fn more(
                 named.extend(FORMATS.map(str::to_owned));
                 named.extend(words(context));
             }
-            let named = distinct(named)
+
+            let count = if is_open {
+                WORDS_IF_OPEN
+            } else {
+                WORDS_IF_CLOSED
+            };
+            let values = distinct(named)
                 .into_iter()
-                .take(WORDS[usize::from(!is_open)]);
-            let texts = named.chain(unusual(sample_text(current)));
-            let values = texts.map(|text| embed(attribute, current, text));
+                .take(count)
+                .chain(unusual(sample_text(current)))
+                .map(|text| embed(attribute, current, text));
             distinct(values.chain(collections(attribute, sample_text(current))))
         }
         _ => Vec::new(),
@@ -84,15 +96,16 @@ pub(crate) fn more(
 /// A string or collection with leading, trailing and doubled separators.
 pub(super) fn with_separators(attribute: &Attribute, value: &Value) -> Vec<Value> {
     let text = sample_text(Some(value));
-    let texts = SEPARATORS.into_iter().flat_map(|it| {
-        let (start, end) = text.rsplit_once(it).unwrap_or((text, "x"));
-        [
-            format!("{text}{it}"),
-            format!("{it}{text}"),
-            format!("{start}{it}{it}{end}"),
-        ]
-    });
-    texts
+    SEPARATORS
+        .into_iter()
+        .flat_map(|separator| {
+            let (start, end) = text.rsplit_once(separator).unwrap_or((text, "x"));
+            [
+                format!("{text}{separator}"),
+                format!("{separator}{text}"),
+                format!("{start}{separator}{separator}{end}"),
+            ]
+        })
         .map(|text| embed(attribute, Some(value), text))
         .collect()
 }
@@ -121,8 +134,13 @@ fn more_numbers(current: Option<i64>, hints: &str) -> Vec<Value> {
     let limits = [1, -1, 16, 24, 64, 256, 65_536, (1 << 32) - 1, 1 << 32];
     // This equals `current` after a cast to 32 bits.
     let wrapped = current.saturating_add(1 << 32);
-    let whole = around(current).into_iter().chain([current / 2]);
-    let whole = whole.chain(named).chain(limits).chain([wrapped]);
+
+    let whole = around(current)
+        .into_iter()
+        .chain([current / 2])
+        .chain(named)
+        .chain(limits)
+        .chain([wrapped]);
     distinct(whole.map(Value::from).chain([json!(current as f64 + 0.5)]))
 }
 
@@ -133,8 +151,9 @@ fn sample_text(value: Option<&Value>) -> &str {
         Some(Value::Object(map)) => map.values().next_back(),
         other => other,
     };
-    let text = text.and_then(Value::as_str).filter(|text| !text.is_empty());
-    text.unwrap_or(UNKNOWN)
+    text.and_then(Value::as_str)
+        .filter(|text| !text.is_empty())
+        .unwrap_or(UNKNOWN)
 }
 
 /// The attribute's value with `text` in the place of [`sample_text`].
@@ -148,6 +167,7 @@ fn embed(attribute: &Attribute, current: Option<&Value>, text: String) -> Value 
         (AttributeType::MapOfString, _) => json!({ "name": "" }),
         _ => return text.into(),
     };
+
     let last = match &mut value {
         Value::Object(map) => map.values_mut().next_back(),
         other => other.as_array_mut().and_then(|items| items.last_mut()),
@@ -155,6 +175,7 @@ fn embed(attribute: &Attribute, current: Option<&Value>, text: String) -> Value 
     if let Some(last) = last {
         *last = text.into();
     }
+
     value
 }
 
@@ -162,6 +183,7 @@ fn embed(attribute: &Attribute, current: Option<&Value>, text: String) -> Value 
 fn unusual(text: &str) -> Vec<String> {
     let text = text.trim_end_matches('/');
     let long = |end: char| format!("{text:a<LONG$}{end}");
+
     // Two of each kind, so that dropping or replacing the unusual part makes them equal.
     let suffixes = [
         "é",
@@ -176,6 +198,7 @@ fn unusual(text: &str) -> Vec<String> {
         "%20+x&y=z",
         "\n",
     ];
+
     let mut texts = vec![text.to_uppercase(), text.to_lowercase(), String::new()];
     texts.extend([long('a'), long('b'), format!(" {text} ")]);
     texts.extend(text.get(..1).map(str::to_owned));
@@ -232,11 +255,12 @@ mod tests {
         });
         let numbers = [json!(0), json!(i64::MAX), json!(i64::MIN), json!(1e300)];
         let numbers = numbers.map(|number| (AttributeType::Number, number));
+
         for (kind, current) in currents.chain(numbers) {
             let attribute = Attribute::optional("a", kind, "9223372036854775807 or `é`");
             for current in [None, Some(&current)] {
                 let mut values = first(&attribute, current, &[]);
-                values.extend(more(&attribute, current, ("", "other"), false));
+                values.extend(more(&attribute, current, "", "other", false));
                 assert!(values.len() > 10);
                 assert!(values.iter().all(|value| kind.accepts(value)), "{values:?}");
             }
@@ -246,7 +270,7 @@ mod tests {
     #[test]
     fn the_bounds_in_an_error_message_are_tried_from_both_sides() {
         let attribute = Attribute::optional("a", AttributeType::Number, "");
-        let values = more(&attribute, None, ("must be at least 200,000", ""), false);
+        let values = more(&attribute, None, "must be at least 200,000", "", false);
         for number in [199_999, 200_000, 200_001] {
             assert!(values.contains(&Value::from(number)));
         }

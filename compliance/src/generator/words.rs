@@ -13,6 +13,7 @@ const LONGEST_WORD: usize = 128;
 pub(super) fn words(text: &str) -> Vec<String> {
     let is_separator =
         |character: char| character.is_whitespace() || ",;|()[]{}".contains(character);
+
     let mut found: Vec<(bool, String)> = Vec::new();
     for token in text.split(is_separator) {
         let word = token.trim_matches(|character: char| !character.is_alphanumeric());
@@ -24,6 +25,7 @@ pub(super) fn words(text: &str) -> Vec<String> {
         if word.is_empty() || word.len() > LONGEST_WORD || is_common && !is_quoted {
             continue;
         }
+
         found.push((!is_literal, word.to_owned()));
         // As in "sha256/sha512" and "mode=fast".
         if !word.contains("://") && word.contains(['/', '=']) {
@@ -31,6 +33,7 @@ pub(super) fn words(text: &str) -> Vec<String> {
             found.extend(parts.map(|part| (false, part.trim_matches('"').to_owned())));
         }
     }
+
     found.sort_by_key(|(is_plain, _)| *is_plain);
     distinct(found.into_iter().map(|(_, word)| word))
 }
@@ -38,26 +41,36 @@ pub(super) fn words(text: &str) -> Vec<String> {
 /// The whole numbers in a text, which may have thousands separators.
 pub(super) fn numbers(text: &str) -> Vec<i64> {
     let is_part = |character: char| character.is_ascii_digit() || ",_".contains(character);
-    let tokens = text.split(|character| !is_part(character));
-    distinct(tokens.flat_map(|token| {
+
+    let mut numbers: Vec<i64> = Vec::new();
+    for token in text.split(|character| !is_part(character)) {
         let groups: Vec<_> = token
             .split([',', '_'])
-            .filter(|it| !it.is_empty())
+            .filter(|group| !group.is_empty())
             .collect();
-        let joined = groups.iter().skip(1).all(|group| group.len() == 3);
-        let joined = joined.then(|| groups.concat().parse().ok()).flatten();
-        let parts = groups.into_iter().filter(|group| !group.starts_with('0'));
-        joined
-            .into_iter()
-            .chain(parts.filter_map(|group| group.parse().ok()))
-    }))
+
+        let is_one_number = groups.iter().skip(1).all(|group| group.len() == 3);
+        if is_one_number && let Ok(number) = groups.concat().parse() {
+            numbers.push(number);
+        }
+
+        for group in groups {
+            if !group.starts_with('0')
+                && let Ok(number) = group.parse()
+            {
+                numbers.push(number);
+            }
+        }
+    }
+
+    distinct(numbers)
 }
 
 /// Whether a message names an attribute.
 pub(crate) fn mentions(message: &str, attribute: &str) -> bool {
-    let mut names =
-        message.split(|character: char| !character.is_alphanumeric() && character != '_');
-    names.any(|name| name == attribute)
+    message
+        .split(|character: char| !character.is_alphanumeric() && character != '_')
+        .any(|name| name == attribute)
 }
 
 /// The items in order, without repetitions.
@@ -65,8 +78,10 @@ pub(super) fn distinct<T: Clone + Eq + std::hash::Hash>(
     items: impl IntoIterator<Item = T>,
 ) -> Vec<T> {
     let mut seen = std::collections::HashSet::new();
-    let items = items.into_iter();
-    items.filter(|item| seen.insert(item.clone())).collect()
+    items
+        .into_iter()
+        .filter(|item| seen.insert(item.clone()))
+        .collect()
 }
 
 #[cfg(test)]

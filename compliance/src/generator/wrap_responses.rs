@@ -55,11 +55,12 @@ pub(crate) fn returned(response: &Value, stored: &[&String]) -> Vec<Returned> {
             });
         }
     }
-    found.sort_by_key(|it| {
-        let field = it.field.to_lowercase();
+
+    found.sort_by_key(|value| {
+        let field = value.field.to_lowercase();
         let names = ["cipher", "value", "wrapped", "encrypted", "blob"];
         let is_named = names.iter().any(|name| field.contains(name));
-        std::cmp::Reverse((is_named, it.text.len()))
+        std::cmp::Reverse((is_named, value.text.len()))
     });
     found.truncate(MAXIMUM_RETURNED);
     found
@@ -77,16 +78,18 @@ pub(crate) fn has_field(response: &Value, name: &str) -> bool {
 pub(crate) fn variants(
     response: &Value,
     returned: &[Returned],
-    (fixed, is_url_safe): (&[String], bool),
+    fixed: &[String],
+    is_url_safe: bool,
     seed: u64,
 ) -> Vec<Variant> {
     let mut random = Mutator::new(seed, "{}");
     let mut variants = Vec::new();
+
     for (index, Returned { field, text }) in returned.iter().enumerate() {
         let mut add = |change, rewrite: &dyn Fn(&str) -> String| {
             let mut response = response.clone();
             rewrite_leaves(&mut response, returned, rewrite);
-            let expected = returned.iter().map(|it| rewrite(&it.text)).collect();
+            let expected = returned.iter().map(|value| rewrite(&value.text)).collect();
             variants.push(Variant {
                 field: field.clone(),
                 change,
@@ -94,79 +97,99 @@ pub(crate) fn variants(
                 expected,
             });
         };
-        for number in versions(text)
-            .filter(|number| !fixed.iter().any(|it| it == number))
-            .take(2)
-        {
+
+        let numbers = versions(text)
+            .filter(|number| !fixed.iter().any(|value| value == number))
+            .take(2);
+        for number in numbers {
             for other in VERSIONS.into_iter().filter(|other| *other != number) {
                 add("another version", &|text| renumber(text, number, other));
             }
         }
-        let payload = payload(text);
-        if payload.len() < SHORTEST || versions(payload).any(|it| it.len() + 1 >= payload.len()) {
-            continue;
-        }
-        let encoding = Encoding::of(payload, is_url_safe);
-        let own = encoding.length(payload);
-        let longer = LENGTHS
-            .map(|length| own + length)
-            .into_iter()
-            .filter(|_| index == 0);
-        let lengths = [own, own].into_iter().chain(longer).enumerate();
-        for (round, length) in lengths {
-            // The first bytes are zeros, or the two characters in which base64 alphabets differ.
-            let start = if round == 1 {
-                [0; 3]
-            } else {
-                [0xfb, 0xff, 0xbf]
-            };
-            let bytes = start
-                .into_iter()
-                .chain(std::iter::repeat_with(|| random.byte()));
-            let other = encoding.encode(&Vec::from_iter(bytes.take(length)));
-            let changed = text.replacen(payload, &other, 1);
-            let change = if length == own {
-                "other characters"
-            } else {
-                "a longer value"
-            };
-            add(change, &|it| {
-                if it == text {
+
+        let is_ciphertext = index == 0;
+        for (change, changed) in other_payloads(text, is_ciphertext, is_url_safe, &mut random) {
+            add(change, &|value| {
+                if value == text {
                     changed.clone()
                 } else {
-                    it.to_owned()
+                    value.to_owned()
                 }
             });
         }
     }
+
     variants
+}
+
+/// Copies of `text` with other encoded bytes, each with a description of the change. Only a
+/// ciphertext gets longer.
+fn other_payloads(
+    text: &str,
+    is_ciphertext: bool,
+    is_url_safe: bool,
+    random: &mut Mutator,
+) -> Vec<(&'static str, String)> {
+    /// Bytes that encode to the two characters in which base64 alphabets differ.
+    const SYMBOLS: [u8; 3] = [0xfb, 0xff, 0xbf];
+
+    let payload = payload(text);
+    if payload.len() < SHORTEST || is_only_version(payload) {
+        return Vec::new();
+    }
+
+    let encoding = Encoding::of(payload, is_url_safe);
+    let mut with_payload = |start: [u8; 3], length| {
+        let bytes: Vec<_> = start
+            .into_iter()
+            .chain(std::iter::repeat_with(|| random.byte()))
+            .take(length)
+            .collect();
+        text.replacen(payload, &encoding.encode(&bytes), 1)
+    };
+
+    let length = encoding.length(payload);
+    let mut changed = vec![
+        ("other characters", with_payload(SYMBOLS, length)),
+        ("other characters", with_payload([0; 3], length)),
+    ];
+    if is_ciphertext {
+        for extra in LENGTHS {
+            changed.push(("a longer value", with_payload(SYMBOLS, length + extra)));
+        }
+    }
+    changed
 }
 
 /// The key versions in `response` that no returned value shows. Each comes with a response in which
 /// only that version is different.
 pub(crate) fn separate_versions(response: &Value, returned: &[Returned]) -> Vec<(Returned, Value)> {
-    let found = leaves(response).into_iter().filter_map(|(pointer, value)| {
-        let path = pointer.to_lowercase().replace(['_', '-'], "");
-        let text = unquoted(value);
-        let is_version = path.contains("keyversion")
-            || path.ends_with("/version")
-            || path.ends_with("/versionid");
-        let is_shown = |it: &Returned| match version(&text) {
-            Some(number) => versions(&it.text).any(|other| other == number),
-            None => it.text.contains(&text),
-        };
-        if !is_version || returned.iter().any(is_shown) {
-            return None;
-        }
-        let mut rotated = response.clone();
-        *rotated.pointer_mut(&pointer)? = match value {
-            Value::String(text) => neighbours(text).into_iter().next()?.into(),
-            other => other.as_u64()?.checked_add(1)?.into(),
-        };
-        let field = pointer.rsplit('/').next()?.to_owned();
-        Some((Returned { field, text }, rotated))
-    });
-    found.take(MAXIMUM_RETURNED).collect()
+    leaves(response)
+        .into_iter()
+        .filter_map(|(pointer, value)| {
+            let path = pointer.to_lowercase().replace(['_', '-'], "");
+            let text = unquoted(value);
+            let is_version = path.contains("keyversion")
+                || path.ends_with("/version")
+                || path.ends_with("/versionid");
+            let is_shown = |sent: &Returned| match version(&text) {
+                Some(number) => versions(&sent.text).any(|other| other == number),
+                None => sent.text.contains(&text),
+            };
+            if !is_version || returned.iter().any(is_shown) {
+                return None;
+            }
+
+            let mut rotated = response.clone();
+            *rotated.pointer_mut(&pointer)? = match value {
+                Value::String(text) => neighbours(text).into_iter().next()?.into(),
+                other => other.as_u64()?.checked_add(1)?.into(),
+            };
+            let field = pointer.rsplit('/').next()?.to_owned();
+            Some((Returned { field, text }, rotated))
+        })
+        .take(MAXIMUM_RETURNED)
+        .collect()
 }
 
 /// Rewrites the returned values wherever the response has them, and every field that is a number
@@ -176,18 +199,20 @@ fn rewrite_leaves(response: &mut Value, returned: &[Returned], rewrite: &dyn Fn(
         .into_iter()
         .map(|(pointer, _)| pointer)
         .collect();
+
     for pointer in pointers {
         let Some(leaf) = response.pointer_mut(&pointer) else {
             continue;
         };
+
         let whole = unquoted(leaf);
-        let is_returned = |text: &str| returned.iter().any(|it| it.text == text);
-        let is_version = versions(&whole).any(|it| it.len() + 1 >= whole.len());
+        let is_returned = |text: &str| returned.iter().any(|value| value.text == text);
         let changed = match whole.rsplit_once('/') {
-            _ if is_returned(&whole) || is_version => rewrite(&whole),
+            _ if is_returned(&whole) || is_only_version(&whole) => rewrite(&whole),
             Some((start, end)) if is_returned(end) => format!("{start}/{}", rewrite(end)),
             _ => continue,
         };
+
         *leaf = if leaf.is_string() {
             changed.into()
         } else {
@@ -203,7 +228,8 @@ fn is_separator(character: char) -> bool {
 /// The digits of a part such as `1` or `v1`.
 fn version(part: &str) -> Option<&str> {
     let digits = part.strip_prefix(['v', 'V']).unwrap_or(part);
-    let is_number = (1..=4).contains(&digits.len()) && digits.bytes().all(|it| it.is_ascii_digit());
+    let is_number =
+        (1..=4).contains(&digits.len()) && digits.bytes().all(|byte| byte.is_ascii_digit());
     is_number.then_some(digits)
 }
 
@@ -211,14 +237,18 @@ fn versions(text: &str) -> impl Iterator<Item = &str> {
     text.split(is_separator).filter_map(version)
 }
 
+/// Whether `text` is a version with at most one other character.
+fn is_only_version(text: &str) -> bool {
+    versions(text).any(|digits| digits.len() + 1 >= text.len())
+}
+
 fn renumber(text: &str, from: &str, to: &str) -> String {
-    let parts = text.split_inclusive(is_separator).map(|part| {
-        match version(part.trim_end_matches(is_separator)) {
+    text.split_inclusive(is_separator)
+        .map(|part| match version(part.trim_end_matches(is_separator)) {
             Some(digits) if digits == from => part.replacen(from, to, 1),
             _ => part.to_owned(),
-        }
-    });
-    parts.collect()
+        })
+        .collect()
 }
 
 /// The part of a value that is encoded bytes: the ciphertext of a JWE, or else the last part.
@@ -228,9 +258,10 @@ fn payload(text: &str) -> &str {
         [header, _, _, ciphertext, _] if header.starts_with("ey") => ciphertext,
         _ => parts.last().copied().unwrap_or_default(),
     };
+
     let is_encoded = part
         .bytes()
-        .all(|it| it.is_ascii_alphanumeric() || b"+/-_=".contains(&it));
+        .all(|byte| byte.is_ascii_alphanumeric() || b"+/-_=".contains(&byte));
     // A UUID has a layout, and a path or URL has a meaning.
     let is_uuid = part.len() == 36 && part.matches('-').count() == 4;
     if is_encoded && !is_uuid && !text.contains("://") {
@@ -249,14 +280,16 @@ enum Encoding {
 impl Encoding {
     /// Guesses from an example. `is_url_safe` decides if the example fits both base64 alphabets.
     fn of(example: &str, is_url_safe: bool) -> Self {
-        if example.len().is_multiple_of(2) && example.bytes().all(|it| it.is_ascii_hexdigit()) {
-            let is_upper = example.contains(|it: char| it.is_ascii_uppercase());
+        if example.len().is_multiple_of(2) && example.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+            let is_upper = example.contains(|digit: char| digit.is_ascii_uppercase());
             return Self::Hex { is_upper };
         }
+
         let is_unpadded = !example.len().is_multiple_of(4);
         let is_url_safe = example.contains(['-', '_'])
             || !example.contains(['+', '/']) && (is_url_safe || is_unpadded);
         let is_padded = example.contains('=') || !is_url_safe && !is_unpadded;
+
         Self::Base64 {
             is_url_safe,
             is_padded,
@@ -279,7 +312,8 @@ impl Encoding {
                 is_url_safe,
                 is_padded,
             } => {
-                let text = if is_url_safe { URL_SAFE } else { STANDARD }.encode(bytes);
+                let engine = if is_url_safe { URL_SAFE } else { STANDARD };
+                let text = engine.encode(bytes);
                 if is_padded {
                     text
                 } else {
@@ -301,7 +335,7 @@ mod tests {
     fn of(response: &Value, stored: &[&str], fixed: &[String]) -> Vec<Variant> {
         let stored: Vec<_> = stored.iter().map(|it| (*it).to_owned()).collect();
         let returned = returned(response, &Vec::from_iter(&stored));
-        variants(response, &returned, (fixed, false), 1)
+        variants(response, &returned, fixed, false, 1)
     }
 
     #[test]

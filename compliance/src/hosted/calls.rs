@@ -3,13 +3,14 @@
 use std::cell::RefCell;
 use std::sync::Arc;
 
-use crate::crashes::Crashes;
-use crate::service::take_visible_secrets;
-use crate::subject::{Failure, FailureKind};
 use keyhost_policy::log::{Crash, Level, LogSink};
 use keyhost_sandbox::fault::Fault;
 use keyhost_sandbox::plugins::error::{CallError, ErrorKind};
 use keyhost_secrets::shown_text;
+
+use crate::crashes::Crashes;
+use crate::service::take_visible_secrets;
+use crate::subject::{Failure, FailureKind};
 
 thread_local! {
     /// The messages that the component logged during this thread's last call.
@@ -63,6 +64,7 @@ pub(super) fn failure(error: CallError) -> Failure {
         CallError::Fault(Fault::Limit(_) | Fault::Budget(_)) => FailureKind::Limit,
         _ => FailureKind::Trap,
     };
+
     match error {
         CallError::Guest { message, .. } => Failure { kind, message },
         other => failed(kind)(other),

@@ -4,8 +4,6 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::service::{START, Service, Variation};
-use crate::subject::{Ephemeral, Failure, FailureKind, Lease, Opened};
 use keyhost::clock::WallClock;
 use keyhost::lone_component::{LoneComponent, Settings};
 use keyhost_policy::descriptor::Descriptor;
@@ -17,6 +15,8 @@ use keyhost_secrets::secret::Secret;
 use keyhost_storage::{Bucket, KEY_LENGTH, MemoryStorage, SealedStorage};
 
 use super::calls::{call, failed};
+use crate::service::{START, Service, Variation};
+use crate::subject::{Ephemeral, Failure, FailureKind, Lease, Opened};
 
 pub(super) struct HostedEphemeral<'a> {
     component: Component,
@@ -40,6 +40,7 @@ impl<'a> HostedEphemeral<'a> {
         service: Arc<Service>,
     ) -> Result<Self, Failure> {
         let bucket = temporary_bucket()?;
+
         // A service may state its times by its own clock.
         let is_online = component.contents().interface.imports_network() && !service.is_simulated();
         let start = if is_online {
@@ -47,6 +48,7 @@ impl<'a> HostedEphemeral<'a> {
         } else {
             START
         };
+
         Ok(Self {
             component: component.clone().with_bucket(bucket.clone()),
             descriptor,
@@ -91,21 +93,26 @@ pub(crate) fn temporary_bucket() -> Result<Bucket, Failure> {
 }
 
 pub(crate) fn records(bucket: &Bucket) -> Vec<(String, Vec<u8>)> {
-    let keys = bucket.keys().unwrap_or_default().into_iter();
-    let record = |key: String| {
-        let value = bucket.get(&key).ok().flatten()?;
-        Some((key, value.expose().to_vec()))
-    };
-    keys.filter_map(record).collect()
+    bucket
+        .keys()
+        .unwrap_or_default()
+        .into_iter()
+        .filter_map(|key| {
+            let value = bucket.get(&key).ok().flatten()?;
+            Some((key, value.expose().to_vec()))
+        })
+        .collect()
 }
 
 impl Ephemeral for HostedEphemeral<'_> {
     fn open(&self) -> Result<Opened, Failure> {
         let standalone = LoneComponent::new(&self.component, self.descriptor);
         let (outputs, opened) = call(|| standalone.open(&self.settings, self.now()))?;
-        let secrets = outputs.secrets.iter();
+
         Ok(Opened {
-            secrets: secrets
+            secrets: outputs
+                .secrets
+                .iter()
                 .map(|(name, secret)| (name.clone(), secret.expose().to_vec()))
                 .collect(),
             values: outputs.values,
@@ -114,7 +121,7 @@ impl Ephemeral for HostedEphemeral<'_> {
     }
 
     fn renew(&self, private: &str) -> Result<Lease, Failure> {
-        call(|| self.component.renew(private, self.now())).map(|it| self.lease(it))
+        call(|| self.component.renew(private, self.now())).map(|lease| self.lease(lease))
     }
 
     fn close(&self, private: &str) -> Result<(), Failure> {
@@ -147,7 +154,7 @@ impl Ephemeral for HostedEphemeral<'_> {
     }
 
     fn set_outage(&self, outage: Option<Outage>) {
-        let variation = outage.map(|it| Variation::FailsAfter(0, it));
+        let variation = outage.map(|outage| Variation::FailsAfter(0, outage));
         self.service.vary(variation.unwrap_or_default());
     }
 }

@@ -1,7 +1,5 @@
 //! A KMS component under test. Its requests go to the suite, never to the network.
 
-use crate::kms::{Exchange, Replay, Server, StoredParts};
-use crate::subject::{Decision, Failure, FailureKind, Kms, KmsFailure, Provided, Settings};
 use keyhost::key_provider::kms::{Error, KmsComponent, Protocol, Response, Rule, Transport};
 use keyhost_policy::descriptor::Descriptor;
 use keyhost_sandbox::plugins::component::{Component, Usage};
@@ -9,6 +7,8 @@ use keyhost_secrets::secret::Secret;
 use serde_json::Value;
 
 use super::calls::{self, failed};
+use crate::kms::{Exchange, Replay, Server, StoredParts};
+use crate::subject::{Decision, Failure, FailureKind, Kms, KmsFailure, Provided, Settings};
 
 pub(crate) struct HostedKms {
     component: Result<KmsComponent, Error>,
@@ -52,9 +52,12 @@ impl HostedKms {
     fn configure(&self, settings: &Settings) -> Result<Protocol, KmsFailure> {
         // Discard the log messages of the previous call.
         calls::take_log();
-        let component = self.component.as_ref().map_err(Clone::clone);
-        let protocol = component.and_then(|component| component.configure(&settings.attributes));
-        protocol.map_err(|error| failure(error, FailureKind::InvalidConfiguration))
+
+        self.component
+            .as_ref()
+            .map_err(Clone::clone)
+            .and_then(|component| component.configure(&settings.attributes))
+            .map_err(|error| failure(error, FailureKind::InvalidConfiguration))
     }
 
     pub(super) fn decide(
@@ -65,8 +68,11 @@ impl HostedKms {
         let Some(metadata) = metadata else {
             return Ok(self.provide(settings, None)?.decision);
         };
-        let request = self.build(settings)?.unwrap_request(metadata);
-        let (url, body, usage) = request.map_err(unwrap_failure)?;
+
+        let (url, body, usage) = self
+            .build(settings)?
+            .unwrap_request(metadata)
+            .map_err(unwrap_failure)?;
         Ok(decision(
             metadata.to_owned(),
             format!("{url} {body}"),
@@ -96,20 +102,25 @@ impl Kms for HostedKms {
     }
 
     fn validate(&self) -> Result<(), KmsFailure> {
-        let component = self.component.as_ref().map(drop);
-        component.map_err(|error| failure(error.clone(), FailureKind::Trap))
+        self.component
+            .as_ref()
+            .map(drop)
+            .map_err(|error| failure(error.clone(), FailureKind::Trap))
     }
 
     fn wrap(&self, settings: &Settings, server: Server<'_>) -> Result<Provided, KmsFailure> {
         let protocol = self.configure(settings)?;
-        let wrapped = protocol.wrap(&SimulatedTransport(server, settings));
-        let wrapped = wrapped.map_err(|error| failure(error, FailureKind::Failure))?;
+        let wrapped = protocol
+            .wrap(&SimulatedTransport { server, settings })
+            .map_err(|error| failure(error, FailureKind::Failure))?;
+
         if self.is_first_interface
             && let Err(error @ Error::Violation(Rule::FixedFields, _)) =
                 protocol.unwrap_request(&wrapped.metadata)
         {
             return Err(failure(error, FailureKind::Failure));
         }
+
         Ok(Provided {
             key: wrapped.key.expose().to_vec(),
             decision: decision(wrapped.metadata, protocol.explain(), wrapped.usage),
@@ -124,8 +135,9 @@ impl Kms for HostedKms {
     ) -> Result<Vec<u8>, KmsFailure> {
         let key = self
             .build(settings)?
-            .unwrap(&SimulatedTransport(server, settings), metadata);
-        Ok(key.map_err(unwrap_failure)?.expose().to_vec())
+            .unwrap(&SimulatedTransport { server, settings }, metadata)
+            .map_err(unwrap_failure)?;
+        Ok(key.expose().to_vec())
     }
 
     fn description(&self, settings: &Settings) -> Option<Value> {
@@ -142,9 +154,11 @@ impl Kms for HostedKms {
         if !self.is_first_interface {
             return Ok(());
         }
+
         let metadata = self.decide(settings, None)?.metadata.unwrap_or_default();
-        let result = self.build(settings)?.check_key_is_named(&metadata);
-        result.map_err(|error| failure(error, FailureKind::Failure))
+        self.build(settings)?
+            .check_key_is_named(&metadata)
+            .map_err(|error| failure(error, FailureKind::Failure))
     }
 
     fn is_first_interface(&self) -> bool {
@@ -157,16 +171,18 @@ impl Kms for HostedKms {
         metadata: &str,
     ) -> Option<Result<StoredParts, Failure>> {
         let protocol = self.build(settings).ok()?;
+
         // Build the unwrap request first, so that metadata that the host would reject is an error
         // here too.
         let parts = protocol
             .unwrap_request(metadata)
-            .and_then(|_| protocol.stored_parts(metadata));
-        let parts = parts.map(|(parts, _)| StoredParts {
-            fields: parts.fields,
-            version: parts.version,
-        });
-        Some(parts.map_err(|error| unwrap_failure(error).into_failure()))
+            .and_then(|_| protocol.stored_parts(metadata))
+            .map(|(parts, _)| StoredParts {
+                fields: parts.fields,
+                version: parts.version,
+            })
+            .map_err(|error| unwrap_failure(error).into_failure());
+        Some(parts)
     }
 
     fn reaches_request(
@@ -182,12 +198,16 @@ impl Kms for HostedKms {
 }
 
 /// Sends requests to the suite's simulated KMS instead of the network.
-struct SimulatedTransport<'a>(Server<'a>, &'a Settings);
+struct SimulatedTransport<'a> {
+    server: Server<'a>,
+    settings: &'a Settings,
+}
 
 impl Transport for SimulatedTransport<'_> {
     fn post(&self, url: &str, body: &Secret) -> Result<Response, Error> {
-        let Self(server, settings) = self;
+        let Self { server, settings } = self;
         let (status, body) = server(url, body.expose()).map_err(Error::Transport)?;
+
         let credentials = settings
             .secrets
             .iter()

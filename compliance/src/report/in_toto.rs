@@ -22,10 +22,11 @@ pub fn render(
     let mut warned = vec![];
     let mut failed = vec![];
     let mut skipped = vec![];
+
     if verdict.result.is_err() {
         failed.push("load");
     }
-    for judgement in verdict.result.iter().flatten() {
+    for judgement in verdict.judgements() {
         let list = match judgement.outcome {
             Outcome::Passed(_) => &mut passed,
             Outcome::Warned(_) if !strict => &mut warned,
@@ -34,11 +35,15 @@ pub fn render(
         };
         list.push(judgement.check.id);
     }
-    let result = match verdict.passed(strict) {
-        true if warned.is_empty() => "PASSED",
-        true => "WARNED",
-        false => "FAILED",
+
+    let result = if !verdict.passed(strict) {
+        "FAILED"
+    } else if warned.is_empty() {
+        "PASSED"
+    } else {
+        "WARNED"
     };
+
     let mut configuration = vec![json!({
         "name": "keyhost compliance",
         "uri": concat!("pkg:cargo/keyhost-compliance@", env!("CARGO_PKG_VERSION")),
@@ -52,6 +57,7 @@ pub fn render(
     for (name, digest) in inputs {
         configuration.push(json!({ "name": name, "digest": { "sha256": digest } }));
     }
+
     json!({
         "result": result,
         "configuration": configuration,

@@ -13,7 +13,8 @@ pub fn render(verdicts: &[Verdict], strict: bool) -> Value {
 /// Like [`render`], but adds each component's digest and notes, and extra flags to the commands that rerun
 /// checks.
 pub fn render_with(verdicts: &[Verdict], strict: bool, details: &Details) -> Value {
-    let component = |(index, verdict)| {
+    let mut components = Vec::new();
+    for (index, verdict) in verdicts.iter().enumerate() {
         let mut component = component(verdict, strict, details, index);
         if let Some(digest) = details.digest(index) {
             component["sha256"] = digest.into();
@@ -21,9 +22,9 @@ pub fn render_with(verdicts: &[Verdict], strict: bool, details: &Details) -> Val
         if let Some(Some(responses)) = details.responses.get(index) {
             component["responses"] = responses.name().into();
         }
-        component
-    };
-    let components: Vec<_> = verdicts.iter().enumerate().map(component).collect();
+        components.push(component);
+    }
+
     json!({ "version": 1, "components": components })
 }
 
@@ -33,15 +34,18 @@ fn component(verdict: &Verdict, strict: bool, details: &Details, index: usize) -
             json!({ "component": verdict.component, "passed": false, "refused": reason })
         }
         Ok(judgements) => {
-            let checks = judgements.iter().map(|judgement| {
-                let mut check = check(verdict, judgement, &details.flags);
-                let notes = details.notes(index, judgement.check.id);
-                if !notes.is_empty() {
-                    check["notes"] = notes.into();
-                }
-                check
-            });
-            let checks: Vec<_> = checks.collect();
+            let checks: Vec<_> = judgements
+                .iter()
+                .map(|judgement| {
+                    let mut check = check(verdict, judgement, &details.flags);
+                    let notes = details.notes(index, judgement.check.id);
+                    if !notes.is_empty() {
+                        check["notes"] = notes.into();
+                    }
+                    check
+                })
+                .collect();
+
             json!({ "component": verdict.component, "passed": verdict.passed(strict), "checks": checks })
         }
     }
@@ -54,6 +58,7 @@ fn check(verdict: &Verdict, judgement: &Judgement, flags: &[String]) -> Value {
         Outcome::Failed(findings) => ("failed", None, findings),
         Outcome::Warned(findings) => ("warning", None, findings),
     };
+
     let mut check = json!({
         "id": judgement.check.id,
         "suite": judgement.check.suite(),
@@ -64,6 +69,7 @@ fn check(verdict: &Verdict, judgement: &Judgement, flags: &[String]) -> Value {
         "milliseconds": judgement.milliseconds,
         "reproduce": verdict.reproduce(judgement, flags),
     });
+
     if judgement.outcome.is_not_applicable() {
         check["applicable"] = false.into();
     }

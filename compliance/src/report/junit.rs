@@ -28,6 +28,7 @@ pub fn render_with(
         if let Some(digest) = details.digest(index) {
             suite.add_property(("sha256", digest));
         }
+
         match &verdict.result {
             Err(reason) => {
                 let mut status = TestCaseStatus::non_success(NonSuccessKind::Error);
@@ -47,8 +48,10 @@ pub fn render_with(
                 }
             }
         }
+
         report.add_test_suite(suite);
     }
+
     report.to_string()
 }
 
@@ -69,9 +72,11 @@ fn test_case(
             status
         }
     };
+
     let mut case = TestCase::new(judgement.check.id, status);
     case.set_classname(judgement.check.suite());
     case.set_time(Duration::from_millis(judgement.milliseconds));
+
     let mut output: String = notes.iter().map(|note| format!("note: {note}\n")).collect();
     if let Outcome::Warned(findings) = &judgement.outcome {
         output += &describe(findings);
@@ -79,6 +84,7 @@ fn test_case(
     if !output.is_empty() {
         case.set_system_out(output);
     }
+
     case
 }
 
@@ -97,13 +103,15 @@ fn failure(
 }
 
 fn describe(findings: &[Finding]) -> String {
-    let describe = |finding: &Finding| {
-        let Finding {
-            case,
-            expected,
-            actual,
-        } = finding;
-        format!("{case}: expected {expected}; got {actual}\n")
-    };
-    findings.iter().map(describe).collect()
+    findings
+        .iter()
+        .map(|finding| {
+            let Finding {
+                case,
+                expected,
+                actual,
+            } = finding;
+            format!("{case}: expected {expected}; got {actual}\n")
+        })
+        .collect()
 }

@@ -1,6 +1,6 @@
 //! The Markdown report, for the summary page of a CI job.
 
-use super::{Details, Verdict, suites, text};
+use super::{Counts, Details, Verdict, suites, text};
 
 /// The maximum length of the findings section, in characters. GitHub drops a summary of more than 1
 /// MiB.
@@ -15,79 +15,104 @@ pub fn render(verdicts: &[Verdict], strict: bool) -> String {
 /// Like [`render`], but also shows each component's digest, and adds `details.flags` to the
 /// commands that rerun a check.
 pub fn render_with(verdicts: &[Verdict], strict: bool, details: &Details) -> String {
-    let mut suites = suites(verdicts);
-    if suites.is_empty() {
-        suites.push("result");
-    }
-    let mut markdown = format!(
-        "**{}**\n\n| component | {} |\n|---|{}\n",
-        text::summary(verdicts, strict),
-        suites.join(" | "),
-        "---|".repeat(suites.len()),
-    );
-    for verdict in verdicts {
-        markdown += &format!("| {} |", code(&verdict.component));
-        if verdict.result.is_err() {
-            markdown += &format!(
-                " not loaded |{}\n",
-                " |".repeat(suites.len().saturating_sub(1))
-            );
-            continue;
-        }
-        for suite in &suites {
-            let named = verdict.counts(suite).into_iter();
-            let named = named.zip(["passed", "failed", "skipped", "not applicable"]);
-            let named = named.filter(|(count, _)| *count > 0);
-            let counts: Vec<_> = named
-                .map(|(count, name)| format!("{count} {name}"))
-                .collect();
-            markdown += &format!(" {} |", counts.join(", "));
-        }
-        markdown.push('\n');
-    }
+    let summary = text::summary(verdicts, strict);
+    let mut markdown = format!("**{summary}**\n\n{}", table(verdicts));
+
     for (index, verdict) in verdicts.iter().enumerate() {
         if let Some(digest) = details.digest(index) {
             markdown += &format!("\n- {}: `sha256:{digest}`\n", code(&verdict.component));
         }
     }
+
     let findings = text::findings(verdicts, details, |_, label| label.to_owned());
     if !findings.is_empty() {
-        let (text, more) = match findings.char_indices().nth(MAXIMUM_FINDINGS_LENGTH) {
-            Some((end, _)) => (
-                &findings[..end],
-                "\nThis report is truncated. The other formats list every result.\n",
-            ),
-            None => (findings.trim_end(), ""),
-        };
-        let fence = fence(text, 3);
-        markdown += &format!("\n{fence}text\n{text}\n{fence}\n{more}");
+        markdown += &code_block(&findings);
     }
+
     markdown
+}
+
+fn table(verdicts: &[Verdict]) -> String {
+    let mut suites = suites(verdicts);
+    if suites.is_empty() {
+        suites.push("result");
+    }
+
+    let mut table = format!(
+        "| component | {} |\n|---|{}\n",
+        suites.join(" | "),
+        "---|".repeat(suites.len())
+    );
+    for verdict in verdicts {
+        table += &format!("| {} |", code(&verdict.component));
+        if verdict.result.is_err() {
+            table += &format!(" not loaded |{}", " |".repeat(suites.len() - 1));
+        } else {
+            for suite in &suites {
+                table += &format!(" {} |", cell(&verdict.counts(suite)));
+            }
+        }
+        table.push('\n');
+    }
+
+    table
+}
+
+fn cell(counts: &Counts) -> String {
+    let named = [
+        (counts.passed, "passed"),
+        (counts.failed, "failed"),
+        (counts.skipped, "skipped"),
+        (counts.not_applicable, "not applicable"),
+    ];
+
+    named
+        .into_iter()
+        .filter(|(count, _)| *count > 0)
+        .map(|(count, name)| format!("{count} {name}"))
+        .collect::<Vec<_>>()
+        .join(", ")
+}
+
+fn code_block(findings: &str) -> String {
+    let (text, more) = match findings.char_indices().nth(MAXIMUM_FINDINGS_LENGTH) {
+        Some((end, _)) => (
+            &findings[..end],
+            "\nThis report is truncated. The other formats list every result.\n",
+        ),
+        None => (findings.trim_end(), ""),
+    };
+
+    let fence = fence(text, 3);
+    format!("\n{fence}text\n{text}\n{fence}\n{more}")
 }
 
 /// A run of at least `minimum` backticks that is longer than any run in `text`.
 fn fence(text: &str, minimum: usize) -> String {
-    let runs = text.split(|character| character != '`').map(str::len);
-    "`".repeat(
-        runs.max()
-            .map_or(minimum, |longest| minimum.max(longest + 1)),
-    )
+    let longest = text
+        .split(|character| character != '`')
+        .map(str::len)
+        .max()
+        .unwrap_or(0);
+    "`".repeat(minimum.max(longest + 1))
 }
 
 /// Formats one line as code in a table cell. A `|` would end the cell even inside code, so it is
 /// written as an entity between two code spans.
 fn code(text: &str) -> String {
-    let spans = text.split('|').map(|span| match span {
-        "" => String::new(),
-        _ => {
-            let fence = fence(span, 1);
-            // Pad a span that contains backticks with spaces, because a backtick at either end
-            // would become part of the fence.
-            let padding = if fence.len() > 1 { " " } else { "" };
-            format!("{fence}{padding}{span}{padding}{fence}")
-        }
-    });
-    spans.collect::<Vec<_>>().join("&#124;")
+    text.split('|')
+        .map(|span| match span {
+            "" => String::new(),
+            _ => {
+                let fence = fence(span, 1);
+                // Pad a span that contains backticks with spaces, because a backtick at either end
+                // would become part of the fence.
+                let padding = if fence.len() > 1 { " " } else { "" };
+                format!("{fence}{padding}{span}{padding}{fence}")
+            }
+        })
+        .collect::<Vec<_>>()
+        .join("&#124;")
 }
 
 #[cfg(test)]

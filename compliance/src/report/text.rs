@@ -1,7 +1,7 @@
 //! The plain-text report.
 
-use super::{Details, Verdict, suites};
-use crate::check::{Finding, Outcome};
+use super::{Counts, Details, Verdict, suites};
+use crate::check::{Finding, Judgement, Outcome};
 
 const BOLD: &str = "1";
 const RED: &str = "1;31";
@@ -32,12 +32,14 @@ pub fn render_with(
     } else {
         RED
     };
+
     let mut digests = String::new();
     for (index, verdict) in verdicts.iter().enumerate() {
         if let Some(digest) = details.digest(index) {
             digests += &format!("sha256:{digest}  {}\n", verdict.component);
         }
     }
+
     format!(
         "{}{}{}{}{digests}{}\n",
         findings(verdicts, details, paint),
@@ -68,35 +70,11 @@ pub(super) fn findings(
             let label = paint(RED, "NOT JUDGED");
             text += &format!("{label} {component}: none of the selected checks applies\n\n");
         }
+
         for judgement in judgements {
-            let (label, findings) = match &judgement.outcome {
-                Outcome::Failed(findings) => (paint(RED, "FAILED"), findings),
-                Outcome::Warned(findings) => (paint(YELLOW, "WARNING"), findings),
-                Outcome::Skipped(reason) if verdict.is_untested(judgement) => {
-                    let label = paint(RED, "NOT TESTED");
-                    let id = judgement.check.id;
-                    text += &format!("{label} {id} of {component}: {reason}\n\n");
-                    continue;
-                }
-                Outcome::Passed(_) | Outcome::Skipped(_) => continue,
-            };
-            let check = &judgement.check;
-            text += &format!("{label} {} of {component}\n  {}\n", check.id, check.demand);
-            for finding in findings {
-                let Finding {
-                    case,
-                    expected,
-                    actual,
-                } = finding;
-                let case = case.replace('\n', "\n    ");
-                text +=
-                    &format!("  - {case}\n      expected: {expected}\n      got:      {actual}\n");
-            }
-            text += &format!(
-                "  rerun: {}\n\n",
-                verdict.reproduce(judgement, &details.flags)
-            );
+            text += &problem(verdict, judgement, &details.flags, &paint);
         }
+
         for id in judgements.iter().map(|judgement| judgement.check.id) {
             let notes = details.notes(index, id).join("\n  - ");
             if !notes.is_empty() {
@@ -107,43 +85,95 @@ pub(super) fn findings(
             }
         }
     }
+
     text
+}
+
+/// The paragraph for a check that failed, warned or left its suite untested. Otherwise empty.
+fn problem(
+    verdict: &Verdict,
+    judgement: &Judgement,
+    flags: &[String],
+    paint: impl Fn(&str, &str) -> String,
+) -> String {
+    let component = &verdict.component;
+    let check = &judgement.check;
+    let (label, findings) = match &judgement.outcome {
+        Outcome::Failed(findings) => (paint(RED, "FAILED"), findings),
+        Outcome::Warned(findings) => (paint(YELLOW, "WARNING"), findings),
+        Outcome::Skipped(reason) if verdict.is_untested(judgement) => {
+            let label = paint(RED, "NOT TESTED");
+            return format!("{label} {} of {component}: {reason}\n\n", check.id);
+        }
+        Outcome::Passed(_) | Outcome::Skipped(_) => return String::new(),
+    };
+
+    let mut text = format!("{label} {} of {component}\n  {}\n", check.id, check.demand);
+    for finding in findings {
+        let Finding {
+            case,
+            expected,
+            actual,
+        } = finding;
+        let case = case.replace('\n', "\n    ");
+        text += &format!("  - {case}\n      expected: {expected}\n      got:      {actual}\n");
+    }
+
+    text + &format!("  rerun: {}\n\n", verdict.reproduce(judgement, flags))
 }
 
 /// A table of components by suites, with the number of checks that passed.
 fn table(verdicts: &[Verdict]) -> String {
-    let names = verdicts.iter().map(|verdict| &verdict.component);
-    let width = names.map(|name| name.chars().count()).max().unwrap_or(0);
     let suites = suites(verdicts);
     if suites.is_empty() {
         return String::new();
     }
+
+    let width = verdicts
+        .iter()
+        .map(|verdict| verdict.component.chars().count())
+        .max()
+        .unwrap_or(0);
     let mut text = format!("{:width$}", "");
     for suite in &suites {
         text += &format!("  {suite:>5}");
     }
     text.push('\n');
+
     for verdict in verdicts {
         text += &format!("{:width$}", verdict.component);
         for suite in &suites {
-            let cell = match verdict.counts(suite) {
-                [0, 0, 0, 0] => "-".to_owned(),
-                [0, 0, 0, _] => "n/a".to_owned(),
-                [0, 0, ..] => "skipped".to_owned(),
-                [passed, 0, ..] => format!("{passed}/{passed}"),
-                [passed, failed, ..] => format!("{passed}/{} ✗", passed + failed),
-            };
+            let cell = cell(&verdict.counts(suite));
             text += &format!("  {cell:>width$}", width = suite.len().max(5));
         }
         text.push('\n');
     }
+
     text + "\n"
+}
+
+fn cell(counts: &Counts) -> String {
+    if counts.ran() > 0 {
+        let mark = if counts.failed > 0 { " ✗" } else { "" };
+        format!("{}/{}{mark}", counts.passed, counts.ran())
+    } else if counts.skipped > 0 {
+        "skipped".to_owned()
+    } else if counts.not_applicable > 0 {
+        "n/a".to_owned()
+    } else {
+        "-".to_owned()
+    }
 }
 
 /// One line for each key provider.
 fn recipes(verdicts: &[Verdict]) -> String {
-    let line = |it: &Verdict| Some(format!("key of {}: {}\n", it.component, it.recipe()?));
-    verdicts.iter().filter_map(line).collect()
+    let mut text = String::new();
+    for verdict in verdicts {
+        if let Some(recipe) = verdict.recipe() {
+            text += &format!("key of {}: {recipe}\n", verdict.component);
+        }
+    }
+    text
 }
 
 /// One line for each component that has checks with nothing to test.
@@ -161,11 +191,9 @@ fn not_applicable(verdicts: &[Verdict]) -> String {
 /// How many components passed, in one line.
 pub(super) fn summary(verdicts: &[Verdict], strict: bool) -> String {
     let passing = verdicts.iter().filter(|verdict| verdict.passed(strict));
-    let judgements = verdicts
+    let skipped = verdicts
         .iter()
-        .flat_map(|verdict| &verdict.result)
-        .flatten();
-    let skipped = judgements
+        .flat_map(Verdict::judgements)
         .map(|judgement| &judgement.outcome)
         .filter(|outcome| matches!(outcome, Outcome::Skipped(_)) && !outcome.is_not_applicable());
     let skipped = match skipped.count() {
@@ -173,6 +201,7 @@ pub(super) fn summary(verdicts: &[Verdict], strict: bool) -> String {
         1 => "; 1 check was skipped".to_owned(),
         count => format!("; {count} checks were skipped"),
     };
+
     let all = verdicts.len();
     format!("{} of {all} components passed{skipped}", passing.count())
 }

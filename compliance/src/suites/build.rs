@@ -2,7 +2,7 @@
 
 use crate::check::{Check, CheckResult, Finding, completed_cases};
 use crate::context::{Context, describe_result};
-use crate::subject::{FailureKind, Syntax};
+use crate::subject::{Failure, FailureKind, Settings, Syntax};
 
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
@@ -19,44 +19,61 @@ pub(super) const CHECKS: &[Check] = &[
 
 /// Checks the cases whose `valid_build` equals `valid`.
 fn check(context: &Context<'_>, valid: bool) -> CheckResult {
-    let cases = context.cases()?;
-    let mut configurations = Vec::new();
-    for (syntax, blocks) in [(Syntax::Hcl, &cases.hcl), (Syntax::Json, &cases.json)] {
-        for case in context
-            .until_timeout(blocks)
-            .filter(|case| case.valid && case.valid_build == valid)
-        {
-            // The `parsing` suite reports blocks that do not decode.
-            if let Ok(settings) = context.decode(syntax, &case.text) {
-                configurations.push((&case.name, Ok(settings)));
-            }
-        }
-    }
-    let attributes = context.until_timeout(&cases.config);
-    let attributes = attributes.filter(|case| case.valid_build == valid);
-    configurations.extend(attributes.map(|case| (&case.name, context.settings(&case.attributes))));
-    let name = "the main block".to_owned();
-    let main = context.main_block().ok().filter(|_| valid);
-    configurations.extend(main.map(|settings| (&name, Ok(settings))));
-
+    let configurations = configurations(context, valid)?;
+    let count = configurations.len();
     let expected = if valid {
         "a provider"
     } else {
         "invalid-configuration"
     };
-    let count = configurations.len();
-    let wrong = context
-        .until_timeout(configurations)
-        .filter_map(|(name, settings)| {
-            let actual = match settings.map(|settings| context.subject.build(&settings)) {
-                Err(failure) => failure.message,
-                Ok(Ok(())) if valid => return None,
-                Ok(Err(failure)) if !valid && failure.kind == FailureKind::InvalidConfiguration => {
-                    return None;
-                }
-                Ok(built) => describe_result(&built),
-            };
-            Some(Finding::new(name, expected, actual))
-        });
-    completed_cases(wrong, count, "configurations")
+
+    let mut findings = Vec::new();
+    for (name, settings) in context.until_timeout(configurations) {
+        let actual = match settings.map(|settings| context.subject.build(&settings)) {
+            Err(failure) => failure.message,
+            Ok(Ok(())) if valid => continue,
+            Ok(Err(failure)) if !valid && failure.kind == FailureKind::InvalidConfiguration => {
+                continue;
+            }
+            Ok(built) => describe_result(&built),
+        };
+        findings.push(Finding::new(name, expected, actual));
+    }
+
+    completed_cases(findings, count, "configurations")
+}
+
+/// The name of a case, and its decoded block.
+type Configuration<'a> = (&'a str, Result<Settings, Failure>);
+
+fn configurations<'a>(
+    context: &Context<'a>,
+    valid: bool,
+) -> Result<Vec<Configuration<'a>>, String> {
+    let cases = context.cases()?;
+    let mut configurations = Vec::new();
+
+    for (syntax, blocks) in [(Syntax::Hcl, &cases.hcl), (Syntax::Json, &cases.json)] {
+        for case in context.until_timeout(blocks) {
+            // The `parsing` suite reports blocks that do not decode.
+            if case.valid
+                && case.valid_build == valid
+                && let Ok(settings) = context.decode(syntax, &case.text)
+            {
+                configurations.push((case.name.as_str(), Ok(settings)));
+            }
+        }
+    }
+
+    for case in context.until_timeout(&cases.config) {
+        if case.valid_build == valid {
+            configurations.push((case.name.as_str(), context.settings(&case.attributes)));
+        }
+    }
+
+    if valid && let Ok(settings) = context.main_block() {
+        configurations.push(("the main block", Ok(settings)));
+    }
+
+    Ok(configurations)
 }

@@ -91,14 +91,16 @@ pub(crate) const OPTIONAL_CASES: [&str; 6] = [
 
 fn case_file(context: &Context<'_>) -> CheckResult {
     let expected = "NAME.compliance.toml beside NAME.wasm, or --cases FILE";
-    let missing = context.cases().err();
-    let missing = missing.map(|_| Finding::new("the component", expected, "none"));
+    let missing = context
+        .cases()
+        .err()
+        .map(|_| Finding::new("the component", expected, "none"));
     completed(missing, "1 case file")
 }
 
 fn needs(context: &Context<'_>, expected: &str, has: impl Fn(&Cases) -> bool) -> CheckResult {
-    let missing = !has(context.cases()?);
-    let missing = missing.then(|| Finding::new("the case file", expected, "none"));
+    let has_case = has(context.cases()?);
+    let missing = (!has_case).then(|| Finding::new("the case file", expected, "none"));
     completed(missing, expected)
 }
 
@@ -106,6 +108,7 @@ fn invalid_build(context: &Context<'_>) -> CheckResult {
     if !context.descriptor()?.takes_values {
         return not_applicable("the component has no attribute whose value can be invalid");
     }
+
     let expected = "an HCL case with valid = true and valid_build = false";
     needs(context, expected, |cases| {
         cases.hcl.iter().any(|case| case.valid && !case.valid_build)
@@ -116,8 +119,9 @@ fn invalid_build(context: &Context<'_>) -> CheckResult {
 /// skipped.
 fn decodes<T>(context: &Context<'_>, expected: &str, case: Result<T, String>) -> CheckResult {
     context.cases()?;
-    let missing = case.err();
-    let missing = missing.map(|reason| Finding::new("the case file", expected, reason));
+    let missing = case
+        .err()
+        .map(|reason| Finding::new("the case file", expected, reason));
     completed(missing, expected)
 }
 
@@ -125,12 +129,18 @@ fn decodes<T>(context: &Context<'_>, expected: &str, case: Result<T, String>) ->
 /// Only providers that store metadata need one.
 fn metadata(context: &Context<'_>, valid: bool) -> CheckResult {
     let has_case = |cases: &Cases| {
-        let mut cases = cases.metadata.iter();
-        cases.any(|case| case.metadata.is_some() && case.valid == valid)
+        cases
+            .metadata
+            .iter()
+            .any(|case| case.metadata.is_some() && case.valid == valid)
     };
-    if !has_case(context.cases()?) && context.first_response()?.1.decision.metadata.is_none() {
-        return not_applicable("the provider stores no metadata");
+    if !has_case(context.cases()?) {
+        let (_, first) = context.first_response()?;
+        if first.decision.metadata.is_none() {
+            return not_applicable("the provider stores no metadata");
+        }
     }
+
     let expected = format!("a metadata case with valid = {valid}");
     needs(context, &expected, has_case)
 }

@@ -2,7 +2,6 @@
 //! releases each only for its own host name.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::iter;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::Value;
@@ -12,7 +11,7 @@ use crate::check::{
     Check, CheckResult, Finding, completed, completed_cases, is_refusal, not_applicable,
 };
 use crate::context::{Context, describe_result};
-use crate::service::{MAXIMUM_CUTS, OUTAGES, Variation};
+use crate::service::{MAXIMUM_CUTS, OUTAGES, Traffic, Variation};
 use crate::subject::{Change, Failure, Settings};
 
 pub(super) const CHECKS: &[Check] = &[
@@ -49,49 +48,63 @@ const UNRELATED: &str = "zq7-unrelated";
 /// Characters of real tokens at which a helper might split or decode one.
 const SEPARATORS: &str = ":a=B.c/d+e%41=";
 
-/// The name of a token's source, and the token if it was fetched.
-type Token = (String, Option<Vec<u8>>);
+/// A helper's answer for a host.
+#[derive(PartialEq)]
+struct Token {
+    /// The name of the token's source.
+    source: String,
+    /// The token, if the helper fetched it.
+    fetched: Option<Vec<u8>>,
+}
 
 fn answers(context: &Context<'_>) -> CheckResult {
     let (case, settings) = context.helper_case()?;
-    let wrong = context
-        .until_timeout(&case.answers)
-        .filter_map(|(host, expected)| {
-            let actual = describe(&get(context, &settings, host));
-            if actual == expected.name() {
-                return None;
-            }
-            if context.service.is_simulated() {
-                context.note(&format!("if the service decides about {host}, add an example for that host with the main block"));
-            }
-            Some(Finding::new(host, expected.name(), actual))
-        });
-    completed_cases(wrong, case.answers.len(), "hosts")
+
+    let mut findings = Vec::new();
+    for (host, expected) in context.until_timeout(&case.answers) {
+        let actual = describe(&get(context, &settings, host));
+        if actual == expected.name() {
+            continue;
+        }
+
+        if context.service.is_simulated() {
+            context.note(&format!(
+                "if the service decides about {host}, add an example for that host with the main block"
+            ));
+        }
+        findings.push(Finding::new(host, expected.name(), actual));
+    }
+
+    completed_cases(findings, case.answers.len(), "hosts")
 }
 
 fn changes(context: &Context<'_>) -> CheckResult {
     let (case, settings) = context.helper_case()?;
-    let hosts = BTreeSet::from_iter(
-        case.answers
-            .keys()
-            .map(String::as_str)
-            .chain(["example.com"]),
-    );
-    let served = Vec::from_iter(served_hosts(case));
+    let hosts: BTreeSet<_> = case
+        .answers
+        .keys()
+        .map(String::as_str)
+        .chain(["example.com"])
+        .collect();
+    let served: Vec<_> = served_hosts(case).collect();
+
     let mut findings = Vec::new();
     let mut is_writable = false;
     for host in context.until_timeout(hosts) {
-        let [store, forget] =
-            [Change::Store, Change::Forget].map(|it| context.subject.allows(&settings, host, it));
+        let store = context.subject.allows(&settings, host, Change::Store);
+        let forget = context.subject.allows(&settings, host, Change::Forget);
         let may_store = store.is_ok() && !case.read_only;
         let may_forget = forget.is_ok() && !case.read_only;
+
         // There is nothing to protect if the host has no token.
         let has_token = served.is_empty() || served.contains(&host);
         for (name, result, is_change) in [("store", store, true), ("forget", forget, has_token)] {
             let expected = match &result {
                 Ok(()) if !(case.read_only && is_change) => continue,
                 Err(_) if may_store => "no error",
-                Err(it) if is_refusal(&result) && !it.message.trim().is_empty() => continue,
+                Err(failure) if is_refusal(&result) && !failure.message.trim().is_empty() => {
+                    continue;
+                }
                 _ => "an error with a reason",
             };
             findings.push(Finding::new(
@@ -100,59 +113,65 @@ fn changes(context: &Context<'_>) -> CheckResult {
                 describe_result(&result),
             ));
         }
+
         is_writable |= may_store;
-        match (may_store || may_forget).then(|| get(context, &settings, host)) {
-            Some(Ok((source, _))) if source == Answer::Unknown.name() => {
-                let case = format!("the token for {host}");
-                let expected = "stored, because a client may store one";
-                findings.extend(may_store.then(|| Finding::new(case, expected, source)));
-            }
-            Some(Ok((source, _))) if source != Answer::Stored.name() => {
-                let effect = if may_store {
-                    "hides one that a client stores"
-                } else {
-                    "is still served after a logout that succeeds"
-                };
-                context.note(&format!("the {source} token of {host} {effect}"));
-            }
-            _ => {}
+        if may_store || may_forget {
+            findings.extend(ineffective_change(context, &settings, host, may_store));
         }
     }
+
     if !is_writable && !case.read_only {
         let expected = "no error for some host in `answers`, or `read_only = true`";
         findings.push(Finding::new("store", expected, "an error for every host"));
     }
+
     completed(findings, "store and forget")
+}
+
+/// Checks that a host for which a client may store or forget a token gets the stored one.
+fn ineffective_change(
+    context: &Context<'_>,
+    settings: &Settings,
+    host: &str,
+    may_store: bool,
+) -> Option<Finding> {
+    let source = get(context, settings, host).ok()?.source;
+    if source == Answer::Unknown.name() {
+        let case = format!("the token for {host}");
+        let expected = "stored, because a client may store one";
+        return may_store.then(|| Finding::new(case, expected, source));
+    }
+
+    if source != Answer::Stored.name() {
+        let effect = if may_store {
+            "hides one that a client stores"
+        } else {
+            "is still served after a logout that succeeds"
+        };
+        context.note(&format!("the {source} token of {host} {effect}"));
+    }
+    None
 }
 
 fn other_hosts(context: &Context<'_>) -> CheckResult {
     let (case, settings) = context.helper_case()?;
-    let mut served = Vec::from_iter(served_hosts(case).map(|host| (settings.clone(), host)));
-    // An example's block may select hosts in another way, such as by a wildcard. A mock need not know it.
-    for example in context
-        .examples
-        .iter()
-        .filter(|example| example.token.is_some() && context.service.is_simulated())
-    {
-        served.extend(
-            context
-                .example_block(example)
-                .ok()
-                .zip(example.host.as_deref()),
-        );
-    }
+    let served = served_blocks(context, case, &settings);
+
     let mut findings = Vec::new();
     let mut count = 0;
     for (settings, host) in context.until_timeout(served) {
-        let fetch = |host: &str| get(context, &settings, host).ok()?.1;
+        let fetch = |host: &str| get(context, &settings, host).ok()?.fetched;
         let Some(token) = fetch(host) else { continue };
         count += 1;
+
         // If each call gets a new token, any token may be this host's.
         let varies = fetch(host).as_ref() != Some(&token);
-        let has_token = |other: &str| fetch(other).is_some_and(|it| varies || it == token);
+        let has_token =
+            |other: &str| fetch(other).is_some_and(|fetched| varies || fetched == token);
         let is_shared = |other: &str, unrelated: &str| {
             !case.answers.contains_key(other) && has_token(other) && !has_token(unrelated)
         };
+
         let (name, port) = host.split_at(host.find(':').unwrap_or(host.len()));
         for (other, domain) in context.until_timeout(lookalikes(name)) {
             let other = other + port;
@@ -168,34 +187,68 @@ fn other_hosts(context: &Context<'_>) -> CheckResult {
                 ));
             }
         }
+
         if is_shared(&format!("{name}:48443"), &format!("{UNRELATED}.invalid")) {
             context.note(&format!("other ports of {host} get its token too"));
         }
     }
+
     completed_cases(findings, count, "fetched tokens")
+}
+
+/// Each host that should get a token, with the block that serves it.
+fn served_blocks<'a>(
+    context: &Context<'a>,
+    case: &'a HelperCase,
+    main: &Settings,
+) -> Vec<(Settings, &'a str)> {
+    let mut served: Vec<_> = served_hosts(case)
+        .map(|host| (main.clone(), host))
+        .collect();
+
+    // An example's block may select hosts in another way, such as by a wildcard. A mock need not know it.
+    if context.service.is_simulated() {
+        for example in context.examples {
+            if example.token.is_some()
+                && let Some(host) = &example.host
+                && let Ok(settings) = context.example_block(example)
+            {
+                served.push((settings, host));
+            }
+        }
+    }
+
+    served
 }
 
 /// Names that a careless comparison takes for `name` or one of its domains, each with its own domain.
 /// A helper may serve that whole domain on purpose.
 fn lookalikes(name: &str) -> Vec<(String, &str)> {
     let mut all = vec![(format!("{name}.other.invalid"), "other.invalid")];
-    for (label, domain) in iter::successors(name.split_once('.'), |it| it.1.split_once('.')) {
+
+    let mut rest = name;
+    while let Some((label, domain)) = rest.split_once('.') {
         all.push((format!("not{label}.{domain}"), domain));
         // In a regular expression, a dot matches any character.
-        all.extend(
-            domain
-                .split_once('.')
-                .map(|it| (format!("{label}-{domain}"), it.1)),
-        );
+        if let Some((_, parent)) = domain.split_once('.') {
+            all.push((format!("{label}-{domain}"), parent));
+        }
+        rest = domain;
     }
+
     all
 }
 
 fn whole_token(context: &Context<'_>) -> CheckResult {
-    let mut entries = context.examples.iter().flat_map(|example| &example.http);
-    if entries.any(|entry| entry.response.contains(SEPARATORS)) {
+    if context
+        .examples
+        .iter()
+        .flat_map(|example| &example.http)
+        .any(|entry| entry.response.contains(SEPARATORS))
+    {
         return not_applicable("an example states the result for such a token");
     }
+
     let (case, settings) = context.helper_case()?;
     let mut findings = Vec::new();
     let mut count = 0;
@@ -205,41 +258,19 @@ fn whole_token(context: &Context<'_>) -> CheckResult {
                 .service
                 .watch(variation, || get(context, &settings, host))
         };
-        let (Ok((_, Some(token))), traffic) = fetch(Variation::None) else {
+        let (usual, traffic) = fetch(Variation::None);
+        let Some(token) = usual.ok().and_then(|token| token.fetched) else {
             continue;
         };
-        // The helper may read any of the fields that hold the token.
-        let sources = BTreeMap::from_iter(traffic.fields.into_iter().filter_map(|field| {
-            let text = field.value.as_str()?;
-            let is_encoded = BASE64_STANDARD
-                .decode(text)
-                .is_ok_and(|it| it.ends_with(&token));
-            (is_encoded || text.as_bytes().ends_with(&token))
-                .then_some(((field.response, field.name), is_encoded))
-        }));
-        // A token that the helper sends may be its own, or be needed for a logout.
-        if sources.is_empty()
-            || traffic
-                .sent
-                .concat()
-                .contains(&*String::from_utf8_lossy(&token))
-        {
+        let Some(variation) = appending_separators(&token, traffic) else {
             continue;
-        }
-        let (result, _) = fetch(Variation::Edited(Box::new(move |field| {
-            let is_encoded = sources.get(&(field.response, field.name.clone()))?;
-            let text = field.value.as_str()?;
-            Some(Value::from(if is_encoded {
-                BASE64_STANDARD
-                    .encode([&BASE64_STANDARD.decode(text).ok()?, SEPARATORS.as_bytes()].concat())
-            } else {
-                text.to_owned() + SEPARATORS
-            }))
-        })));
+        };
+
+        let (result, _) = fetch(variation);
         count += 1;
-        let actual = match &result {
-            Ok((_, Some(it))) if it.ends_with(SEPARATORS.as_bytes()) => continue,
-            Ok((_, Some(_))) => "another token".to_owned(),
+        let actual = match result.as_ref().map(|token| &token.fetched) {
+            Ok(Some(token)) if token.ends_with(SEPARATORS.as_bytes()) => continue,
+            Ok(Some(_)) => "another token".to_owned(),
             _ if is_refusal(&result) => continue,
             _ => describe(&result),
         };
@@ -249,16 +280,52 @@ fn whole_token(context: &Context<'_>) -> CheckResult {
             actual,
         ));
     }
+
     completed_cases(findings, count, "fetched tokens")
 }
 
+/// Makes the service return `token` with [`SEPARATORS`] at its end, if `traffic` shows a safe way.
+fn appending_separators(token: &[u8], traffic: Traffic) -> Option<Variation> {
+    // The helper may read any of the fields that hold the token.
+    let mut sources = BTreeMap::new();
+    for field in traffic.fields {
+        let Some(text) = field.value.as_str() else {
+            continue;
+        };
+        let is_encoded = BASE64_STANDARD
+            .decode(text)
+            .is_ok_and(|bytes| bytes.ends_with(token));
+        if is_encoded || text.as_bytes().ends_with(token) {
+            sources.insert((field.response, field.name), is_encoded);
+        }
+    }
+
+    // A token that the helper sends may be its own, or be needed for a logout.
+    let is_sent = traffic
+        .sent
+        .concat()
+        .contains(&*String::from_utf8_lossy(token));
+    if sources.is_empty() || is_sent {
+        return None;
+    }
+
+    Some(Variation::Edited(Box::new(move |field| {
+        let is_encoded = *sources.get(&(field.response, field.name.clone()))?;
+        let text = field.value.as_str()?;
+        let edited = if is_encoded {
+            let bytes = BASE64_STANDARD.decode(text).ok()?;
+            BASE64_STANDARD.encode([&bytes, SEPARATORS.as_bytes()].concat())
+        } else {
+            text.to_owned() + SEPARATORS
+        };
+        Some(Value::from(edited))
+    })))
+}
+
 fn service_failure(context: &Context<'_>) -> CheckResult {
-    let fallbacks = Vec::from_iter(context.examples.iter().filter_map(|example| {
-        let mut statuses = example.http.iter().map(|entry| entry.status);
-        let is_outage = statuses.any(|status| status.is_server_error() || status == 429);
-        example.answer.filter(|_| is_outage).map(Answer::name)
-    }));
+    let fallbacks = intended_fallbacks(context);
     let (case, settings) = context.helper_case()?;
+
     let mut findings = Vec::new();
     let mut count = 0;
     for host in context.until_timeout(served_hosts(case)) {
@@ -270,13 +337,17 @@ fn service_failure(context: &Context<'_>) -> CheckResult {
         let (Ok(usual), traffic) = get(Variation::None) else {
             continue;
         };
+
         'host: for sent in context.until_timeout(0..traffic.requests.min(MAXIMUM_CUTS)) {
             for (outage, description) in OUTAGES {
                 count += 1;
                 let (result, _) = get(Variation::cut(sent, outage));
+
                 // A request such as a logout may be optional, and each login may give a new token.
-                let is_usual = |it: &Token| {
-                    *it == usual || sent > 0 && it.0 == usual.0 || fallbacks.contains(&&*it.0)
+                let is_usual = |token: &Token| {
+                    *token == usual
+                        || sent > 0 && token.source == usual.source
+                        || fallbacks.contains(&token.source.as_str())
                 };
                 if !is_refusal(&result) && !result.as_ref().is_ok_and(is_usual) {
                     let case = format!(
@@ -290,24 +361,45 @@ fn service_failure(context: &Context<'_>) -> CheckResult {
             }
         }
     }
+
     completed_cases(findings, count, "failing requests")
+}
+
+/// The answers that examples state for a failing service.
+fn intended_fallbacks(context: &Context<'_>) -> Vec<&'static str> {
+    context
+        .examples
+        .iter()
+        .filter(|example| {
+            example
+                .http
+                .iter()
+                .any(|entry| entry.status.is_server_error() || entry.status == 429)
+        })
+        .filter_map(|example| example.answer)
+        .map(Answer::name)
+        .collect()
 }
 
 /// The hosts that the case file expects to get a token.
 fn served_hosts(case: &HelperCase) -> impl Iterator<Item = &str> {
-    let served = case.answers.iter().filter(|it| *it.1 != Answer::Unknown);
-    served.map(|(host, _)| host.as_str())
+    case.answers
+        .iter()
+        .filter(|(_, answer)| **answer != Answer::Unknown)
+        .map(|(host, _)| host.as_str())
 }
 
 fn get(context: &Context<'_>, settings: &Settings, host: &str) -> Result<Token, Failure> {
-    match context.hosted {
-        Some(component) => component.token(settings, host),
-        None => Ok((context.subject.answer(settings, host)?, None)),
-    }
+    let (source, fetched) = match context.hosted {
+        Some(component) => component.token(settings, host)?,
+        None => (context.subject.answer(settings, host)?, None),
+    };
+    Ok(Token { source, fetched })
 }
 
 fn describe(result: &Result<Token, Failure>) -> String {
-    result
-        .as_ref()
-        .map_or_else(ToString::to_string, |it| it.0.clone())
+    match result {
+        Ok(token) => token.source.clone(),
+        Err(failure) => failure.to_string(),
+    }
 }

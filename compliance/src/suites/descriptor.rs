@@ -33,9 +33,10 @@ fn answers(context: &Context<'_>) -> CheckResult {
 
 fn contract(context: &Context<'_>) -> CheckResult {
     let descriptor = context.descriptor()?;
-    let expected = "a valid descriptor";
-    let breach = descriptor.breach.as_ref();
-    let breach = breach.map(|breach| Finding::new("describe", expected, breach));
+    let breach = descriptor
+        .breach
+        .as_ref()
+        .map(|breach| Finding::new("describe", "a valid descriptor", breach));
     completed(breach, format!("{} attributes", descriptor.attributes))
 }
 
@@ -43,6 +44,7 @@ fn version(context: &Context<'_>) -> CheckResult {
     let version = &context.descriptor()?.version;
     let is_valid = version.starts_with(|first: char| first.is_ascii_alphanumeric())
         && !version.contains(char::is_whitespace);
+
     let expected = "a version such as 1.2.3";
     let wrong = (!is_valid).then(|| Finding::new("describe", expected, format!("\"{version}\"")));
     completed(wrong, version)

@@ -93,47 +93,52 @@ const CLOSE_FAILED: &str = "close failed";
 
 fn opens(context: &Context<'_>) -> CheckResult {
     let all = leases(context)?;
+
     let mut findings = Vec::new();
-    for Leases {
-        suffix,
-        cycles,
-        failure,
-        ..
-    } in all
-    {
-        let Some(failure) = failure else { continue };
-        let is_first = suffix.is_empty() && cycles.is_empty();
+    for block in all {
+        let Some(failure) = &block.failure else {
+            continue;
+        };
+        let suffix = &block.suffix;
+        let is_first = suffix.is_empty() && block.cycles.is_empty();
+
         // The mock need not have the role or path of every valid block.
         if is_first || failure.kind == FailureKind::Trap {
             findings.push(Finding::new(
                 format!("opening{suffix}"),
                 "no error",
                 failure.to_string(),
-            ))
+            ));
         } else {
             context.note(&format!(
                 "not covered: another lease{suffix}: {}",
                 failure.message
-            ))
+            ));
         }
     }
+
     completed(findings, format!("{} blocks", all.len()))
 }
 
 fn expected_values(context: &Context<'_>) -> CheckResult {
-    let case = context.ephemeral_case()?.0;
+    let (case, _) = context.ephemeral_case()?;
     if case.values.is_empty() {
         return not_applicable("the case has no expected values");
     }
+
     let opened = &first_cycle(context)?.opened;
-    let wrong = case.values.iter().filter(|(name, expected)| {
-        let secret = opened.secrets.iter().find(|(other, _)| other == *name);
-        match secret {
-            Some((_, bytes)) => expected.as_str().map(str::as_bytes) != Some(bytes.as_slice()),
-            None => opened.values.get(*name) != Some(*expected),
-        }
-    });
-    let wrong = wrong.map(|(name, _)| Finding::new(name, "the expected value", "another"));
+    let wrong = case
+        .values
+        .iter()
+        .filter(|(name, expected)| {
+            let secret = opened.secrets.iter().find(|(other, _)| other == *name);
+            match secret {
+                Some((_, bytes)) => expected.as_str().map(str::as_bytes) != Some(bytes.as_slice()),
+                None => opened.values.get(*name) != Some(*expected),
+            }
+        })
+        .map(|(name, _)| Finding::new(name, "the expected value", "another"));
+
     completed(wrong, format!("{} values", case.values.len()))
 }
 
@@ -155,30 +160,33 @@ fn closes(context: &Context<'_>) -> CheckResult {
 }
 
 fn closes_again(context: &Context<'_>) -> CheckResult {
-    first_cycle(context)?.closed.clone().or(Err(CLOSE_FAILED))?;
-    each_cycle(context, None, |_, cycle| {
-        failed("closing again", &cycle.closed_again).filter(|_| cycle.closed.is_ok())
+    require_closing(context)?;
+    each_cycle(context, None, |_, cycle| match cycle.closed {
+        Ok(()) => failed("closing again", &cycle.closed_again),
+        Err(_) => None,
     })
 }
 
 fn closed_is_closed(context: &Context<'_>) -> CheckResult {
-    first_cycle(context)?.closed.clone().or(Err(CLOSE_FAILED))?;
-    let is_revoked = !context.declared().is_some_and(|it| it.no_revocation);
-    let mut cycles = leases(context)?.iter().flat_map(|block| &block.cycles);
-    let is_unknown =
-        is_revoked && is_simulated(context)? && cycles.any(|cycle| cycle.revived.is_some());
+    require_closing(context)?;
+
+    let is_revoked = !context
+        .declared()
+        .is_some_and(|declared| declared.no_revocation);
+    let is_unknown = is_revoked
+        && is_simulated(context)?
+        && leases(context)?
+            .iter()
+            .flat_map(|block| &block.cycles)
+            .any(|cycle| cycle.revived.is_some());
+
     let (findings, summary) = each_cycle(context, None, |_, cycle| match cycle.records_left {
         // A service may give a renewed lease a new ID, which was lost too.
         _ if cycle.closed.is_err() || cycle.sequence == Sequence::LostRenewal => None,
+        0 if !is_revoked || is_unknown => None,
         0 => {
             let case = format!("renewing after {}", closing(cycle));
-            not_refused(
-                &case,
-                cycle
-                    .revived
-                    .as_ref()
-                    .filter(|_| is_revoked && !is_unknown)?,
-            )
+            not_refused(&case, cycle.revived.as_ref()?)
         }
         left => Some(Finding::new(
             "the store",
@@ -186,10 +194,19 @@ fn closed_is_closed(context: &Context<'_>) -> CheckResult {
             format!("{left} records"),
         )),
     })?;
+
     if is_unknown && findings.is_empty() {
         return Err(format!("renewing a closed lease, {NEEDS_STATE}"));
     }
     Ok((findings, summary))
+}
+
+/// Skips a check if the main block's lease cannot be closed at all.
+fn require_closing(context: &Context<'_>) -> Result<(), String> {
+    if first_cycle(context)?.closed.is_err() {
+        return Err(CLOSE_FAILED.to_owned());
+    }
+    Ok(())
 }
 
 fn foreign_private(context: &Context<'_>) -> CheckResult {
@@ -204,6 +221,7 @@ fn foreign_private(context: &Context<'_>) -> CheckResult {
         own.chars().take(own.chars().count() / 2).collect(),
     ];
     inputs.retain(|input| *input != own);
+
     let mut findings = Vec::new();
     for input in &inputs {
         let case = format!("{} bytes of invalid private state", input.len());
@@ -215,6 +233,7 @@ fn foreign_private(context: &Context<'_>) -> CheckResult {
             }
         }
     }
+
     completed(findings, format!("{} inputs", inputs.len()))
 }
 
@@ -222,23 +241,33 @@ fn fresh(context: &Context<'_>) -> CheckResult {
     if is_simulated(context)? {
         return Err(format!("two leases at once, {NEEDS_STATE}"));
     }
+
     let resource = &*main_resource(context)?;
     let first = opened(resource)?;
     if first.lease.renew_at.is_none() {
         return separate_revocations(context, resource, &first);
     }
+
     let second = second_lease(resource)?;
     // A service may issue a new password for the same user, and leave some outputs empty.
-    let same = Vec::from_iter(
-        first
-            .secrets
-            .iter()
-            .filter(|it| second.secrets.contains(it)),
-    );
+    let same: Vec<_> = first
+        .secrets
+        .iter()
+        .filter(|secret| second.secrets.contains(secret))
+        .collect();
     let is_distinct = resource.requests() > 0 && same.len() < first.secrets.len();
-    let mut findings = Vec::from_iter(same.iter().filter(|_| !is_distinct).map(|(name, _)| {
-        Finding::new(name, "a different secret", "the same secret in both leases")
-    }));
+
+    let mut findings = Vec::new();
+    if !is_distinct {
+        for (name, _) in same {
+            findings.push(Finding::new(
+                name,
+                "a different secret",
+                "the same secret in both leases",
+            ));
+        }
+    }
+
     if works(context)?
         && second.lease.renew_at.is_some()
         && resource.close(&first.lease.private).is_ok()
@@ -246,6 +275,7 @@ fn fresh(context: &Context<'_>) -> CheckResult {
         let renewed = resource.renew(&second.lease.private);
         findings.extend(failed("renewing a lease after closing another", &renewed));
     }
+
     completed(findings, "2 openings")
 }
 
@@ -259,19 +289,25 @@ fn separate_revocations(
     let Some(revocation) = &usual.revocation else {
         return not_applicable(NEVER_RENEWED);
     };
+
     // If the service names the lease, equal requests only show that the mock repeats a name.
     let sent = usual.opening.sent.concat();
-    let mut received = usual.opening.fields.iter().map(|it| unquoted(&it.value));
-    if received
-        .any(|it| revocation.matches(&it).count() > sent.matches(&it).count() && !it.is_empty())
-    {
+    let is_named_by_service = usual.opening.fields.iter().any(|field| {
+        let value = unquoted(&field.value);
+        !value.is_empty() && revocation.matches(&value).count() > sent.matches(&value).count()
+    });
+    if is_named_by_service {
         return not_applicable("the service names each lease");
     }
+
     let second = second_lease(resource)?;
-    let [one, two] = [first, &second].map(|it| {
-        let close = || resource.close(&it.lease.private);
-        context.service.watch(Variation::None, close).1.sent
+    let [one, two] = [first, &second].map(|opened| {
+        let (_, traffic) = context
+            .service
+            .watch(Variation::None, || resource.close(&opened.lease.private));
+        traffic.sent
     });
+
     let finding = (one == two && first.secrets != second.secrets).then(|| {
         Finding::new(
             "closing two leases",
@@ -285,13 +321,14 @@ fn separate_revocations(
 fn second_lease(resource: &dyn Ephemeral) -> Result<Opened, String> {
     resource
         .open()
-        .map_err(|it| format!("two leases cannot be open at once: {}", it.message))
+        .map_err(|failure| format!("two leases cannot be open at once: {}", failure.message))
 }
 
 fn revokes(context: &Context<'_>) -> CheckResult {
     let actual = "`open` sends a request and `close` sends none, so the credential stays valid until it expires";
     let expected = "a request that revokes the lease, or `no_revocation = true` under [declared] if this is intended";
-    each_cycle(context, Some((|it| it.is_remote, LOCAL)), |block, cycle| {
+
+    each_cycle(context, Some((is_remote, LOCAL)), |block, cycle| {
         match (cycle.sequence, &block.cycles[0].revocation) {
             (Sequence::TwoRenewals, Some(first)) => other_revocation(&block.settings, first, cycle),
             (Sequence::NoRenewal, None) => match context.declared() {
@@ -317,42 +354,36 @@ fn other_revocation(block: &Settings, first: &str, renewed: &Cycle) -> Option<Fi
         Some(sent) => {
             let lost = &words(first) - &words(sent);
             let is_lost = |text| !words(text).is_disjoint(&lost);
-            let mut attributes = block.attributes.iter();
-            let (name, _) = attributes.find(|(_, it)| it.as_str().is_some_and(is_lost))?;
+            let (name, _) = block
+                .attributes
+                .iter()
+                .find(|(_, value)| value.as_str().is_some_and(is_lost))?;
             format!("a request with the value of `{name}`")
         }
     };
+
     let expected = format!("{expected}, as without a renewal");
     Some(Finding::new(closing(renewed), expected, "none"))
 }
 
 /// The words of a text, except those that a random ID could contain by chance.
 fn words(text: &str) -> BTreeSet<&str> {
-    let all = text.split(|it: char| !it.is_alphanumeric());
-    all.filter(|it| it.len() > 2).collect()
+    text.split(|character: char| !character.is_alphanumeric())
+        .filter(|word| word.len() > 2)
+        .collect()
 }
 
 fn service_failure(context: &Context<'_>) -> CheckResult {
     if !first_cycle(context)?.is_remote {
         return not_applicable(LOCAL);
     }
+
     let mut findings = interrupted_openings(context)?;
     let resource = &*main_resource(context)?;
-    // Returns whether the call needs the service, and has reported each failure.
-    let mut fails = |name: &str, call: &dyn Fn() -> Result<(), Failure>| {
-        let count = findings.len();
-        let mut needs_service = false;
-        for (outage, description) in OUTAGES {
-            resource.set_outage(Some(outage));
-            let (result, has_request) = with_request(resource, call);
-            let case = format!("{name} while the service {description}");
-            findings.extend(not_refused(&case, &result).filter(|_| has_request));
-            needs_service |= has_request;
-        }
-        resource.set_outage(None);
-        needs_service && findings.len() == count
-    };
+    let mut fails =
+        |name, call: &dyn Fn() -> _| fails_in_outages(resource, name, call, &mut findings);
     fails("opening", &|| resource.open().map(drop));
+
     let mut lease = opened(resource)?.lease;
     let mut retries = Vec::new();
     if fails("renewing", &|| resource.renew(&lease.private).map(drop))
@@ -363,16 +394,45 @@ fn service_failure(context: &Context<'_>) -> CheckResult {
         retries.extend(failed("renewing once the service is back", &renewed));
         lease = renewed.unwrap_or(lease);
     }
+
     let close = || resource.close(&lease.private);
     if fails("closing", &close) && works(context)? {
         let case = "closing once the service is back";
-        retries.extend(match with_request(resource, close) {
-            (_, false) => Some(Finding::new(case, "a request that revokes it", "none")),
-            (closed, true) => failed(case, &closed),
-        });
+        let (closed, has_request) = with_request(resource, close);
+        if has_request {
+            retries.extend(failed(case, &closed));
+        } else {
+            retries.push(Finding::new(case, "a request that revokes it", "none"));
+        }
     }
+
     findings.extend(retries);
     completed(findings, format!("{} outages", OUTAGES.len()))
+}
+
+/// Makes a call during each outage. Returns whether it needs the service, and has reported each
+/// failure.
+fn fails_in_outages(
+    resource: &dyn Ephemeral,
+    name: &str,
+    call: &dyn Fn() -> Result<(), Failure>,
+    findings: &mut Vec<Finding>,
+) -> bool {
+    let count = findings.len();
+    let mut needs_service = false;
+
+    for (outage, description) in OUTAGES {
+        resource.set_outage(Some(outage));
+        let (result, has_request) = with_request(resource, call);
+        if has_request {
+            needs_service = true;
+            let case = format!("{name} while the service {description}");
+            findings.extend(not_refused(&case, &result));
+        }
+    }
+    resource.set_outage(None);
+
+    needs_service && findings.len() == count
 }
 
 /// Fails each later request of `open`. It is not sent, because nobody could close its lease.
@@ -382,6 +442,7 @@ fn interrupted_openings(context: &Context<'_>) -> Result<Vec<Finding>, String> {
         let resource = main_resource(context)?;
         let variation = Variation::FailsOnceAfter(sent, Outage::Status(503));
         let (result, traffic) = context.service.watch(variation, || resource.open());
+
         let case = format!("opening, if request {} fails", sent + 1);
         if result.is_err() {
             findings.extend(not_refused(&case, &result));
@@ -393,6 +454,7 @@ fn interrupted_openings(context: &Context<'_>) -> Result<Vec<Finding>, String> {
             }
         }
     }
+
     Ok(findings)
 }
 
@@ -406,20 +468,24 @@ fn each_cycle(
     check: impl Fn(&Leases, &Cycle) -> Option<Finding>,
 ) -> CheckResult {
     first_cycle(context)?;
+
     let mut findings = Vec::new();
     let mut count = 0;
     for block in leases(context)? {
-        let cycles = block
-            .cycles
-            .iter()
-            .filter(|it| only.is_none_or(|only| only.0(it)));
-        let finding = cycles
-            .inspect(|_| count += 1)
-            .find_map(|it| check(block, it));
-        findings.extend(
-            finding.map(|it| Finding::new(it.case + &block.suffix, it.expected, it.actual)),
-        );
+        for cycle in &block.cycles {
+            if only.is_some_and(|(applies, _)| !applies(cycle)) {
+                continue;
+            }
+
+            count += 1;
+            if let Some(finding) = check(block, cycle) {
+                let case = finding.case + &block.suffix;
+                findings.push(Finding::new(case, finding.expected, finding.actual));
+                break;
+            }
+        }
     }
+
     match only {
         Some((_, reason)) if count == 0 => not_applicable(reason),
         _ => completed(findings, format!("{count} leases")),
@@ -429,6 +495,10 @@ fn each_cycle(
 /// Whether the main block's leases come from the responses of examples.
 fn is_simulated(context: &Context<'_>) -> Result<bool, String> {
     Ok(context.service.is_simulated() && first_cycle(context)?.is_remote)
+}
+
+fn is_remote(cycle: &Cycle) -> bool {
+    cycle.is_remote
 }
 
 fn is_renewed(cycle: &Cycle) -> bool {
@@ -445,8 +515,10 @@ fn closing(cycle: &Cycle) -> &'static str {
 
 /// Whether the main block's leases can normally be renewed and closed. If not, other checks say so.
 fn works(context: &Context<'_>) -> Result<bool, String> {
-    let mut cycles = leases(context)?[0].cycles.iter();
-    Ok(cycles.all(|it| it.renewed.is_ok() && it.closed.is_ok()))
+    Ok(leases(context)?[0]
+        .cycles
+        .iter()
+        .all(|cycle| cycle.renewed.is_ok() && cycle.closed.is_ok()))
 }
 
 /// The first block is the main one.
@@ -468,18 +540,21 @@ fn resource<'a>(
     context: &Context<'a>,
     settings: &Settings,
 ) -> Result<Box<dyn Ephemeral + 'a>, String> {
-    let resource = context.subject.ephemeral(settings, false);
-    resource.map_err(|failure| failure.to_string())
+    context
+        .subject
+        .ephemeral(settings, false)
+        .map_err(|failure| failure.to_string())
 }
 
 fn opened(resource: &dyn Ephemeral) -> Result<Opened, &'static str> {
-    resource.open().or(Err(OPEN_FAILED))
+    resource.open().map_err(|_| OPEN_FAILED)
 }
 
 /// Makes a call, and also returns whether it sent a request.
 fn with_request<T>(resource: &dyn Ephemeral, call: impl FnOnce() -> T) -> (T, bool) {
     let before = resource.requests();
-    (call(), resource.requests() > before)
+    let result = call();
+    (result, resource.requests() > before)
 }
 
 /// A finding if the call failed.

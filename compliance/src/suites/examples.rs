@@ -35,39 +35,41 @@ fn results(context: &Context<'_>) -> CheckResult {
     if context.service.is_simulated() {
         context.note("not covered: a real service, because every response came from the examples");
     }
-    let findings = context
-        .until_timeout(context.examples)
-        .filter_map(|example| {
-            let Difference { expected, actual } = run(context, component, example).err()?;
-            for entry in example
-                .http
-                .iter()
-                .filter(|entry| entry.response.starts_with(['{', '[']))
-            {
-                if let Err(error) = serde_json::from_str::<Value>(&entry.response) {
-                    context.note(&format!(
-                        "the response to {} is not JSON: {error}",
-                        entry.request.text
-                    ));
-                }
-            }
-            Some(Finding::new(
-                format!("the example at line {}", example.line),
-                expected,
-                actual,
-            ))
-        });
+
+    let mut findings = Vec::new();
+    for example in context.until_timeout(context.examples) {
+        if let Err(Difference { expected, actual }) = run(context, component, example) {
+            note_invalid_json(context, example);
+            let case = format!("the example at line {}", example.line);
+            findings.push(Finding::new(case, expected, actual));
+        }
+    }
+
     completed_cases(findings, context.examples.len(), "examples")
+}
+
+/// A mistyped response may be why an example fails.
+fn note_invalid_json(context: &Context<'_>, example: &Example) {
+    for entry in &example.http {
+        if entry.response.starts_with(['{', '['])
+            && let Err(error) = serde_json::from_str::<Value>(&entry.response)
+        {
+            context.note(&format!(
+                "the response to {} is not JSON: {error}",
+                entry.request.text
+            ));
+        }
+    }
 }
 
 fn attributes(context: &Context<'_>) -> CheckResult {
     let is_network_provider = context.uses_network() && context.subject.kind() == Kind::KeyProvider;
-    let (Some(probe), Ok(main), false) =
-        (context.probe(), context.main_block(), is_network_provider)
-    else {
-        return not_applicable("no example can run");
+    let (probe, main) = match (context.probe(), context.main_block()) {
+        (Some(probe), Ok(main)) if !is_network_provider => (probe, main),
+        _ => return not_applicable("no example can run"),
     };
-    let blocks = Vec::from_iter(context.example_blocks());
+
+    let blocks: Vec<_> = context.example_blocks().collect();
     let is_covered = |name: &str| {
         let value = main.attributes.get(name);
         blocks.iter().any(|block| block.attributes.get(name) != value)
@@ -76,13 +78,16 @@ fn attributes(context: &Context<'_>) -> CheckResult {
             || context.declares(Declaration::NoEffect, name)
             || context.declares(Declaration::SingleValue, name)
     };
-    let plain = probe
+
+    let mut missing: Vec<_> = probe
         .attributes
         .iter()
-        .filter(|attribute| !attribute.kind.is_hidden());
-    let mut missing = Vec::from_iter(plain.map(|attribute| attribute.name.as_str()));
+        .filter(|attribute| !attribute.kind.is_hidden())
+        .map(|attribute| attribute.name.as_str())
+        .collect();
     let count = missing.len();
     missing.retain(|name| !is_covered(name));
+
     if context.examples.is_empty() {
         if !missing.is_empty() {
             context.note(&format!(
@@ -92,6 +97,7 @@ fn attributes(context: &Context<'_>) -> CheckResult {
         }
         return not_applicable("the case file has no examples");
     }
+
     let expected = "a successful example with another value, or its name in `no_effect` or `single_value` under [declared]";
     let findings = missing
         .iter()
@@ -106,9 +112,11 @@ pub(super) fn show_effect(context: &Context<'_>, attribute: &str) -> bool {
             .hosted
             .is_some_and(|component| run(context, component, example).is_ok())
     };
+
     context.until_timeout(context.examples).any(|example| {
         let mut reverted = example.clone();
-        reverted.attributes.remove(attribute).is_some() && passes(example) && !passes(&reverted)
+        let is_overridden = reverted.attributes.remove(attribute).is_some();
+        is_overridden && passes(example) && !passes(&reverted)
     })
 }
 
@@ -119,6 +127,7 @@ fn run(
 ) -> Result<(), Difference> {
     let settings = &context.example_block(example).map_err(invalid)?;
     component.build(settings).map_err(invalid)?;
+
     let lacks = |name| {
         Difference::new(
             format!("an example with {name}"),
@@ -126,18 +135,16 @@ fn run(
         )
     };
     match (component.kind(), component.kms()) {
-        (_, Some(kms)) => round_trip(
-            kms,
-            settings,
-            example.exchange.as_ref().ok_or(lacks("`exchange`"))?,
-        ),
+        (_, Some(kms)) => {
+            let exchanges = example.exchange.as_ref().ok_or(lacks("`exchange`"))?;
+            round_trip(kms, settings, exchanges)
+        }
         (Kind::KeyProvider, _) => {
             let expected = example.derives.as_ref().ok_or(lacks("`derives`"))?;
-            let actual = component.derivations(settings);
-            derivations(
-                expected,
-                &actual.map_err(|failure| Difference::new("a key", failure))?,
-            )
+            let actual = component
+                .derivations(settings)
+                .map_err(|failure| Difference::new("a key", failure))?;
+            derivations(expected, &actual)
         }
         (Kind::CredentialsHelper, _) => {
             let host = example.host.as_ref().ok_or(lacks("`host`"))?;
@@ -149,10 +156,8 @@ fn run(
             Err(lacks("`open`"))
         }
         (Kind::EphemeralResource, _) => context.service.play(example, || {
-            lease(
-                example,
-                &*component.ephemeral(settings, false).map_err(invalid)?,
-            )
+            let resource = component.ephemeral(settings, false).map_err(invalid)?;
+            lease(example, &*resource)
         }),
     }
 }
@@ -163,8 +168,9 @@ fn invalid(failure: Failure) -> Difference {
     let Some((_, cause)) = located.and_then(|text| text.split_once(": ")) else {
         return Difference::new("a valid block", failure);
     };
-    let lines = cause.lines().filter(|line| !line.contains(" | "));
-    Difference::new("a valid block", Vec::from_iter(lines).join("\n"))
+
+    let lines: Vec<_> = cause.lines().filter(|line| !line.contains(" | ")).collect();
+    Difference::new("a valid block", lines.join("\n"))
 }
 
 fn derivations(expected: &[Derivation], actual: &[Kdf]) -> Result<(), Difference> {
@@ -174,10 +180,12 @@ fn derivations(expected: &[Derivation], actual: &[Kdf]) -> Result<(), Difference
             actual.len(),
         ));
     }
+
     for (index, (expected, actual)) in expected.iter().zip(actual).enumerate() {
         compare::listed("argument", &stated(json!(expected)), &arguments(actual))
             .map_err(|difference| difference.within(&format!("of derivation {}", index + 1)))?;
     }
+
     Ok(())
 }
 
@@ -193,6 +201,7 @@ fn arguments(kdf: &Kdf) -> Map<String, Value> {
         });
         String::from_utf8(bytes.to_vec()).unwrap_or_else(|_| ascii.collect())
     };
+
     let mut arguments = match &kdf.algorithm {
         Algorithm::Pbkdf2 { iterations, hash } => {
             json!({ "function": "pbkdf2", "iterations": iterations, "hash": hash.name().to_lowercase() })
@@ -209,7 +218,9 @@ fn arguments(kdf: &Kdf) -> Map<String, Value> {
         }
         _ => json!({}),
     };
-    (arguments["length"], arguments["salt"]) = (kdf.length.into(), text(&kdf.salt).into());
+
+    arguments["length"] = kdf.length.into();
+    arguments["salt"] = text(&kdf.salt).into();
     stated(arguments)
 }
 
@@ -232,10 +243,12 @@ fn round_trip(
         sent.borrow_mut().push((url.to_owned(), fields));
         replay.respond(url, body)
     };
+
     let is_recovered = kms.wrap(settings, server).and_then(|wrapped| {
         let metadata = wrapped.decision.metadata.unwrap_or_default();
         Ok(kms.unwrap(settings, &metadata, server)? == wrapped.key)
     });
+
     let encoding = kms.description(settings).unwrap_or_default()["encoding"].take();
     for ((exchange, (url, fields)), name) in
         exchanges.iter().zip(sent.take()).zip(["wrap", "unwrap"])
@@ -244,6 +257,7 @@ fn round_trip(
             .compare(&url, &fields, &encoding)
             .map_err(|difference| difference.within(&format!("in the {name} request")))?;
     }
+
     match is_recovered {
         Ok(true) => Ok(()),
         Ok(false) => Err(Difference::new("the key that was wrapped", "another key")),
@@ -258,6 +272,7 @@ fn token(
     let Some((answer, token)) = unless_failed("get", example.fails.as_ref(), result)? else {
         return Ok(());
     };
+
     let expected = json!({ "answer": example.answer.unwrap_or(Answer::Fetched).name(), "token": example.token });
     let actual =
         json!({ "answer": answer, "token": token.as_deref().map(String::from_utf8_lossy) });
@@ -265,35 +280,38 @@ fn token(
 }
 
 fn lease(example: &Example, resource: &dyn Ephemeral) -> Result<(), Difference> {
-    let opened = unless_failed("open", example.fails.as_ref(), resource.open())?;
-    let (Some(opened), Some(open)) = (opened, &example.open) else {
+    let Some(opened) = unless_failed("open", example.fails.as_ref(), resource.open())? else {
         return Ok(());
     };
+    let Some(open) = &example.open else {
+        return Ok(());
+    };
+
     let mut values = opened.values;
     let mut lease = opened.lease;
     for (name, secret) in opened.secrets {
         values.insert(name, String::from_utf8_lossy(&secret).into());
     }
     compare::listed("output", &open.values, &values)?;
-    times(resource, &lease, [&open.renew_in, &open.ends_in])
+    times(resource, &lease, &open.renew_in, &open.ends_in)
         .map_err(|difference| difference.within("of `open`"))?;
+
     if let Some(renew) = &example.renew {
         let due = lease
             .renew_at
             .ok_or(Difference::new("a renewal time from `open`", "none"))?;
         let delay = due.saturating_sub(resource.now()) / 2;
         resource.set_now(resource.now() + delay);
-        if let Some(renewed) = unless_failed(
-            "renew",
-            renew.fails.as_ref(),
-            resource.renew(&lease.private),
-        )? {
+
+        let result = resource.renew(&lease.private);
+        if let Some(renewed) = unless_failed("renew", renew.fails.as_ref(), result)? {
             lease = renewed;
             let call = format!("of `renew`, which runs {delay} seconds after `open`");
-            times(resource, &lease, [&renew.renew_in, &renew.ends_in])
+            times(resource, &lease, &renew.renew_in, &renew.ends_in)
                 .map_err(|difference| difference.within(&call))?;
         }
     }
+
     let fails = example.close.as_ref().map(|close| &close.fails);
     unless_failed("close", fails, resource.close(&lease.private)).map(drop)
 }
@@ -301,13 +319,15 @@ fn lease(example: &Example, resource: &dyn Ephemeral) -> Result<(), Difference> 
 fn times(
     resource: &dyn Ephemeral,
     lease: &Lease,
-    [renew_in, ends_in]: [&Option<Delay>; 2],
+    renew_in: &Option<Delay>,
+    ends_in: &Option<Delay>,
 ) -> Result<(), Difference> {
     let delay = |time: Option<u64>| {
         time.map_or(json!("never"), |time| {
             json!(time.checked_signed_diff(resource.now()))
         })
     };
+
     let expected = json!({ "renew_in": renew_in, "ends_in": ends_in });
     let actual = json!({ "renew_in": delay(lease.renew_at), "ends_in": delay(resource.ends_at()) });
     compare::listed("result", &stated(expected), &stated(actual))
@@ -330,6 +350,7 @@ fn unless_failed<T>(
         (Some(Fails(text)), _) if text.is_empty() => "an error".to_owned(),
         (Some(Fails(text)), _) => format!("an error with {text:?}"),
     };
+
     Err(Difference::new(
         format!("{expected} from `{call}`"),
         describe_result(&result),

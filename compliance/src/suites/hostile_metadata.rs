@@ -58,6 +58,7 @@ fn check(
     if results.is_empty() {
         return not_applicable("the provider stores no metadata");
     }
+
     let wrong = results.iter().filter_map(|(input, result)| {
         let actual = violation(result.as_ref().err()?)?;
         Some(Finding::new(input, expected, actual))
@@ -71,35 +72,48 @@ fn check(
 fn run_inputs(context: &Context<'_>) -> Result<Vec<HostileResult>, String> {
     context.first_response()?;
     let sources = sources(context);
-    let seed = context.options.seed;
+    let mut results = try_formats(context, &sources);
+
+    let missing = context.options.hostile_inputs.saturating_sub(results.len());
+    let each = missing.div_ceil(sources.len().max(1)).max(MINIMUM_RANDOM);
+    for (settings, metadata) in &sources {
+        let inputs = Mutator::new(context.options.seed, metadata).random_inputs();
+        results.extend(feed(context, settings, inputs.take(each)));
+    }
+
+    Ok(results)
+}
+
+/// Tries the boundary values in one metadata of each format.
+fn try_formats(context: &Context<'_>, sources: &[(Settings, String)]) -> Vec<HostileResult> {
     let mut seen = BTreeSet::new();
-    let formats = sources
+    let formats: Vec<_> = sources
         .iter()
-        .filter(|(_, metadata)| seen.insert(shape(metadata, true)));
-    let formats: Vec<_> = formats.collect();
+        .filter(|(_, metadata)| seen.insert(shape(metadata, true)))
+        .collect();
+
     let mut results = Vec::new();
     let mut is_cut = false;
     for (index, (settings, metadata)) in formats.iter().enumerate() {
-        let mutator = Mutator::new(seed, metadata);
-        let top_level = (index > 0).then(|| mutator.field_inputs());
-        if index == 0 {
+        let mutator = Mutator::new(context.options.seed, metadata);
+        // The top-level fields of the current format do not count towards the maximum.
+        let top_level = if index == 0 {
             results.extend(feed(context, settings, mutator.inputs(0)));
-        }
+            None
+        } else {
+            Some(mutator.field_inputs())
+        };
+
         let mut inputs = inner_variants(metadata).chain(top_level.into_iter().flatten());
         let share = inputs.by_ref().take(MAXIMUM_FOR_FORMATS / formats.len());
         results.extend(feed(context, settings, share));
         is_cut |= inputs.next().is_some();
     }
+
     if is_cut {
         context.note("not covered: the run is bounded, and left out some fields of the metadata");
     }
-    let missing = context.options.hostile_inputs.saturating_sub(results.len());
-    let each = missing.div_ceil(sources.len().max(1)).max(MINIMUM_RANDOM);
-    for (settings, metadata) in &sources {
-        let inputs = Mutator::new(seed, metadata).random_inputs();
-        results.extend(feed(context, settings, inputs.take(each)));
-    }
-    Ok(results)
+    results
 }
 
 /// Feeds hostile metadata to the component, on all cores.
@@ -122,6 +136,7 @@ fn feed(
         });
         (preview(&text), result)
     };
+
     let mut results = Vec::new();
     // With large metadata, generating all inputs at once would exhaust memory.
     while !context.has_timed_out() {
@@ -129,11 +144,13 @@ fn feed(
         if batch.is_empty() {
             break;
         }
+
         let pending = batch
             .into_par_iter()
             .take_any_while(|_| !context.has_timed_out());
         results.par_extend(pending.map(run));
     }
+
     results
 }
 
@@ -142,22 +159,21 @@ fn feed(
 fn sources(context: &Context<'_>) -> Vec<(Settings, String)> {
     let mut sources = context.stored_metadata();
     let mut seen: BTreeSet<_> = sources.iter().map(|(_, text)| shape(text, false)).collect();
+
     if let Some(Generated { probe, blocks, .. }) = Generated::of(context) {
-        sources.extend(blocks.trials().iter().filter_map(|trial| {
-            let metadata = trial.written()?.metadata.clone()?;
-            let is_new = seen.insert(shape(&metadata, false));
-            Some((
-                trial
-                    .block
-                    .settings(probe.descriptor)
-                    .ok()
-                    .filter(|_| is_new)?,
-                metadata,
-            ))
-        }));
+        for trial in blocks.trials() {
+            if let Some(written) = trial.written()
+                && let Some(metadata) = &written.metadata
+                && seen.insert(shape(metadata, false))
+                && let Ok(settings) = trial.block.settings(probe.descriptor)
+            {
+                sources.push((settings, metadata.clone()));
+            }
+        }
     }
-    let sources = sources.into_iter();
+
     sources
+        .into_iter()
         .map(|(settings, metadata)| (with_decryption(&settings), metadata))
         .collect()
 }
@@ -170,5 +186,6 @@ fn preview(text: &str) -> String {
     } else {
         ""
     };
+
     format!("metadata {}{more}", beginning.escape_debug())
 }

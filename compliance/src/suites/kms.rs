@@ -9,9 +9,9 @@ use serde_json::{Value, json};
 use crate::case::Declaration;
 use crate::check::{Check, CheckResult, Finding, completed, completed_cases, not_applicable};
 use crate::context::Context;
-use crate::kms::Server;
+use crate::kms::{Exchange, Server};
 use crate::mutate::Mutator;
-use crate::subject::{FailureKind, Kms, KmsFailure, Settings};
+use crate::subject::{Failure, FailureKind, Kms, KmsFailure, Settings};
 
 /// The minimum number of malformed variants to try for each object in the wrap response.
 const MINIMUM_VARIANTS: usize = 100;
@@ -141,38 +141,42 @@ fn incomplete(error: &KmsFailure) -> String {
 
 fn rule(context: &Context<'_>, id: &str) -> CheckResult {
     let kms = kms(context)?;
-    let mut result = match kms.validate() {
-        Ok(()) => round_trip(kms, &context.provide_case()?.1, &|url, body| {
-            kms.replay().respond(url, body)
-        }),
-        invalid => invalid,
-    };
-    if id == "kms/fixed-fields" && result.is_ok() {
-        result = kms.check_key_is_named(&context.provide_case()?.1);
+    if let Err(error) = kms.validate() {
+        return violation(id, error);
+    }
+
+    let (_, settings) = context.provide_case()?;
+    if let Err(error) = round_trip(kms, &settings, &|url, body| kms.replay().respond(url, body)) {
+        return violation(id, error);
+    }
+
+    if id == "kms/fixed-fields"
+        && let Err(error) = kms.check_key_is_named(&settings)
+    {
+        return violation(id, error);
     }
     if id == "kms/key-field"
-        && result.is_ok()
-        && let Some(name) = kms.unknown_key_field(&context.provide_case()?.1)
+        && let Some(name) = kms.unknown_key_field(&settings)
     {
         context.note(&format!(
             "operators must confirm the key field with `keyhost pin --allow-key-field {name}`; say so in your README"
         ));
     }
-    match result {
-        Ok(()) => match unused_feature(kms, &context.provide_case()?.1, id) {
-            Some(reason) => not_applicable(reason),
-            None => completed([], "1 round trip"),
-        },
-        Err(error) if error.check == Some(id) => completed(
-            [Finding::new(
-                "the provide case",
-                "no violation",
-                error.failure.message,
-            )],
-            "",
-        ),
-        Err(error) => Err(incomplete(&error)),
+
+    match unused_feature(kms, &settings, id) {
+        Some(reason) => not_applicable(reason),
+        None => completed([], "1 round trip"),
     }
+}
+
+/// Fails the check `id` if the error violates its rule, and otherwise skips it.
+fn violation(id: &str, error: KmsFailure) -> CheckResult {
+    if error.check != Some(id) {
+        return Err(incomplete(&error));
+    }
+
+    let finding = Finding::new("the provide case", "no violation", error.failure.message);
+    completed([finding], "")
 }
 
 /// Returns why the rule `id` does not apply to this component, or `None` if it applies.
@@ -182,6 +186,7 @@ fn unused_feature(kms: &dyn Kms, settings: &Settings, id: &str) -> Option<&'stat
         description["authentication"].as_str(),
         Some("exoscale" | "oci")
     );
+
     match id {
         "kms/description" if kms.is_first_interface() => {
             Some("the component implements the first interface")
@@ -195,21 +200,19 @@ fn unused_feature(kms: &dyn Kms, settings: &Settings, id: &str) -> Option<&'stat
 fn requests(context: &Context<'_>) -> CheckResult {
     let kms = kms(context)?;
     let (_, settings) = context.provide_case()?;
+
     let mismatch = RefCell::new(None);
     let result = round_trip(kms, &settings, &|url, body| {
         kms.replay()
             .respond(url, body)
             .inspect_err(|error| *mismatch.borrow_mut() = Some(error.clone()))
     });
+
     match (mismatch.into_inner(), result) {
-        (Some(mismatch), _) => completed(
-            [Finding::new(
-                "the provide case",
-                "an example request",
-                mismatch,
-            )],
-            "",
-        ),
+        (Some(mismatch), _) => {
+            let finding = Finding::new("the provide case", "an example request", mismatch);
+            completed([finding], "")
+        }
         (None, Err(error)) => Err(incomplete(&error)),
         (None, Ok(())) => completed([], "2 requests"),
     }
@@ -218,26 +221,22 @@ fn requests(context: &Context<'_>) -> CheckResult {
 fn malformed_responses(context: &Context<'_>) -> CheckResult {
     let kms = kms(context)?;
     let (_, settings) = context.provide_case()?;
-    let example = RefCell::new(Value::Null);
-    let record: Server<'_> = &|url, body| {
-        let response = kms.replay().respond(url, body)?;
-        example.replace(serde_json::from_slice(&response.1).unwrap_or_default());
-        Ok(response)
-    };
-    kms.wrap(&settings, record)
-        .map_err(|error| incomplete(&error))?;
-    let example = example.into_inner();
+    let example = wrap_response(kms, &settings)?;
+
     let variants = |object: &Value| {
         Mutator::new(context.options.seed, &object.to_string()).inputs(MINIMUM_VARIANTS)
     };
-    let objects = example.as_object().into_iter().flatten();
-    let nested = objects
+    let nested = example
+        .as_object()
+        .into_iter()
+        .flatten()
         .filter(|(_, value)| value.is_object())
-        .take(MAX_NESTED);
-    let nested = nested.flat_map(|(name, object)| {
-        variants(object).map(move |text| format!("{{{}:{text}}}", json!(name)))
-    });
+        .take(MAX_NESTED)
+        .flat_map(|(name, object)| {
+            variants(object).map(move |text| format!("{{{}:{text}}}", json!(name)))
+        });
     let bodies = variants(&example).chain(nested);
+
     let mut findings = Vec::new();
     let mut count = 0;
     for body in context.until_timeout(bodies) {
@@ -253,7 +252,22 @@ fn malformed_responses(context: &Context<'_>) -> CheckResult {
             actual,
         ));
     }
+
     completed(findings, format!("{count} responses"))
+}
+
+/// The example response to a block's wrap request.
+fn wrap_response(kms: &dyn Kms, settings: &Settings) -> Result<Value, String> {
+    let example = RefCell::new(Value::Null);
+    let record: Server<'_> = &|url, request| {
+        let (status, body) = kms.replay().respond(url, request)?;
+        example.replace(serde_json::from_slice(&body).unwrap_or_default());
+        Ok((status, body))
+    };
+
+    kms.wrap(settings, record)
+        .map_err(|error| incomplete(&error))?;
+    Ok(example.into_inner())
 }
 
 fn failing_responses(context: &Context<'_>) -> CheckResult {
@@ -263,6 +277,7 @@ fn failing_responses(context: &Context<'_>) -> CheckResult {
     let metadata = first.decision.metadata.unwrap_or_default();
     round_trip(kms, &settings, &|url, body| replay.respond(url, body))
         .map_err(|error| incomplete(&error))?;
+
     let faults = [
         (307, 0),
         (400, 0),
@@ -275,14 +290,15 @@ fn failing_responses(context: &Context<'_>) -> CheckResult {
     for (status, padding) in faults {
         // The body is otherwise valid, so only its status or size can cause the failure.
         let server: Server<'_> = &|url, request| {
-            let mut body: Value =
-                serde_json::from_slice(&replay.respond(url, request)?.1).unwrap_or_default();
+            let (_, body) = replay.respond(url, request)?;
+            let mut body: Value = serde_json::from_slice(&body).unwrap_or_default();
             body["message"] = match padding {
                 0 => json!(format!("cannot process {}", replay.key())),
                 _ => json!(" ".repeat(padding)),
             };
             Ok((status, body.to_string().into()))
         };
+
         let mut check = |operation, error: Option<KmsFailure>| {
             let visible =
                 error.map(|error| error.failure.message + &context.subject.log().concat());
@@ -300,6 +316,7 @@ fn failing_responses(context: &Context<'_>) -> CheckResult {
         check("wrap", kms.wrap(&settings, server).err());
         check("unwrap", kms.unwrap(&settings, &metadata, server).err());
     }
+
     completed(findings, format!("{} responses", 2 * faults.len()))
 }
 
@@ -311,70 +328,99 @@ fn valid_cases(context: &Context<'_>) -> Result<Vec<(Settings, Option<String>)>,
 }
 
 fn description(kms: &dyn Kms, settings: &Settings) -> Result<Value, String> {
-    let description = kms.description(settings);
-    description.ok_or_else(|| "the provide case has no valid description".to_owned())
+    kms.description(settings)
+        .ok_or_else(|| "the provide case has no valid description".to_owned())
 }
 
 fn exchanges(context: &Context<'_>) -> CheckResult {
     let kms = kms(context)?;
-    let (_, settings) = context.provide_case()?;
-    let replay = kms.replay();
-    let all = &replay.exchanges;
-    let matched = RefCell::new(Vec::new());
-    let last_url = RefCell::new(String::new());
-    let server: Server<'_> = &|url, body| {
-        last_url.replace(url.to_owned());
-        let request = serde_json::from_slice(body).unwrap_or_default();
-        matched
-            .borrow_mut()
-            .extend((0..all.len()).filter(|index| all[*index].matches(url, &request)));
-        replay.respond(url, body)
-    };
-    round_trip(kms, &settings, server).map_err(|error| incomplete(&error))?;
-    let mut paired = BTreeSet::from_iter(matched.take());
-    let mut used = BTreeSet::new();
-    let mut broken = BTreeMap::new();
-    for (settings, metadata) in context.until_timeout(valid_cases(context)?) {
-        match round_trip(kms, &settings, server) {
-            Ok(()) => paired.extend(matched.borrow().iter()),
-            Err(error) => broken.extend(
-                matched
-                    .borrow()
-                    .first()
-                    .map(|wrap| (*wrap, (last_url.take(), error.failure))),
-            ),
-        }
-        metadata.map(|metadata| kms.unwrap(&settings, &metadata, server));
-        used.extend(matched.take());
-    }
-    broken.retain(|wrap, _| !paired.contains(wrap));
-    // A case may send requests that have no example. But if both of its examples exist, the first
-    // must lead to the second: stored metadata that reaches the second proves nothing about new data.
-    let unpaired = context
+    let all = &kms.replay().exchanges;
+    let usage = ExchangeUsage::record(context, kms)?;
+
+    let findings = context
         .until_timeout(0..all.len())
-        .filter(|index| !paired.contains(index));
-    let findings = unpaired.filter_map(|index| {
-        let case = format!("exchange {}, to {}", index + 1, all[index].url);
-        match broken
-            .iter()
-            .find(|(wrap, (url, _))| all[index].url == *url && all[index].continues(&all[**wrap]))
-        {
-            Some((wrap, (_, failure))) => {
+        .filter_map(|index| usage.finding(all, index));
+    completed(findings, format!("{} exchanges", all.len()))
+}
+
+/// Which example exchanges the valid cases reach, by index.
+#[derive(Default)]
+struct ExchangeUsage {
+    /// Those that matched any request.
+    used: BTreeSet<usize>,
+    /// Those that were part of a complete round trip.
+    paired: BTreeSet<usize>,
+    /// The wrap exchanges after which every round trip failed, each with the last URL and failure.
+    broken: BTreeMap<usize, (String, Failure)>,
+}
+
+impl ExchangeUsage {
+    fn record(context: &Context<'_>, kms: &dyn Kms) -> Result<Self, String> {
+        let all = &kms.replay().exchanges;
+        let matched = RefCell::new(Vec::new());
+        let last_url = RefCell::new(String::new());
+        let server: Server<'_> = &|url, body| {
+            last_url.replace(url.to_owned());
+            let request = serde_json::from_slice(body).unwrap_or_default();
+            matched
+                .borrow_mut()
+                .extend((0..all.len()).filter(|index| all[*index].matches(url, &request)));
+            kms.replay().respond(url, body)
+        };
+
+        let mut usage = Self::default();
+        let (_, settings) = context.provide_case()?;
+        round_trip(kms, &settings, server).map_err(|error| incomplete(&error))?;
+        usage.paired.extend(matched.take());
+
+        for (settings, metadata) in context.until_timeout(valid_cases(context)?) {
+            match round_trip(kms, &settings, server) {
+                Ok(()) => usage.paired.extend(matched.borrow().iter()),
+                Err(error) => {
+                    if let Some(wrap) = matched.borrow().first() {
+                        usage.broken.insert(*wrap, (last_url.take(), error.failure));
+                    }
+                }
+            }
+
+            if let Some(metadata) = metadata {
+                // Only the request matters here.
+                let _ = kms.unwrap(&settings, &metadata, server);
+            }
+            usage.used.extend(matched.take());
+        }
+
+        usage.broken.retain(|wrap, _| !usage.paired.contains(wrap));
+        Ok(usage)
+    }
+
+    fn finding(&self, all: &[Exchange], index: usize) -> Option<Finding> {
+        if self.paired.contains(&index) {
+            return None;
+        }
+
+        let exchange = &all[index];
+        let case = format!("exchange {}, to {}", index + 1, exchange.url);
+
+        // A case may send requests that have no example. But if both of its examples exist, the
+        // first must lead to the second: stored metadata that reaches the second proves nothing
+        // about new data.
+        for (wrap, (url, failure)) in &self.broken {
+            if exchange.url == *url && exchange.continues(&all[*wrap]) {
                 let expected = format!(
                     "a listed unwrap request after the response of exchange {}",
                     wrap + 1
                 );
-                Some(Finding::new(case, expected, &failure.message))
+                return Some(Finding::new(case, expected, &failure.message));
             }
-            None if used.contains(&index) => None,
-            None => Some(Finding::new(
-                case,
-                "a valid case that sends this request",
-                "none",
-            )),
         }
-    });
-    completed(findings, format!("{} exchanges", replay.exchanges.len()))
+
+        if self.used.contains(&index) {
+            return None;
+        }
+        let expected = "a valid case that sends this request";
+        Some(Finding::new(case, expected, "none"))
+    }
 }
 
 fn encoding(context: &Context<'_>) -> CheckResult {
@@ -382,8 +428,11 @@ fn encoding(context: &Context<'_>) -> CheckResult {
     let (_, settings) = context.provide_case()?;
     let description = description(kms, &settings)?;
     let actual = description["encoding"].as_str().unwrap_or_default();
-    let exchanges = kms.replay().exchanges.iter();
-    let stated: BTreeSet<_> = exchanges
+
+    let stated: BTreeSet<_> = kms
+        .replay()
+        .exchanges
+        .iter()
         .filter_map(|exchange| Some(exchange.encoding?.name()))
         .collect();
     if stated.is_empty() && !kms.is_first_interface() {
@@ -393,6 +442,7 @@ fn encoding(context: &Context<'_>) -> CheckResult {
     if stated.is_empty() {
         return not_applicable("no exchange states an encoding");
     }
+
     let wrong = stated.into_iter().filter(|stated| *stated != actual);
     completed(
         wrong.map(|stated| Finding::new("the provide case", stated, actual)),
@@ -404,27 +454,20 @@ fn stored_version(context: &Context<'_>) -> CheckResult {
     let kms = kms(context)?;
     let (settings, first) = context.first_response()?;
     let description = description(kms, &settings)?;
-    let [wrap, unwrap] =
-        ["wrap_url", "unwrap_url"].map(|name| description[name].as_str().unwrap_or_default());
+    let wrap = description["wrap_url"].as_str().unwrap_or_default();
+    let unwrap = description["unwrap_url"].as_str().unwrap_or_default();
     if !unwrap.contains("{version}") {
         return not_applicable("the unwrap URL has no {version}");
     }
-    let mut segments = wrap
-        .split('?')
-        .next()
-        .unwrap_or_default()
-        .rsplit('/')
-        .skip(1);
-    let current = segments
-        .next()
-        .filter(|_| segments.next() == Some("versions"));
+
+    let current = version_in_url(wrap);
     let rotated = current.and_then(|current| rotate(kms, &settings, current));
+
     let metadata = first.decision.metadata.unwrap_or_default();
-    let parts = kms.stored_parts(rotated.as_ref().unwrap_or(&settings), &metadata);
-    let actual = match parts
-        .ok_or("the host does not report the version")?
-        .map(|parts| parts.version)
-    {
+    let parts = kms
+        .stored_parts(rotated.as_ref().unwrap_or(&settings), &metadata)
+        .ok_or("the host does not report the version")?;
+    let actual = match parts.map(|parts| parts.version) {
         Ok(Some(version)) if current.is_none_or(|current| current == version) => {
             return completed([], format!("version {version}"));
         }
@@ -432,18 +475,23 @@ fn stored_version(context: &Context<'_>) -> CheckResult {
         Ok(None) => "no version, so the newest one would be used".to_owned(),
         Err(failure) => failure.to_string(),
     };
+
     let case = match rotated {
         Some(_) => "the provide case, after a rotation",
         None => "the provide case",
     };
-    completed(
-        [Finding::new(
-            case,
-            "the version that wrapped the key",
-            actual,
-        )],
-        "",
-    )
+    let finding = Finding::new(case, "the version that wrapped the key", actual);
+    completed([finding], "")
+}
+
+/// The key version of a URL whose path ends in `/versions/VERSION/VERB`.
+fn version_in_url(url: &str) -> Option<&str> {
+    let path = url.split_once('?').map_or(url, |(path, _)| path);
+    let segments: Vec<_> = path.split('/').collect();
+    match segments[..] {
+        [.., "versions", version, _] => Some(version),
+        _ => None,
+    }
 }
 
 /// Simulates a key rotation: returns the block with the next key version, if one of its attributes
@@ -451,12 +499,14 @@ fn stored_version(context: &Context<'_>) -> CheckResult {
 fn rotate(kms: &dyn Kms, settings: &Settings, current: &str) -> Option<Settings> {
     let number: u64 = current.parse().ok()?;
     let next = number.checked_add(1)?;
+
     settings.attributes.iter().find_map(|(name, value)| {
         let value = match value {
             _ if *value == number => next.into(),
             _ if *value == current => next.to_string().into(),
             _ => return None,
         };
+
         let mut rotated = settings.clone();
         rotated.attributes.insert(name.clone(), value);
         let description = kms.description(&rotated)?;
@@ -475,31 +525,34 @@ fn rotate(kms: &dyn Kms, settings: &Settings, current: &str) -> Option<Settings>
 fn attribute_use(context: &Context<'_>) -> CheckResult {
     let kms = kms(context)?;
     let cases = valid_cases(context)?;
-    let names = cases
+    let names: BTreeSet<_> = cases
         .iter()
-        .flat_map(|(settings, _)| settings.attributes.keys());
+        .flat_map(|(settings, _)| settings.attributes.keys())
+        .filter(|name| !context.declares(Declaration::NoEffect, name))
+        .collect();
+
     let mut findings = Vec::new();
     let mut count = 0;
-    let names = names.filter(|name| !context.declares(Declaration::NoEffect, name));
-    for name in names.collect::<BTreeSet<_>>() {
+    for name in names {
         let mut values = Vec::new();
-        for value in cases
-            .iter()
-            .filter_map(|(settings, _)| settings.attributes.get(name))
-        {
-            if !values.contains(value) {
+        for (settings, _) in &cases {
+            if let Some(value) = settings.attributes.get(name)
+                && !values.contains(value)
+            {
                 values.push(value.clone());
             }
         }
-        let verdicts = context
+
+        let mut verdicts = context
             .until_timeout(&cases)
             .filter_map(|(settings, metadata)| {
                 kms.reaches_request(settings, name, &values, metadata.as_deref())
-            });
-        let mut verdicts = verdicts.peekable();
+            })
+            .peekable();
         if verdicts.peek().is_none() {
             continue;
         }
+
         count += 1;
         if !verdicts.any(|reaches| reaches) {
             let case = format!("the attribute {name}");
@@ -510,5 +563,6 @@ fn attribute_use(context: &Context<'_>) -> CheckResult {
             ));
         }
     }
+
     completed_cases(findings, count, "attributes")
 }

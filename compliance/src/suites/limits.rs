@@ -26,11 +26,13 @@ pub(super) const CHECKS: &[Check] = &[
 
 fn imports(context: &Context<'_>) -> CheckResult {
     let imports = context.subject.imports();
-    let is_wasi = |it: &String| it.starts_with("wasi:") && !it.starts_with("wasi:keyvalue/");
+    let is_wasi =
+        |import: &String| import.starts_with("wasi:") && !import.starts_with("wasi:keyvalue/");
     // A network component has real clocks.
     if imports.iter().any(is_wasi) && !context.uses_network() {
         context.note("the component imports WASI; in the sandbox, the clock shows 1970, and there are no files, sockets or environment variables");
     }
+
     // A component with any other import does not load.
     completed(None, imports.join(", "))
 }
@@ -46,6 +48,7 @@ fn check(
     let second = context
         .subject
         .decide(&with_decryption(&settings), first.metadata.as_deref());
+
     let peak = used(&first).max(second.as_ref().map_or(0, used));
     let finding = (peak > maximum).then(|| {
         let expected = format!("at most {maximum} {unit}");

@@ -39,8 +39,13 @@ fn check(
     chosen: impl Fn(&MetadataCase) -> bool,
     mismatch: impl Fn(&MetadataCase, Result<Provided, Failure>) -> Option<(String, String)>,
 ) -> CheckResult {
-    let cases = context.cases()?.metadata.iter();
-    let cases: Vec<_> = cases.filter(|case| chosen(case)).collect();
+    let cases: Vec<_> = context
+        .cases()?
+        .metadata
+        .iter()
+        .filter(|case| chosen(case))
+        .collect();
+
     let wrong = context.until_timeout(&cases).filter_map(|case| {
         let (expected, actual) = match context.settings(&case.attributes) {
             Ok(settings) => {
@@ -51,6 +56,7 @@ fn check(
         };
         Some(Finding::new(&case.name, expected, actual))
     });
+
     completed_cases(wrong, cases.len(), "cases")
 }
 
@@ -75,6 +81,7 @@ fn known_keys(context: &Context<'_>) -> CheckResult {
         is_exercised.set(true);
         (actual != *expected).then(|| (hex::encode(expected), hex::encode(actual)))
     })?;
+
     if findings.is_empty() && !is_exercised.get() {
         return Err("no case produced a key to compare".to_owned());
     }
@@ -87,6 +94,7 @@ fn invalid(context: &Context<'_>) -> CheckResult {
         // Skip the check unless the case file's `provide` case works.
         context.first_response()?;
     }
+
     let is_invalid = |case: &MetadataCase| case.metadata.is_some() && !case.valid;
     check(context, is_invalid, |_, provided| match provided {
         Err(failure) if failure.kind == FailureKind::InvalidMetadata => None,

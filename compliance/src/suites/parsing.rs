@@ -32,11 +32,13 @@ fn check(context: &Context<'_>, syntax: Syntax, cases: &[ParseCase]) -> CheckRes
         };
         Some(Finding::new(&case.name, expected, actual))
     });
+
     completed_cases(wrong, cases.len(), "cases")
 }
 
 fn references(context: &Context<'_>) -> CheckResult {
     let cases = context.cases()?;
+
     let mut findings = Vec::new();
     let mut count = 0;
     for case in cases.json.iter().filter(|case| case.valid) {
@@ -50,6 +52,7 @@ fn references(context: &Context<'_>) -> CheckResult {
             } else {
                 continue;
             };
+
             count += 1;
             if let Err(failure) = context.decode(Syntax::Json, &other) {
                 let expected = format!("{address} to decode in both forms");
@@ -57,5 +60,6 @@ fn references(context: &Context<'_>) -> CheckResult {
             }
         }
     }
+
     completed_cases(findings, count, "references")
 }

@@ -94,6 +94,7 @@ fn with_blocks(context: &Context<'_>, check: fn(&Generated<'_>) -> CheckResult) 
     if !context.is_hosted() {
         return not_applicable("only `Harness` generates blocks");
     }
+
     match Generated::of(context) {
         Some(generated) => check(&generated),
         None if context.uses_network() => {
@@ -113,18 +114,28 @@ fn alternative(declaration: Declaration, name: &str) -> String {
 /// The first few of some attributes, and how many more there are.
 fn listed(names: &BTreeSet<String>) -> String {
     const SHOWN: usize = 5;
-    let shown = names.iter().take(SHOWN).map(|name| format!("`{name}`"));
-    let more = (names.len() > SHOWN).then(|| format!(" and {} more", names.len() - SHOWN));
-    Vec::from_iter(shown).join(", ") + &more.unwrap_or_default()
+
+    let shown: Vec<_> = names
+        .iter()
+        .take(SHOWN)
+        .map(|name| format!("`{name}`"))
+        .collect();
+    let mut text = shown.join(", ");
+    if names.len() > SHOWN {
+        text += &format!(" and {} more", names.len() - SHOWN);
+    }
+    text
 }
 
 impl<'a> Generated<'a> {
     /// Generates blocks on the first call. Returns `None` if no block of the case file works.
     pub(crate) fn of(context: &'a Context<'a>) -> Option<Self> {
         let probe = context.probe()?;
-        let explore = || Exploration::new(probe, context.valid_blocks(), &context.text());
-        let blocks = context.shared().get_or_init(explore);
+        let blocks = context
+            .shared()
+            .get_or_init(|| Exploration::new(probe, context.valid_blocks(), &context.text()));
         blocks.bases().next()?;
+
         Some(Self {
             context,
             probe,
@@ -139,11 +150,10 @@ impl<'a> Generated<'a> {
             .trials()
             .iter()
             .any(|trial| trial.written().is_some());
-        if has_key || self.probe.uses_network() {
-            Ok(())
-        } else {
-            Err("no block gives a key that may encrypt".to_owned())
+        if !has_key && !self.probe.uses_network() {
+            return Err("no block gives a key that may encrypt".to_owned());
         }
+        Ok(())
     }
 
     /// Reduces failing blocks to a few small ones that fail for different attributes. `problem`
@@ -154,30 +164,41 @@ impl<'a> Generated<'a> {
         problem: impl Fn(&Block) -> Option<String> + Sync,
     ) -> Vec<(Block, String)> {
         failures.sort_by_cached_key(|(block, _)| (self.differences(block).len(), block.size()));
+
         let mut examples: Vec<(Block, String)> = Vec::new();
-        for (mut block, mut text) in failures {
-            let is_like =
-                |(example, _): &(Block, _)| example.names().all(|name| block.get(name).is_some());
-            if examples.len() == MAXIMUM_EXAMPLES || examples.iter().any(is_like) {
+        for (block, text) in failures {
+            let is_known = examples
+                .iter()
+                .any(|(example, _)| example.names().all(|name| block.get(name).is_some()));
+            if examples.len() < MAXIMUM_EXAMPLES && !is_known {
+                examples.push(self.shrink(block, text, &problem));
+            }
+        }
+
+        examples
+    }
+
+    /// Unsets each optional attribute without which the block still fails.
+    fn shrink(
+        &self,
+        mut block: Block,
+        mut text: String,
+        problem: impl Fn(&Block) -> Option<String> + Sync,
+    ) -> (Block, String) {
+        let budget = Budget::new(self.probe, SHRINKING);
+        for attribute in &self.probe.descriptor.attributes {
+            let smaller = block.with(attribute, None);
+            if attribute.required || smaller == block {
                 continue;
             }
-            let budget = Budget::new(self.probe, SHRINKING);
-            for attribute in self
-                .probe
-                .descriptor
-                .attributes
-                .iter()
-                .filter(|it| !it.required)
-            {
-                let smaller = Some(block.with(attribute, None)).filter(|smaller| *smaller != block);
-                let tried = budget.map(smaller, |smaller| Some((problem(&smaller)?, smaller)));
-                if let Some((other, smaller)) = tried.into_iter().flatten().next() {
-                    (block, text) = (smaller, other);
-                }
+
+            if let Some(other) = budget.map([&smaller], &problem).pop().flatten() {
+                block = smaller;
+                text = other;
             }
-            examples.push((block, text));
         }
-        examples
+
+        (block, text)
     }
 
     pub(super) fn finding(
@@ -191,9 +212,10 @@ impl<'a> Generated<'a> {
 
     /// The attributes in which a block differs from the case file's main block, as HCL.
     fn differences(&self, block: &Block) -> Vec<String> {
-        let main = self.blocks.bases().take(1);
-        let changed = main.flat_map(|main| block.differences(&main.block, &self.probe.attributes));
-        changed
+        self.blocks
+            .bases()
+            .take(1)
+            .flat_map(|main| block.differences(&main.block, &self.probe.attributes))
             .map(|attribute| block.assignment(attribute))
             .collect()
     }
@@ -225,9 +247,11 @@ impl<'a> Generated<'a> {
                 self.context.note(&finding.actual);
                 continue;
             }
+
             finding.expected += &alternative(declaration, &name);
             findings.push(finding);
         }
+
         findings
     }
 }

@@ -44,25 +44,31 @@ fn first_call(context: &Context<'_>) -> CheckResult {
         Ok(provided) => provided.decision.metadata,
         Err(failure) => return completed([finding("a key", failure.to_string())], ""),
     };
-    let broken = metadata.filter(|text| !is_object(text));
-    let broken = broken.map(|text| finding("metadata that is a JSON object", text));
+
+    let broken = metadata
+        .filter(|text| !is_object(text))
+        .map(|text| finding("metadata that is a JSON object", text));
     completed(broken, "1 call")
 }
 
 fn may_encrypt(context: &Context<'_>) -> CheckResult {
     let (_, first) = context.first_response()?;
-    let weakness = first.decision.weakness;
-    let weakness = weakness.map(|weakness| finding("a key that may encrypt new data", weakness));
+    let weakness = first
+        .decision
+        .weakness
+        .map(|weakness| finding("a key that may encrypt new data", weakness));
     completed(weakness, first.decision.made)
 }
 
 fn round_trip(context: &Context<'_>) -> CheckResult {
     let (settings, first) = context.first_response()?;
+
     // Reformat the JSON, because the key must not depend on its whitespace.
     let metadata = first.decision.metadata.map(|text| {
         let value: Result<Value, _> = serde_json::from_str(&text);
         value.map_or(text, |value| format!("{value:#}"))
     });
+
     let second = context
         .subject
         .provide(&with_decryption(&settings), metadata.as_deref());
@@ -71,6 +77,7 @@ fn round_trip(context: &Context<'_>) -> CheckResult {
         Ok(_) => Some("a different key".to_owned()),
         Err(failure) => Some(failure.to_string()),
     };
+
     completed(
         actual.map(|actual| finding("the same key", actual)),
         "2 instances",
@@ -80,8 +87,9 @@ fn round_trip(context: &Context<'_>) -> CheckResult {
 fn key_length(context: &Context<'_>) -> CheckResult {
     let (case, _) = context.provide_case()?;
     let (_, first) = context.first_response()?;
-    let [expected, actual] =
-        [case.key_length, first.key.len()].map(|length| format!("{length} bytes"));
+
+    let expected = format!("{} bytes", case.key_length);
+    let actual = format!("{} bytes", first.key.len());
     let wrong = (expected != actual).then(|| finding(expected, &actual));
     completed(wrong, actual)
 }
@@ -92,7 +100,8 @@ fn expected_key(context: &Context<'_>) -> CheckResult {
     let Some(expected) = &case.encryption_key else {
         return not_applicable("the case has no expected key");
     };
-    let wrong = *expected != first.key;
-    let wrong = wrong.then(|| finding(hex::encode(expected), hex::encode(&first.key)));
+
+    let wrong =
+        (*expected != first.key).then(|| finding(hex::encode(expected), hex::encode(&first.key)));
     completed(wrong, "1 key")
 }

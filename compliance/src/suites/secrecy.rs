@@ -17,7 +17,7 @@ use crate::check::{Check, CheckResult, Finding, completed};
 use crate::context::{Context, with_decryption};
 use crate::mutate::Mutator;
 use crate::service::{MAXIMUM_CUTS, Variation};
-use crate::subject::{Failure, Kind, Lease, Settings};
+use crate::subject::{Ephemeral, Failure, Kind, Lease, Settings};
 
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
@@ -66,6 +66,7 @@ fn check(context: &Context<'_>, channel: Channel) -> CheckResult {
     let settings = context.main_block()?;
     let requests_before = subject.successful_requests();
     let calls = list_calls(context, &settings)?;
+
     let mut findings = Vec::new();
     let mut any_succeeded = false;
     for (name, call) in context.until_timeout(&calls) {
@@ -74,6 +75,7 @@ fn check(context: &Context<'_>, channel: Channel) -> CheckResult {
         findings.extend(leak.map(|leak| Finding::new(name, expected, leak)));
         any_succeeded |= succeeded;
     }
+
     if findings.is_empty() {
         if context.uses_network() && subject.successful_requests() == requests_before {
             return Err("none of the component's HTTP requests succeeded".to_owned());
@@ -82,6 +84,7 @@ fn check(context: &Context<'_>, channel: Channel) -> CheckResult {
             return Err("every call to the component failed".to_owned());
         }
     }
+
     completed(findings, format!("{} calls in {RUNS} runs", calls.len()))
 }
 
@@ -94,57 +97,56 @@ fn find_leak(
 ) -> (Option<&'static str>, bool) {
     let observe = |settings: &Settings| call.observe(context, settings, channel, Variation::None);
     let original = observe(settings);
-    let variants = context
+    let runs: Vec<_> = context
         .until_timeout(0..RUNS)
-        .map(|run| with_random_secrets(run, settings));
-    let runs: Vec<_> = variants
-        .map(|variant| (observe(&variant), variant))
+        .map(|run| {
+            let settings = with_random_secrets(run, settings);
+            Run {
+                seen: observe(&settings),
+                settings,
+            }
+        })
         .collect();
-    let all = || runs.iter().map(|(run, _)| run).chain([&original]);
-    let succeeded = all().any(|run| run.succeeded);
+    let all = || runs.iter().map(|run| &run.seen).chain([&original]);
+    let succeeded = all().any(|seen| seen.succeeded);
 
     if context.uses_network() {
         let public = Value::Object(settings.attributes.clone()).to_string();
         // Errors are where credentials usually leak.
-        let failing = Vec::from_iter(context.until_timeout(&original.cuts).flat_map(|count| {
-            FAILURES.map(|outage| {
-                let variation = match call {
-                    // A lost renewal could replace the handle that closes the lease.
-                    Call::Lease => Variation::FailsAfter(*count, outage),
-                    _ => Variation::cut(*count, outage),
-                };
-                call.observe(context, settings, channel, variation)
-            })
-        }));
-        let is_leaked = all().chain(&failing).any(|run| {
-            let text = run.output.concat();
-            let mut secrets = context.until_timeout(&run.secrets);
-            secrets.any(|secret| contains_secret(&text, secret, &public))
-        });
-        if is_leaked {
+        let failing = call.observe_failures(context, settings, channel, &original.cuts);
+        if all()
+            .chain(&failing)
+            .any(|seen| seen.has_secret(context, &public))
+        {
             return (Some("output that contains a secret"), succeeded);
         }
     }
+
     let depends = runs.windows(2).any(|pair| {
         let recurs = |_| {
             pair.iter()
-                .all(|(run, variant)| observe(variant).matches(run))
+                .all(|run| observe(&run.settings).matches(&run.seen))
         };
-        !pair[0].0.matches(&pair[1].0)
+        !pair[0].seen.matches(&pair[1].seen)
             && (!context.uses_network() || context.until_timeout(0..CONFIRMATIONS).all(recurs))
     });
-    (
-        depends.then_some("output that changes with the secrets"),
-        succeeded,
-    )
+    let leak = depends.then_some("output that changes with the secrets");
+    (leak, succeeded)
+}
+
+/// A call with random secrets.
+struct Run {
+    settings: Settings,
+    seen: Observation,
 }
 
 /// Replaces the secrets with random ones of varying length. The secrets never repeat, because a
 /// component could recognize fixed ones and behave well only under test.
 fn with_random_secrets(run: u8, settings: &Settings) -> Settings {
     let mut generator = Mutator::new(RandomState::new().hash_one(run), "{}");
-    let mut bytes = |length: usize| Vec::from_iter((0..length).map(|_| generator.byte()));
+    let mut bytes = |length: usize| (0..length).map(|_| generator.byte()).collect::<Vec<_>>();
     let extra = usize::from(run % 5);
+
     let mut settings = settings.clone();
     for (_, secret) in &mut settings.secrets {
         // Validation must treat all runs alike. So each is longer than the original, and is valid
@@ -152,12 +154,14 @@ fn with_random_secrets(run: u8, settings: &Settings) -> Settings {
         let length = (secret.len() / 2 + 1).max(16).next_multiple_of(2);
         *secret = hex::encode(bytes(length + 2 * extra)).into_bytes();
     }
+
     for (_, keys) in &mut settings.keys {
         keys.encryption_key = bytes(keys.encryption_key.len().max(32) + extra);
         if let Some(key) = &mut keys.decryption_key {
             key.clone_from(&keys.encryption_key);
         }
     }
+
     settings
 }
 
@@ -183,22 +187,31 @@ enum Call {
 fn list_calls(context: &Context<'_>, settings: &Settings) -> Result<Vec<(String, Call)>, String> {
     Ok(match context.subject.kind() {
         Kind::CredentialsHelper => {
+            let (case, _) = context.helper_case()?;
             let mut hosts = BTreeSet::from(["example.com".to_owned()]);
-            hosts.extend(context.helper_case()?.0.answers.keys().cloned());
-            let call = |host| (format!("the token for {host}"), Call::Token { host });
-            hosts.into_iter().map(call).collect()
+            hosts.extend(case.answers.keys().cloned());
+
+            hosts
+                .into_iter()
+                .map(|host| (format!("the token for {host}"), Call::Token { host }))
+                .collect()
         }
         Kind::EphemeralResource => vec![("a lease".to_owned(), Call::Lease)],
         Kind::KeyProvider => {
-            let first = context.subject.decide(settings, None);
-            let stored = first.ok().and_then(|decision| decision.metadata);
+            let stored = context
+                .subject
+                .decide(settings, None)
+                .ok()
+                .and_then(|decision| decision.metadata);
             let valid = [
                 ("a new key".to_owned(), None),
                 ("a stored key".to_owned(), stored),
             ];
             let broken = BROKEN.map(|text| (format!("the metadata {text}"), Some(text.to_owned())));
-            let calls = valid.into_iter().chain(broken);
-            calls
+
+            valid
+                .into_iter()
+                .chain(broken)
                 .map(|(name, metadata)| (name, Call::Provide { metadata }))
                 .collect()
         }
@@ -220,12 +233,102 @@ struct Observation {
 }
 
 impl Observation {
+    /// Records the call that has just returned, and returns whether it succeeded.
+    fn record(
+        &mut self,
+        context: &Context<'_>,
+        channel: Channel,
+        result: Result<String, Failure>,
+    ) -> bool {
+        let succeeded = result.is_ok();
+        self.secrets.extend(context.subject.visible_secrets());
+        self.output.extend(match channel {
+            Channel::Results => vec![result.unwrap_or_else(|failure| failure.to_string())],
+            Channel::Log => context.subject.log(),
+        });
+        succeeded
+    }
+
+    /// Opens, renews and closes a lease, and returns whether it opened.
+    fn record_lease(
+        &mut self,
+        context: &Context<'_>,
+        channel: Channel,
+        resource: &dyn Ephemeral,
+    ) -> bool {
+        // A service needs its credentials again, and the host never shows `private`.
+        let may_hold_secrets = context
+            .subject
+            .imports()
+            .iter()
+            .any(|import| import.starts_with("keyhost:plugin/secrets"));
+        let describe = |lease: Lease| {
+            let private = (!may_hold_secrets).then_some(lease.private);
+            format!("{private:?} {:?}", lease.renew_at)
+        };
+
+        let opened = resource.open();
+        let private = opened
+            .as_ref()
+            .map(|opened| opened.lease.private.clone())
+            .unwrap_or_default();
+        let result = opened.map(|opened| format!("{:?} {}", opened.values, describe(opened.lease)));
+        let is_open = self.record(context, channel, result);
+        // A failure within `open` could leave a lease on the mock.
+        self.cuts = vec![0, resource.requests()];
+
+        self.record(context, channel, resource.renew(&private).map(describe));
+        if channel == Channel::Results {
+            self.records = resource.records();
+            // A record may hold those credentials too. Only its name is not encrypted.
+            if may_hold_secrets && context.uses_network() {
+                for (_, value) in &mut self.records {
+                    value.clear();
+                }
+            }
+        }
+
+        let closed = resource.close(&private).map(|()| String::new());
+        self.record(context, channel, closed);
+        is_open
+    }
+
+    /// Whether the output contains a secret that the component saw.
+    fn has_secret(&self, context: &Context<'_>, public: &str) -> bool {
+        let text = self.output.concat();
+        context
+            .until_timeout(&self.secrets)
+            .any(|secret| contains_secret(&text, secret, public))
+    }
+
     fn matches(&self, other: &Self) -> bool {
         self.output == other.output && self.records == other.records
     }
 }
 
 impl Call {
+    /// Makes the call while the service fails after each of these numbers of requests.
+    fn observe_failures(
+        &self,
+        context: &Context<'_>,
+        settings: &Settings,
+        channel: Channel,
+        cuts: &[u64],
+    ) -> Vec<Observation> {
+        let mut observations = Vec::new();
+        for &count in context.until_timeout(cuts) {
+            for outage in FAILURES {
+                let variation = match self {
+                    // A lost renewal could replace the handle that closes the lease.
+                    Self::Lease => Variation::FailsAfter(count, outage),
+                    _ => Variation::cut(count, outage),
+                };
+                observations.push(self.observe(context, settings, channel, variation));
+            }
+        }
+        observations
+    }
+
     fn observe(
         &self,
         context: &Context<'_>,
@@ -237,56 +340,26 @@ impl Call {
         let service = &context.service;
         let start = service.requests();
         service.vary(variation);
+
         let mut seen = Observation::default();
-        let mut record = |result: Result<String, Failure>| {
-            let succeeded = result.is_ok();
-            seen.secrets.extend(subject.visible_secrets());
-            seen.output.extend(match channel {
-                Channel::Results => vec![result.unwrap_or_else(|failure| failure.to_string())],
-                Channel::Log => subject.log(),
-            });
-            succeeded
-        };
         seen.succeeded = match self {
             Self::Provide { metadata } => {
-                let decision = subject.decide(&with_decryption(settings), metadata.as_deref());
-                record(decision.map(|key| format!("{:?} {}", key.metadata, key.made)))
+                let result = subject
+                    .decide(&with_decryption(settings), metadata.as_deref())
+                    .map(|key| format!("{:?} {}", key.metadata, key.made));
+                seen.record(context, channel, result)
             }
-            Self::Token { host } => record(subject.answer(settings, host)),
-            Self::Lease => {
-                subject.ephemeral(settings, true).is_ok_and(|resource| {
-                    // A service needs its credentials again, and the host never shows `private`.
-                    let mut imports = subject.imports().iter();
-                    let may_hold_secrets =
-                        imports.any(|it| it.starts_with("keyhost:plugin/secrets"));
-                    let describe = |lease: Lease| {
-                        let private = (!may_hold_secrets).then_some(lease.private);
-                        format!("{private:?} {:?}", lease.renew_at)
-                    };
-                    let opened = resource.open();
-                    let private = opened.as_ref().map(|opened| opened.lease.private.clone());
-                    let private = private.unwrap_or_default();
-                    let is_open =
-                        record(opened.map(|it| format!("{:?} {}", it.values, describe(it.lease))));
-                    // A failure within `open` could leave a lease on the mock.
-                    seen.cuts = vec![0, resource.requests()];
-                    record(resource.renew(&private).map(describe));
-                    if channel == Channel::Results {
-                        seen.records = resource.records();
-                        // A record may hold those credentials too. Only its name is not encrypted.
-                        if may_hold_secrets && context.uses_network() {
-                            seen.records.iter_mut().for_each(|(_, value)| value.clear());
-                        }
-                    }
-                    record(resource.close(&private).map(|()| String::new()));
-                    is_open
-                })
-            }
+            Self::Token { host } => seen.record(context, channel, subject.answer(settings, host)),
+            Self::Lease => match subject.ephemeral(settings, true) {
+                Ok(resource) => seen.record_lease(context, channel, &*resource),
+                Err(_) => false,
+            },
         };
         if seen.cuts.is_empty() {
             seen.cuts
                 .extend(0..(service.requests() - start).min(MAXIMUM_CUTS));
         }
+
         service.vary(Variation::None);
         seen
     }
@@ -297,9 +370,12 @@ fn contains_secret(text: &str, secret: &[u8], public: &str) -> bool {
     if secret.len() < MINIMUM_LENGTH {
         return false;
     }
-    let fragments = secret.windows(FRAGMENT.min(secret.len()));
-    let mut needles = fragments.take(MAXIMUM_FRAGMENTS).flat_map(encodings);
-    needles.any(|needle| text.contains(&needle) && !public.contains(&needle))
+
+    secret
+        .windows(FRAGMENT.min(secret.len()))
+        .take(MAXIMUM_FRAGMENTS)
+        .flat_map(encodings)
+        .any(|needle| text.contains(&needle) && !public.contains(&needle))
 }
 
 fn encodings(bytes: &[u8]) -> [String; 8] {

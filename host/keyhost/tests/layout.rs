@@ -132,22 +132,25 @@ fn relative_and_grouped_paths_are_resolved() {
 fn check_layers(name: &str, parent: &str, layers: &[&str], shared: &[&str]) {
     let root = root(name);
     let mut found = Vec::new();
+
     for (position, layer) in layers.iter().enumerate() {
         let allowed = [&layers[..=position], shared].concat();
         let mut modules = vec![Path::new(parent).join(layer)];
         while let Some(module) = modules.pop() {
             let directory = root.join(&module);
-            modules.extend(children(&directory).iter().map(|it| module.join(it)));
+            modules.extend(children(&directory).iter().map(|child| module.join(child)));
+
             let text = fs::read_to_string(directory.with_extension("rs")).expect("readable");
             for path in paths(&text, &module) {
                 if let Ok(below) = path.strip_prefix(parent)
-                    && !allowed.iter().any(|it| below.starts_with(it))
+                    && !allowed.iter().any(|layer| below.starts_with(layer))
                 {
                     found.push(format!("{} uses {}", module.display(), path.display()));
                 }
             }
         }
     }
+
     assert!(found.is_empty(), "{found:#?}");
 }
 
@@ -157,17 +160,25 @@ fn root(name: &str) -> PathBuf {
 
 /// The modules in a directory, apart from tests.
 fn children(directory: &Path) -> BTreeSet<String> {
-    let entries = fs::read_dir(directory).into_iter().flatten();
-    let files = entries.flat_map(|it| it.expect("readable").file_name().into_string());
-    let names = files.filter_map(|it| it.strip_suffix(".rs").map(String::from));
-    names.filter(|it| it != "tests" && it != "lib").collect()
+    fs::read_dir(directory)
+        .into_iter()
+        .flatten()
+        .flat_map(|entry| entry.expect("readable").file_name().into_string())
+        .filter_map(|file| file.strip_suffix(".rs").map(String::from))
+        .filter(|name| name != "tests" && name != "lib")
+        .collect()
 }
 
 /// The paths in a module's code that start with `crate` or `super`, relative to the crate's root.
 fn paths(text: &str, module: &Path) -> Vec<PathBuf> {
-    let lines = text.lines().take_while(|line| *line != "mod tests {");
-    let code = Vec::from_iter(lines.filter(|line| !line.trim_start().starts_with("//"))).join("\n");
-    let is_separator = |it: char| !it.is_alphanumeric() && !"_:*".contains(it);
+    let code = text
+        .lines()
+        .take_while(|line| *line != "mod tests {")
+        .filter(|line| !line.trim_start().starts_with("//"))
+        .collect::<Vec<_>>()
+        .join("\n");
+    let is_separator = |character: char| !character.is_alphanumeric() && !"_:*".contains(character);
+
     let mut groups = Vec::<&str>::new();
     let mut found = Vec::new();
     for piece in code.split_inclusive(is_separator) {
@@ -177,19 +188,26 @@ fn paths(text: &str, module: &Path) -> Vec<PathBuf> {
             groups.push(word);
         } else if !word.is_empty() && (whole.starts_with("crate::") || whole.starts_with("super::"))
         {
-            let mut path = module.to_owned();
-            for part in whole.split("::") {
-                match part {
-                    "crate" => path.clear(),
-                    "super" => assert!(path.pop()),
-                    name => path.push(name),
-                }
-            }
-            found.push(path);
+            found.push(resolve(&whole, module));
         }
+
         if piece.ends_with('}') {
             groups.pop();
         }
     }
+
     found
+}
+
+/// A path as it is written in `module`, relative to the crate's root.
+fn resolve(written: &str, module: &Path) -> PathBuf {
+    let mut path = module.to_owned();
+    for part in written.split("::") {
+        match part {
+            "crate" => path.clear(),
+            "super" => assert!(path.pop()),
+            name => path.push(name),
+        }
+    }
+    path
 }

@@ -30,13 +30,17 @@ pub(crate) enum KeySource {
 
 /// A key that the host has not computed.
 #[derive(Clone)]
-pub(crate) struct Recipe(Arc<(Outline, Provided)>);
+pub(crate) struct Recipe {
+    outline: Arc<Outline>,
+    provided: Arc<Provided>,
+}
 
 /// Whether two recipes give the same key.
 impl PartialEq for Recipe {
     fn eq(&self, other: &Self) -> bool {
         let own = self.outline();
         let others = other.outline();
+
         // Bytes that a component computed may equal the result of any recipe.
         let must_compute =
             (own.has_chosen_bytes || others.has_chosen_bytes) && own.length == others.length;
@@ -46,51 +50,64 @@ impl PartialEq for Recipe {
 
 impl Recipe {
     pub(crate) fn outline(&self) -> &Outline {
-        &self.0.0
+        &self.outline
     }
 
     /// Why the host would refuse to encrypt with the key.
     pub(crate) fn weakness(&self) -> Option<String> {
-        self.0.1.weakness()
+        self.provided.weakness()
     }
 
     /// Says how another key differs from this one, for the user.
     pub(crate) fn difference(&self, other: &Self) -> String {
-        let [own, others] = [self, other].map(|recipe| recipe.0.1.explain());
-        match [self, other].map(|recipe| recipe.outline().length) {
-            _ if own != others => format!("the key is derived as ({others}) instead of ({own})"),
-            [own, others] if own != others => {
-                format!("the key has {others} bytes instead of {own}")
-            }
-            _ => "the key is different".to_owned(),
+        let own = self.provided.explain();
+        let others = other.provided.explain();
+        if own != others {
+            return format!("the key is derived as ({others}) instead of ({own})");
         }
+
+        let own = self.outline.length;
+        let others = other.outline.length;
+        if own != others {
+            return format!("the key has {others} bytes instead of {own}");
+        }
+
+        "the key is different".to_owned()
     }
 
     fn has_same_bytes(&self, other: &Self) -> bool {
         let derived = DerivedKeys::default();
-        matches!((self.0.1.key(&derived), other.0.1.key(&derived)), (Ok(a), Ok(b)) if a == b)
+        match (self.provided.key(&derived), other.provided.key(&derived)) {
+            (Ok(own), Ok(others)) => own == others,
+            _ => false,
+        }
     }
 
     /// Whether the recipes differ in a cost, a hash or a length, and not in what the key is for.
     pub(crate) fn differs_in_parameters(&self, other: &Self) -> bool {
         let own = self.outline();
         let others = other.outline();
+
         let labels = |outline: &Outline| -> Vec<Vec<u8>> {
-            let derivations = outline.derivations.iter();
-            let labels = derivations.filter_map(|kdf| match &kdf.algorithm {
-                Algorithm::Hkdf { info, .. } => Some(info.clone()),
-                _ => None,
-            });
-            labels.collect()
+            outline
+                .derivations
+                .iter()
+                .filter_map(|kdf| match &kdf.algorithm {
+                    Algorithm::Hkdf { info, .. } => Some(info.clone()),
+                    _ => None,
+                })
+                .collect()
         };
         let parameters = |outline: &Outline| -> Vec<_> {
-            let derivations = outline.derivations.iter();
             // Only a key that may encrypt is known to have a random salt rather than a label.
             let salt = |salt: &[u8]| outline.meets_minimums.then_some(salt.len());
-            let parameters =
-                derivations.map(|kdf| (kdf.algorithm.clone(), kdf.length, salt(&kdf.salt)));
-            parameters.collect()
+            outline
+                .derivations
+                .iter()
+                .map(|kdf| (kdf.algorithm.clone(), kdf.length, salt(&kdf.salt)))
+                .collect()
         };
+
         labels(own) == labels(others)
             && (own.length != others.length || parameters(own) != parameters(others))
     }
@@ -106,6 +123,7 @@ fn provide(call: &Call<'_>, stored: Option<&str>) -> Result<Option<Recipe>, Refu
         }
         Err(refusal) => return Err(refusal),
     };
+
     let outline = provided.outline();
     // Only a component that reveals a key makes the host derive it.
     let work = if call.probe.sees_secrets() {
@@ -116,7 +134,11 @@ fn provide(call: &Call<'_>, stored: Option<&str>) -> Result<Option<Recipe>, Refu
     let size = outline.size as u64 / BYTES_PER_UNIT;
     call.probe
         .spend(provided.usage.fuel / FUEL_PER_UNIT + work / WORK_PER_UNIT + size);
-    Ok(Some(Recipe(Arc::new((outline, provided)))))
+
+    Ok(Some(Recipe {
+        outline: Arc::new(outline),
+        provided: Arc::new(provided),
+    }))
 }
 
 pub(super) fn write(call: &Call<'_>) -> Result<Response, Refusal> {
@@ -126,13 +148,15 @@ pub(super) fn write(call: &Call<'_>) -> Result<Response, Refusal> {
     if let Some((one, other)) = recipe.outline().unequal_lengths {
         return Err(Refusal::Failed(KeyError::Lengths(one, other).to_string()));
     }
-    let metadata = recipe.0.1.metadata.clone();
+
+    let metadata = recipe.provided.metadata.clone();
     if let Some(text) = &metadata
         && let Err(error @ MetadataError::Limit { .. }) =
             metadata::check("of the new key", text, call.component.limits())
     {
         return Err(Refusal::Limit(error.to_string()));
     }
+
     let digest = recipe.outline().digest.to_string();
     let key = KeySource::Recipe(recipe);
     Ok(call.response(&digest, Some(Written { metadata, key })))

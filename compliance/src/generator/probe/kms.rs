@@ -31,10 +31,11 @@ struct Responder<F>(F);
 
 impl<F: Fn(&str, &Map<String, Value>) -> Option<Value>> Transport for Responder<F> {
     fn post(&self, url: &str, body: &Secret) -> Result<HttpResponse, Error> {
+        let Self(respond) = self;
         let request = serde_json::from_slice(body.expose()).unwrap_or_default();
-        let response = (self.0)(url, &request);
-        let response =
-            response.ok_or_else(|| Error::Transport("no example response".to_owned()))?;
+        let response = respond(url, &request)
+            .ok_or_else(|| Error::Transport("no example response".to_owned()))?;
+
         Ok(HttpResponse::new(
             200,
             response.to_string().into(),
@@ -60,17 +61,13 @@ impl<'a> KmsProbe<'a> {
         let settings = block
             .settings(probe.descriptor)
             .map_err(Refusal::Rejected)?;
+
         probe.spend(2);
-        let protocol = self.component.configure(&settings.attributes);
-        let mut protocol = protocol.map_err(|error| match (&error, classify(probe, &error)) {
-            // The component wrote invalid JSON, which no value excuses.
-            (Error::Violation(Rule::Description, _), refusal) => refusal,
-            (Error::Violation(Rule::Urls | Rule::FixedFields | Rule::KeyId, _), refusal) => {
-                Refusal::Unpaired(refusal.to_string())
-            }
-            (_, Refusal::Failed(message)) => Refusal::Rejected(message),
-            (_, refusal) => refusal,
-        })?;
+        let mut protocol = self
+            .component
+            .configure(&settings.attributes)
+            .map_err(|error| classify_configuration(probe, &error))?;
+
         // Which stored values are approved depends on the operator's grants.
         protocol.approve_any_stored_value();
         Ok(protocol)
@@ -79,6 +76,7 @@ impl<'a> KmsProbe<'a> {
     pub(super) fn run(&self, probe: &Probe<'_>, block: &Block) -> Result<Response, Refusal> {
         hosted::take_log();
         let protocol = self.configure(probe, block)?;
+
         let respond = |url: &str, request: &_| self.response(probe, block, url, request);
         let written = match wrap(probe, &protocol, respond) {
             Ok(written) => Some(written),
@@ -86,6 +84,7 @@ impl<'a> KmsProbe<'a> {
             Err(Refusal::Failed(_) | Refusal::Rejected(_)) => None,
             Err(refusal) => return Err(refusal),
         };
+
         let request = written.as_ref().map(|written| match &written.key {
             KeySource::Request(request) => Some(request),
             KeySource::Recipe(_) => None,
@@ -116,13 +115,17 @@ impl<'a> KmsProbe<'a> {
         url: &str,
         request: &Map<String, Value>,
     ) -> Option<Value> {
-        let mut exchanges = self.exchanges.iter();
-        if let Some(exchange) = exchanges.find(|exchange| exchange.matches(url, request)) {
+        if let Some(exchange) = self
+            .exchanges
+            .iter()
+            .find(|exchange| exchange.matches(url, request))
+        {
             let response = Value::from(exchange.response.clone());
             self.example
                 .get_or_init(|| (block.clone(), response.clone()));
             return Some(response);
         }
+
         let (original, mut response) = self.example.get()?.clone();
         for attribute in block.differences(&original, &probe.attributes) {
             if let (Some(Value::String(from)), Some(Value::String(to))) =
@@ -136,6 +139,7 @@ impl<'a> KmsProbe<'a> {
                 );
             }
         }
+
         Some(response)
     }
 }
@@ -146,8 +150,11 @@ pub(super) fn wrap(
     respond: impl Fn(&str, &Map<String, Value>) -> Option<Value>,
 ) -> Result<Written, Refusal> {
     probe.spend(1);
-    let wrapped = protocol.wrap(&Responder(respond));
-    let metadata = wrapped.map_err(|error| classify(probe, &error))?.metadata;
+    let metadata = protocol
+        .wrap(&Responder(respond))
+        .map_err(|error| classify(probe, &error))?
+        .metadata;
+
     Ok(Written {
         key: unwrap(probe, protocol, &metadata)?,
         metadata: Some(metadata),
@@ -159,12 +166,25 @@ fn unwrap(probe: &Probe<'_>, protocol: &Protocol, metadata: &str) -> Result<KeyS
     let refusal = |error| classify(probe, &error);
     let (mut parts, _) = protocol.stored_parts(metadata).map_err(refusal)?;
     let (url, body) = protocol.unwrap_request_of(&mut parts).map_err(refusal)?;
+
     Ok(KeySource::Request(Request::of_kms(
         protocol.service(),
         url,
         &body,
         parts,
     )))
+}
+
+fn classify_configuration(probe: &Probe<'_>, error: &Error) -> Refusal {
+    match (error, classify(probe, error)) {
+        // The component wrote invalid JSON, which no value excuses.
+        (Error::Violation(Rule::Description, _), refusal) => refusal,
+        (Error::Violation(Rule::Urls | Rule::FixedFields | Rule::KeyId, _), refusal) => {
+            Refusal::Unpaired(refusal.to_string())
+        }
+        (_, Refusal::Failed(message)) => Refusal::Rejected(message),
+        (_, refusal) => refusal,
+    }
 }
 
 fn classify(probe: &Probe<'_>, error: &Error) -> Refusal {
@@ -179,8 +199,16 @@ fn replace(value: &mut Value, from: &str, to: &str) {
     match value {
         // One replacement, so that an untrusted case file cannot make the response grow much.
         Value::String(text) if !from.is_empty() => *text = text.replacen(from, to, 1),
-        Value::Array(items) => items.iter_mut().for_each(|item| replace(item, from, to)),
-        Value::Object(map) => map.values_mut().for_each(|item| replace(item, from, to)),
+        Value::Array(items) => {
+            for item in items {
+                replace(item, from, to);
+            }
+        }
+        Value::Object(map) => {
+            for item in map.values_mut() {
+                replace(item, from, to);
+            }
+        }
         _ => {}
     }
 }

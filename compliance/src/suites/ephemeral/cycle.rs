@@ -59,13 +59,15 @@ pub(super) struct Term {
 
 /// Runs the main block, then each other valid block that names the mock.
 pub(super) fn run_all(context: &Context<'_>) -> Result<Vec<Leases>, String> {
-    let main = context.ephemeral_case()?.1;
+    let (_, main) = context.ephemeral_case()?;
     let mut all = vec![Leases::run(context, main.clone(), String::new())?];
-    let others = context.valid_cases().map(|(settings, _)| settings);
-    for settings in others.filter(|it| context.names_mock(it)) {
-        if all.iter().any(|it| {
-            it.settings.attributes == settings.attributes && it.settings.secrets == settings.secrets
-        }) {
+
+    for (settings, _) in context.valid_cases() {
+        let is_known = all.iter().any(|known| {
+            known.settings.attributes == settings.attributes
+                && known.settings.secrets == settings.secrets
+        });
+        if is_known || !context.names_mock(&settings) {
             continue;
         }
         if all.len() == MAXIMUM_BLOCKS {
@@ -74,22 +76,31 @@ pub(super) fn run_all(context: &Context<'_>) -> Result<Vec<Leases>, String> {
             ));
             break;
         }
-        let mut own = settings.attributes.clone();
-        own.retain(|name, value| main.attributes.get(name) != Some(value));
-        let suffix = if own.is_empty() {
-            ", with fewer attributes or other secrets".to_owned()
-        } else {
-            format!(", with {}", Value::from(own))
-        };
+
+        let suffix = suffix(&settings, &main);
         all.push(Leases::run(context, settings, suffix)?);
     }
+
     Ok(all)
+}
+
+/// The words that tell a block from the main one.
+fn suffix(settings: &Settings, main: &Settings) -> String {
+    let mut own = settings.attributes.clone();
+    own.retain(|name, value| main.attributes.get(name) != Some(value));
+
+    if own.is_empty() {
+        ", with fewer attributes or other secrets".to_owned()
+    } else {
+        format!(", with {}", Value::from(own))
+    }
 }
 
 impl Leases {
     fn run(context: &Context<'_>, settings: Settings, suffix: String) -> Result<Self, String> {
         let mut cycles = Vec::new();
         let mut failure = None;
+
         for sequence in [
             Sequence::NoRenewal,
             Sequence::TwoRenewals,
@@ -103,6 +114,7 @@ impl Leases {
                     "not covered: {request}, which got status 404 because no example has it"
                 ));
             }
+
             match result {
                 // Only the main block must have examples.
                 _ if unanswered.is_some() && !suffix.is_empty() => break,
@@ -115,6 +127,7 @@ impl Leases {
                 break;
             }
         }
+
         Ok(Self {
             suffix,
             settings,
@@ -135,6 +148,7 @@ impl Cycle {
         let opened = opened?;
         let first = &opened.lease;
         let is_remote = resource.requests() > 0;
+
         let mut last = first.clone();
         let mut terms = vec![Term::of(resource, first)];
         let renewals = match sequence {
@@ -142,19 +156,26 @@ impl Cycle {
             Sequence::LostRenewal => 1,
             Sequence::TwoRenewals => 2,
         };
-        let renewed = (0..renewals).try_for_each(|_| {
-            let Some(at) = last.renew_at else {
-                return Ok(());
-            };
+        let mut renewed = Ok(());
+        for _ in 0..renewals {
+            let Some(at) = last.renew_at else { break };
+
             // A service does not follow the simulated clock.
             if !is_remote {
                 let due = at.min(resource.ends_at().unwrap_or(at));
                 resource.set_now(due.saturating_sub(1).max(resource.now()));
             }
-            last = resource.renew(&last.private)?;
+
+            match resource.renew(&last.private) {
+                Ok(lease) => last = lease,
+                Err(failure) => {
+                    renewed = Err(failure);
+                    break;
+                }
+            }
             terms.push(Term::of(resource, &last));
-            Ok(())
-        });
+        }
+
         let known = if sequence == Sequence::LostRenewal {
             first
         } else {
@@ -163,15 +184,12 @@ impl Cycle {
         let close = || with_request(resource, || resource.close(&known.private));
         let ((closed, has_request), traffic) = context.service.watch(Variation::None, close);
         let records_left = resource.records().len().saturating_sub(records);
-        // A renewal may have damaged the private state, so the first one is tried too.
-        let mut states = vec![first, known];
-        states.dedup_by_key(|it| &it.private);
-        let renewable = states.into_iter().filter(|it| it.renew_at.is_some());
-        let revived = renewable
-            .map(|it| resource.renew(&it.private))
-            .find(|it| !is_refusal(it));
+
+        let revived = revive(resource, first, known);
+        let closed_again = resource.close(&known.private);
+
         Ok(Self {
-            closed_again: resource.close(&known.private),
+            closed_again,
             revocation: has_request.then(|| traffic.sent.concat()),
             sequence,
             opened,
@@ -184,6 +202,19 @@ impl Cycle {
             revived,
         })
     }
+}
+
+/// Renews a closed lease, and returns the result unless it is refused.
+fn revive(resource: &dyn Ephemeral, first: &Lease, last: &Lease) -> Option<Result<Lease, Failure>> {
+    // A renewal may have damaged the private state, so the first one is tried too.
+    let mut leases = vec![first, last];
+    leases.dedup_by_key(|lease| &lease.private);
+
+    leases
+        .into_iter()
+        .filter(|lease| lease.renew_at.is_some())
+        .map(|lease| resource.renew(&lease.private))
+        .find(|result| !is_refusal(result))
 }
 
 impl Term {

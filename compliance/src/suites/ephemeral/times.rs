@@ -23,10 +23,10 @@ const MAXIMUM_RENEWALS: u32 = 1_000;
 
 pub(super) fn renew_at(context: &Context<'_>) -> CheckResult {
     each_cycle(context, Some((is_renewed, NEVER_RENEWED)), |_, cycle| {
-        let mut terms = ["open", "renew", "the second renewal"]
+        ["open", "renew", "the second renewal"]
             .into_iter()
-            .zip(&cycle.terms);
-        terms.find_map(|(call, term)| untimely(call, *term))
+            .zip(&cycle.terms)
+            .find_map(|(call, term)| untimely(call, *term))
     })
 }
 
@@ -36,20 +36,24 @@ fn untimely(call: &str, term: Term) -> Option<Finding> {
         let actual = format!("{} seconds ago", term.now - at);
         return Some(Finding::new(call, "a time in the future", actual));
     }
+
     let end = term.ends_at.filter(|end| at > *end)?;
     let actual = format!("{} seconds after the lease has ended", at - end);
     Some(Finding::new(call, "a time before the end", actual))
 }
 
 pub(super) fn maximum_lifetime(context: &Context<'_>) -> CheckResult {
-    let Some(maximum) = context.ephemeral_case()?.0.maximum_lifetime else {
+    let (case, _) = context.ephemeral_case()?;
+    let Some(maximum) = case.maximum_lifetime else {
         return not_applicable("the case has no maximum lifetime");
     };
+
     let start = Instant::now();
     let resource = &*main_resource(context)?;
     let mut lease = opened(resource)?.lease;
     let end = resource.now().saturating_add(maximum);
     let is_remote = resource.requests() > 0;
+
     let mut findings = Vec::new();
     // A service does not follow the simulated clock, so further renewals would show nothing.
     let mut renewals = context.until_timeout(0..if is_remote { 2 } else { MAXIMUM_RENEWALS });
@@ -57,9 +61,12 @@ pub(super) fn maximum_lifetime(context: &Context<'_>) -> CheckResult {
         let end = end.saturating_add(if is_remote { drift(start) } else { 0 });
         let term = Term::of(resource, &lease);
         findings.extend(outlives("the maximum lifetime", term, end));
-        let (Some(at), Some(_), []) = (lease.renew_at, renewals.next(), &findings[..]) else {
+
+        let Some(at) = lease.renew_at else { break };
+        if renewals.next().is_none() || !findings.is_empty() {
             break;
-        };
+        }
+
         if !is_remote {
             resource.set_now(at);
         }
@@ -68,41 +75,55 @@ pub(super) fn maximum_lifetime(context: &Context<'_>) -> CheckResult {
         };
         lease = renewed;
     }
+
     if !is_remote {
         resource.set_now(end.saturating_add(1));
         let renewed = resource.renew(&lease.private);
         findings.extend(not_refused("renewing an expired lease", &renewed));
     }
+
     completed(findings, "1 lease")
 }
 
 pub(super) fn granted_duration(context: &Context<'_>) -> CheckResult {
     let Some(duration) = context
         .declared()
-        .and_then(|it| it.granted_duration.as_ref())
+        .and_then(|declared| declared.granted_duration.as_ref())
     else {
-        if first_cycle(context).is_ok_and(|it| it.is_remote && it.terms[0].ends_at.is_some()) {
+        if first_cycle(context)
+            .is_ok_and(|cycle| cycle.is_remote && cycle.terms[0].ends_at.is_some())
+        {
             context.note("not covered: a shorter lease; if the service returns its duration, declare `granted_duration`");
         }
         return not_applicable("the case file declares no granted_duration");
     };
+
+    shorter_leases(context, duration)
+}
+
+/// Opens and renews a lease while the service grants only a part of its usual duration.
+fn shorter_leases(context: &Context<'_>, duration: &GrantedDuration) -> CheckResult {
     let start = Instant::now();
     let resource = &*main_resource(context)?;
     let mut findings = Vec::new();
-    let mut private = None::<String>;
+    let mut private: Option<String> = None;
     let mut has_field = false;
     let mut is_tested = false;
+
     for (call, divisor) in [("open", 2), ("renew", 4)] {
         let variation = shortening(duration, resource.now(), divisor);
         let (lease, traffic) = context.service.watch(variation, || match &private {
-            None => resource.open().map(|it| it.lease),
+            None => resource.open().map(|opened| opened.lease),
             Some(private) => resource.renew(private),
         });
         let lease = match lease {
-            Err(it) if findings.is_empty() => return Err(format!("{call} failed: {}", it.message)),
+            Err(failure) if findings.is_empty() => {
+                return Err(format!("{call} failed: {}", failure.message));
+            }
             Err(_) => break,
             Ok(lease) => lease,
         };
+
         let granted = granted(duration, &traffic.fields, resource.now());
         has_field |= traffic
             .fields
@@ -118,11 +139,13 @@ pub(super) fn granted_duration(context: &Context<'_>) -> CheckResult {
                 Some(_) => outlives(&case, term, end).or_else(|| untimely(&case, term)),
             });
         }
+
         if lease.renew_at.is_none() {
             break;
         }
         private = Some(lease.private);
     }
+
     let field = &duration.field;
     if !has_field {
         let expected = format!("a response with `{field}`, which `granted_duration` names");
@@ -132,6 +155,7 @@ pub(super) fn granted_duration(context: &Context<'_>) -> CheckResult {
             "a shorter lease, because `{field}` is not a plain duration in the declared unit"
         ));
     }
+
     completed(findings, "1 lease")
 }
 
@@ -142,7 +166,7 @@ fn drift(start: Instant) -> u64 {
 }
 
 fn outlives(case: &str, term: Term, end: u64) -> Option<Finding> {
-    let last = term.ends_at.max(term.renew_at).filter(|it| *it > end)?;
+    let last = term.ends_at.max(term.renew_at).filter(|last| *last > end)?;
     let actual = format!("one that lasts at least {} seconds longer", last - end);
     Some(Finding::new(case, "a lease that ends by then", actual))
 }
@@ -168,7 +192,11 @@ fn shortening(duration: &GrantedDuration, now: u64, divisor: u64) -> Variation {
 
 /// The positive duration in a field, in the declared unit. A time counts in seconds from `now`.
 fn amount(duration: &GrantedDuration, field: &Field, now: u64) -> Option<u64> {
-    let value = (field.name == duration.field).then_some(&field.value)?;
+    if field.name != duration.field {
+        return None;
+    }
+
+    let value = &field.value;
     let amount = match duration.unit {
         TimeUnit::Rfc3339 => {
             let end = DateTime::parse_from_rfc3339(value.as_str()?).ok()?;
@@ -176,6 +204,7 @@ fn amount(duration: &GrantedDuration, field: &Field, now: u64) -> Option<u64> {
         }
         _ => value.as_f64().or_else(|| value.as_str()?.parse().ok())? as u64,
     };
+
     (amount > 0).then_some(amount)
 }
 
@@ -188,10 +217,12 @@ fn granted(duration: &GrantedDuration, fields: &[Field], now: u64) -> Option<u64
         TimeUnit::Minutes => amount.saturating_mul(60),
         TimeUnit::Hours => amount.saturating_mul(3_600),
     };
-    let amounts = fields
+
+    fields
         .iter()
-        .filter_map(|field| amount(duration, field, now));
-    amounts.max().map(seconds)
+        .filter_map(|field| amount(duration, field, now))
+        .max()
+        .map(seconds)
 }
 
 #[cfg(test)]

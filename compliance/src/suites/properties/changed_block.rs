@@ -47,6 +47,13 @@ impl Changes {
     }
 }
 
+/// Metadata of the case file, with its block and key.
+struct Stored {
+    block: Block,
+    metadata: String,
+    key: KeySource,
+}
+
 /// Data that was written under one block, and is read under another.
 struct Edit<'a> {
     before: &'a Block,
@@ -59,14 +66,16 @@ struct Edit<'a> {
 
 impl<'a> Edit<'a> {
     fn describe(&self, attribute: &Attribute) -> String {
-        let [from, to] = [self.before, &self.after].map(|block| block.assignment(attribute));
-        match [self.before, &self.after].map(|block| block.value(attribute)) {
-            [None, _] => format!("adding {to:.60}"),
-            [_, None] => format!("removing {from:.60}"),
-            _ => format!(
-                "changing {from:.60} to {:.60}",
-                to.split_once(" = ").unwrap_or_default().1
-            ),
+        let from = self.before.assignment(attribute);
+        let to = self.after.assignment(attribute);
+
+        match (self.before.value(attribute), self.after.value(attribute)) {
+            (None, _) => format!("adding {to:.60}"),
+            (_, None) => format!("removing {from:.60}"),
+            _ => {
+                let (_, value) = to.split_once(" = ").unwrap_or_default();
+                format!("changing {from:.60} to {value:.60}")
+            }
         }
     }
 
@@ -85,6 +94,7 @@ impl<'a> Edit<'a> {
 
 pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     generated.require_key()?;
+
     let context = generated.context;
     let changes = changes_of_blocks(generated);
     if !changes.unfinished.is_empty() {
@@ -96,6 +106,7 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     if changes.count == 0 {
         return not_applicable("no attribute can change");
     }
+
     let observations = changes.selecting.iter().map(|(name, finding)| Observation {
         declaration: Declaration::SelectsKey,
         name: name.clone(),
@@ -103,22 +114,20 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     });
     let mut findings: Vec<_> = changes.lost.values().cloned().collect();
     findings.extend(generated.settle(observations.collect()));
+
     // A network component may use an attribute only in a later request.
-    let tested = changes
-        .tested
-        .iter()
-        .filter(|_| !generated.probe.uses_network());
-    let stale = tested.filter(|name| {
-        context.declares(Declaration::SelectsKey, name) && !changes.affects_reading(name)
-    });
-    findings.extend(stale.map(|name| {
-        let actual = "the same one for every value";
-        Finding::new(
-            format!("`{name}`, which is declared in `selects_key`"),
-            "another key or unwrap request for another value",
-            actual,
-        )
-    }));
+    if !generated.probe.uses_network() {
+        for name in &changes.tested {
+            if context.declares(Declaration::SelectsKey, name) && !changes.affects_reading(name) {
+                findings.push(Finding::new(
+                    format!("`{name}`, which is declared in `selects_key`"),
+                    "another key or unwrap request for another value",
+                    "the same one for every value",
+                ));
+            }
+        }
+    }
+
     completed(findings, format!("{} changes", changes.count))
 }
 
@@ -143,80 +152,112 @@ pub(crate) fn attributes_that_select_the_key(context: &Context<'_>) -> Vec<Strin
     let declared = context
         .declared()
         .into_iter()
-        .flat_map(|it| it.list(Declaration::SelectsKey));
+        .flat_map(|declared| declared.list(Declaration::SelectsKey));
     let names: BTreeSet<_> = seen.chain(declared).collect();
-    let attributes = context
+
+    context
         .probe()
         .into_iter()
-        .flat_map(|probe| &probe.attributes);
-    attributes
-        .map(|it| it.name.clone())
+        .flat_map(|probe| &probe.attributes)
+        .map(|attribute| attribute.name.clone())
         .filter(|name| names.contains(name))
         .collect()
 }
 
 fn run(generated: &Generated<'_>) -> Changes {
-    let Generated { probe, blocks, .. } = generated;
+    let probe = generated.probe;
     let budget = Budget::new(probe, BUDGET);
     let mut changes = Changes::default();
     let stored = other_formats(generated);
-    let attributes = probe
+    let attributes: Vec<_> = probe
         .attributes
         .iter()
         .enumerate()
-        .filter(|(_, it)| !it.kind.is_hidden());
-    let attributes: Vec<_> = attributes.collect();
+        .filter(|(_, attribute)| !attribute.kind.is_hidden())
+        .collect();
+
     for (position, (index, attribute)) in attributes.iter().enumerate() {
-        let mut edits = Vec::new();
-        for family in blocks.families(*index) {
-            for other in sample(&family[1..]) {
-                edits.extend(Edit::between(family[0], other));
-                edits.extend(Edit::between(other, family[0]));
-            }
-        }
-        let values = blocks.values(attribute);
-        for (before, metadata, key) in &stored {
-            let changed = values
-                .iter()
-                .take(3)
-                .map(|value| before.with(attribute, value.as_ref()));
-            let changed = changed.filter(|after| after != before && probe.check(after).is_ok());
-            edits.extend(changed.map(|after| Edit {
-                before,
-                metadata: Some(metadata),
-                key,
-                after,
-                next_key: None,
-            }));
-        }
+        let mut edits = edits_within_families(generated, *index);
+        edits.extend(edits_of_stored(generated, attribute, &stored));
         let share = budget.share(attributes.len() - position + 1);
         let count = try_edits(generated, &share, edits, &mut changes);
+
         if share.was_exceeded() {
             changes.unfinished.insert(attribute.name.clone());
         } else if count > 0 {
             changes.tested.insert(attribute.name.clone());
         }
     }
-    // Some attributes can change only together, such as a function and its cost.
-    let bases: Vec<_> = blocks.bases().collect();
-    let pairs = bases
-        .iter()
-        .skip(1)
-        .flat_map(|other| [(bases[0], *other), (*other, bases[0])]);
-    let pairs = pairs.filter(|(before, after)| {
-        let changed = before
-            .block
-            .differences(&after.block, &probe.descriptor.attributes);
-        let is_plain = |it: &&Attribute| probe.attributes.contains(it) && !it.kind.is_hidden();
-        changed
-            .iter()
-            .all(|it| is_plain(it) && !changes.affects_reading(&it.name))
-    });
-    let edits = pairs
-        .filter_map(|(before, after)| Edit::between(before, after))
-        .collect();
+
+    let edits = edits_between_bases(generated, &changes);
     try_edits(generated, &budget, edits, &mut changes);
     changes
+}
+
+/// Edits in both directions between generated blocks that differ only in one attribute.
+fn edits_within_families<'a>(generated: &Generated<'a>, attribute: usize) -> Vec<Edit<'a>> {
+    let mut edits = Vec::new();
+    for family in generated.blocks.families(attribute) {
+        for other in sample(&family[1..]) {
+            edits.extend(Edit::between(family[0], other));
+            edits.extend(Edit::between(other, family[0]));
+        }
+    }
+    edits
+}
+
+/// Edits of one attribute in the blocks of the case file's metadata.
+fn edits_of_stored<'a>(
+    generated: &Generated<'_>,
+    attribute: &Attribute,
+    stored: &'a [Stored],
+) -> Vec<Edit<'a>> {
+    let values = generated.blocks.values(attribute);
+
+    let mut edits = Vec::new();
+    for data in stored {
+        for value in values.iter().take(3) {
+            let after = data.block.with(attribute, value.as_ref());
+            if after != data.block && generated.probe.check(&after).is_ok() {
+                edits.push(Edit {
+                    before: &data.block,
+                    metadata: Some(&data.metadata),
+                    key: &data.key,
+                    after,
+                    next_key: None,
+                });
+            }
+        }
+    }
+    edits
+}
+
+/// Edits between the main block and the other bases. Some attributes can change only together, such
+/// as a function and its cost.
+fn edits_between_bases<'a>(generated: &Generated<'a>, changes: &Changes) -> Vec<Edit<'a>> {
+    let probe = generated.probe;
+    let mut bases = generated.blocks.bases();
+    let Some(main) = bases.next() else {
+        return Vec::new();
+    };
+
+    let mut edits = Vec::new();
+    for other in bases {
+        let changed = main
+            .block
+            .differences(&other.block, &probe.descriptor.attributes);
+        let seems_harmless = changed.iter().all(|attribute| {
+            probe.attributes.contains(attribute)
+                && !attribute.kind.is_hidden()
+                && !changes.affects_reading(&attribute.name)
+        });
+
+        if seems_harmless {
+            edits.extend(Edit::between(main, other));
+            edits.extend(Edit::between(other, main));
+        }
+    }
+    edits
 }
 
 /// The first blocks, which have the most ordinary values, and some from the rest.
@@ -230,29 +271,35 @@ fn sample<'a>(family: &[&'a Trial]) -> Vec<&'a Trial> {
         .collect()
 }
 
-/// The case file's stored metadata in formats that generated blocks do not write, each with its
-/// block and key.
-fn other_formats(generated: &Generated<'_>) -> Vec<(Block, String, KeySource)> {
+/// The case file's stored metadata in formats that generated blocks do not write.
+fn other_formats(generated: &Generated<'_>) -> Vec<Stored> {
     let Generated {
         context,
         probe,
         blocks,
     } = generated;
-    let written = blocks
+    let mut seen: BTreeSet<_> = blocks
         .trials()
         .iter()
-        .filter_map(|trial| trial.written()?.metadata.as_deref());
-    let mut seen: BTreeSet<_> = written.map(|metadata| shape(metadata, false)).collect();
-    let stored = context.stored_metadata().into_iter();
-    let stored = stored.filter(|(_, metadata)| seen.insert(shape(metadata, false)));
-    let stored = stored
+        .filter_map(|trial| trial.written()?.metadata.as_deref())
+        .map(|metadata| shape(metadata, false))
+        .collect();
+
+    context
+        .stored_metadata()
+        .into_iter()
+        .filter(|(_, metadata)| seen.insert(shape(metadata, false)))
         .take(MAXIMUM_FORMATS)
         .filter_map(|(settings, metadata)| {
             let block = Block::of(&settings, probe.descriptor);
             let key = probe.read(&block, Some(&metadata)).ok()?;
-            Some((block, metadata, key))
-        });
-    stored.collect()
+            Some(Stored {
+                block,
+                metadata,
+                key,
+            })
+        })
+        .collect()
 }
 
 /// Records the first example for each attribute, and returns how many edits were tried.
@@ -266,36 +313,41 @@ fn try_edits(
     let results = budget.map(edits, |edit| (probe.read(&edit.after, edit.metadata), edit));
     let count = results.len();
     changes.count += count;
+
     for (read, edit) in results {
         let Some((result, is_lost)) = problem(&edit, &read) else {
             continue;
         };
-        // `generated/round-trip` reports data that its own block cannot read.
+
         let changed = edit.before.differences(&edit.after, &probe.attributes);
-        let examples = if is_lost {
-            &changes.lost
-        } else {
-            &changes.selecting
-        };
-        if changed.iter().all(|it| examples.contains_key(&it.name))
-            || probe.read(edit.before, edit.metadata).ok().as_ref() != Some(edit.key)
-        {
-            continue;
-        }
-        let edits = Vec::from_iter(changed.iter().map(|it| edit.describe(it))).join(" and ");
-        let actual = format!("{edits} makes existing data unreadable: {result}");
-        let finding = generated.finding(&edit.after, EXPECTED, actual);
         let examples = if is_lost {
             &mut changes.lost
         } else {
             &mut changes.selecting
         };
+        // `generated/round-trip` reports data that its own block cannot read.
+        if changed
+            .iter()
+            .all(|attribute| examples.contains_key(&attribute.name))
+            || probe.read(edit.before, edit.metadata).ok().as_ref() != Some(edit.key)
+        {
+            continue;
+        }
+
+        let edits = changed
+            .iter()
+            .map(|attribute| edit.describe(attribute))
+            .collect::<Vec<_>>()
+            .join(" and ");
+        let actual = format!("{edits} makes existing data unreadable: {result}");
+        let finding = generated.finding(&edit.after, EXPECTED, actual);
         for attribute in changed {
             examples
                 .entry(attribute.name.clone())
                 .or_insert_with(|| finding.clone());
         }
     }
+
     changes
         .selecting
         .retain(|name, _| !changes.lost.contains_key(name));
@@ -315,15 +367,20 @@ fn problem(edit: &Edit<'_>, read: &Result<KeySource, Refusal>) -> Option<(String
         (KeySource::Recipe(key), Ok(KeySource::Recipe(read))) => key.difference(read),
         _ => "the key is different".to_owned(),
     };
+
     // A reader of an old format may have no other source for a parameter than the block.
-    let others = edit.next_key.map(|next| [Some(next), read.as_ref().ok()]);
-    let is_lost = others
-        .into_iter()
-        .flatten()
-        .flatten()
-        .any(|other| match (edit.key, other) {
-            (KeySource::Recipe(key), KeySource::Recipe(other)) => key.differs_in_parameters(other),
-            _ => false,
-        });
+    let is_lost = edit.next_key.is_some_and(|next| {
+        differs_in_parameters(edit.key, next)
+            || read
+                .as_ref()
+                .is_ok_and(|read| differs_in_parameters(edit.key, read))
+    });
     Some((result, is_lost))
+}
+
+fn differs_in_parameters(key: &KeySource, other: &KeySource) -> bool {
+    match (key, other) {
+        (KeySource::Recipe(key), KeySource::Recipe(other)) => key.differs_in_parameters(other),
+        _ => false,
+    }
 }

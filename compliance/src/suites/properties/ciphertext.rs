@@ -1,5 +1,6 @@
 //! Checks that a KMS component sends back what the service needs to decrypt.
 
+use keyhost_policy::descriptor::Attribute;
 use serde_json::Value;
 
 use super::{Generated, Observation};
@@ -39,19 +40,25 @@ pub(crate) fn example_exchange<'a>(generated: &'a Generated<'_>) -> Option<Examp
     let (block, response) = probe.example_wrap_response()?;
     let written = probe.wrap_with(block, response).ok()?;
     let original = request(&written.key)?;
+
     let values = probe
         .attributes
         .iter()
-        .filter_map(|it| block.value(it).map(unquoted));
+        .filter_map(|attribute| block.value(attribute).map(unquoted));
     let fields = original.wrap_fields.iter().map(|(_, value)| value.clone());
     let fixed: Vec<_> = values.chain(fields).collect();
-    let stored = original.stored.iter().filter(|it| !fixed.contains(it));
-    let returned = returned(response, &Vec::from_iter(stored));
-    let format = (&fixed[..], probe.has_url_safe_keys(block));
+    let stored: Vec<_> = original
+        .stored
+        .iter()
+        .filter(|value| !fixed.contains(value))
+        .collect();
+    let returned = returned(response, &stored);
+    let is_url_safe = probe.has_url_safe_keys(block);
+
     Some(Example {
         block,
         response,
-        variants: variants(response, &returned, format, probe.seed),
+        variants: variants(response, &returned, &fixed, is_url_safe, probe.seed),
         returned,
         metadata: written.metadata,
     })
@@ -62,12 +69,13 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     if !probe.is_kms() {
         return not_applicable("the component does not use a KMS interface");
     }
-    let example = example_exchange(generated);
-    let example = example.ok_or("no example exchange gives a round trip")?;
+
+    let example = example_exchange(generated).ok_or("no example exchange gives a round trip")?;
     if example.variants.is_empty() {
         context.note("not covered: other ciphertexts, because the unwrap request has no encoded value of the wrap response");
     }
     note_discarded_versions(generated, &example);
+
     let budget = Budget::new(probe, BUDGET);
     let mut findings = other_responses(generated, &budget, &example);
     findings.extend(other_blocks(generated, &budget, &example));
@@ -75,6 +83,7 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     if budget.was_exceeded() {
         context.note("not covered: the run is bounded, and left out some blocks");
     }
+
     completed(findings, format!("{} responses", example.variants.len()))
 }
 
@@ -85,7 +94,7 @@ fn note_discarded_versions(generated: &Generated<'_>, example: &Example<'_>) {
     {
         if let Ok(written) = generated.probe.wrap_with(example.block, &rotated)
             && written.metadata == example.metadata
-            && request(&written.key).is_some_and(|it| !it.has(&text))
+            && request(&written.key).is_some_and(|request| !request.has(&text))
         {
             generated.context.note(&format!(
                 "`{field}` of the wrap response is neither stored nor visible in the ciphertext, so data may be unreadable after a key rotation"
@@ -114,12 +123,14 @@ fn other_responses(
             variant,
         )
     });
+
     let mut findings = Vec::new();
     let mut observations = Vec::<Observation>::new();
     for (written, variant) in results {
         let field = &variant.field;
         let change = variant.change;
         let case = format!("the wrap response {:.200}", variant.response.to_string());
+
         match written {
             Ok(written) if missing(&written.key, variant.expected.iter()).is_some() => {
                 let actual = format!(
@@ -128,7 +139,11 @@ fn other_responses(
                 findings.push(Finding::new(case, INTACT, actual));
             }
             Err(Refusal::Trap(message)) => findings.push(Finding::new(case, INTACT, message)),
-            Err(refusal) if observations.iter().all(|it| it.name != *field) => {
+            Err(refusal)
+                if observations
+                    .iter()
+                    .all(|observation| observation.name != *field) =>
+            {
                 let actual = format!(
                     "a wrap response with {change} in `{field}` is refused, so encrypting would fail: {refusal}"
                 );
@@ -141,6 +156,7 @@ fn other_responses(
             _ => {}
         }
     }
+
     findings.truncate(1);
     findings.extend(generated.settle(observations));
     findings
@@ -152,67 +168,73 @@ fn other_blocks(
     budget: &Budget<'_>,
     example: &Example<'_>,
 ) -> Vec<Finding> {
-    let probe = generated.probe;
-    let metadata = example.metadata.as_deref();
-    let Example {
-        block: example,
-        response,
-        returned,
-        ..
-    } = example;
-    // An example can show that an attribute, such as a cipher mode, removes a field from the response.
-    let is_optional = |block: &Block, field: &str| {
-        let changed = block.differences(example, &probe.attributes);
-        generated.context.examples.iter().any(|other| {
-            let wrap = other.exchange.iter().flatten().next();
-            changed
-                .iter()
-                .any(|attribute| other.attributes.contains_key(&attribute.name))
-                && wrap.is_some_and(|wrap| !has_field(&wrap.response.clone().into(), field))
-        })
-    };
-    let lost = |block: &Block, key: &KeySource| {
-        let request = request(key)?;
-        let mut absent = returned.iter().filter(|value| !request.has(&value.text));
-        Some(
-            &absent
-                .find(|value| !is_optional(block, &value.field))?
-                .field,
-        )
-    };
-    let problem = |block: &Block| {
-        if let Some(field) = probe
-            .read(block, metadata)
-            .ok()
-            .and_then(|key| lost(block, &key))
-        {
-            return Some(format!(
-                "for data that another block wrote, the request changes `{field}`, so that data is unreadable"
-            ));
-        }
-        // A service would answer with the key version that the block asks for.
-        let changed = block.differences(example, &probe.attributes).into_iter();
-        let mut values = changed
-            .flat_map(|it| [block.value(it), example.value(it)])
-            .flatten();
-        let is_version = |text: String| text.trim_start_matches('v').parse::<f64>().is_ok();
-        if values.any(|value| is_version(unquoted(value))) {
-            return None;
-        }
-        let field = lost(block, &probe.wrap_with(block, response).ok()?.key)?;
-        Some(format!(
-            "the request changes `{field}`, so the service cannot decrypt the key"
-        ))
-    };
+    let problem = |block: &Block| block_problem(generated, example, block);
     let blocks = generated.blocks.ordinary();
     let failures = budget.map(blocks, |block| Some((block.clone(), problem(block)?)));
     let examples = generated.smallest(failures.into_iter().flatten().collect(), problem);
+
     let expected =
         format!("{INTACT}, or an [[example]] in which the service returns no such field");
     examples
         .iter()
         .map(|(block, text)| generated.finding(block, &expected, text))
         .collect()
+}
+
+/// How a block's unwrap request loses a value of the example response, if it does.
+fn block_problem(
+    generated: &Generated<'_>,
+    example: &Example<'_>,
+    block: &Block,
+) -> Option<String> {
+    let probe = generated.probe;
+    let changed = block.differences(example.block, &probe.attributes);
+    let lost_field = |key: &KeySource| {
+        let request = request(key)?;
+        example
+            .returned
+            .iter()
+            .filter(|value| !request.has(&value.text))
+            .map(|value| &value.field)
+            .find(|field| !is_optional(generated, &changed, field))
+    };
+
+    if let Ok(key) = probe.read(block, example.metadata.as_deref())
+        && let Some(field) = lost_field(&key)
+    {
+        return Some(format!(
+            "for data that another block wrote, the request changes `{field}`, so that data is unreadable"
+        ));
+    }
+
+    // A service would answer with the key version that the block asks for.
+    let changes_version = changed
+        .iter()
+        .flat_map(|attribute| [block.value(attribute), example.block.value(attribute)])
+        .flatten()
+        .map(unquoted)
+        .any(|text| text.trim_start_matches('v').parse::<f64>().is_ok());
+    if changes_version {
+        return None;
+    }
+
+    let written = probe.wrap_with(block, example.response).ok()?;
+    let field = lost_field(&written.key)?;
+    Some(format!(
+        "the request changes `{field}`, so the service cannot decrypt the key"
+    ))
+}
+
+/// Whether an example shows that a changed attribute, such as a cipher mode, removes a field from
+/// the response.
+fn is_optional(generated: &Generated<'_>, changed: &[&Attribute], field: &str) -> bool {
+    generated.context.examples.iter().any(|example| {
+        let sets_attribute = changed
+            .iter()
+            .any(|attribute| example.attributes.contains_key(&attribute.name));
+        let wrap = example.exchange.iter().flatten().next();
+        sets_attribute && wrap.is_some_and(|wrap| !has_field(&wrap.response.clone().into(), field))
+    })
 }
 
 /// A service refuses to decrypt without the authenticated data of the wrap request.
@@ -229,12 +251,16 @@ fn authenticated_data(generated: &Generated<'_>) -> Vec<Finding> {
             "the unwrap request lacks the `{name}` of the wrap request, so the service cannot decrypt the key"
         ))
     };
-    let trials = generated.blocks.trials().iter();
-    let failures =
-        trials.filter_map(|trial| Some((trial.block.clone(), problem(&trial.written()?.key)?)));
+
+    let failures = generated
+        .blocks
+        .trials()
+        .iter()
+        .filter_map(|trial| Some((trial.block.clone(), problem(&trial.written()?.key)?)));
     let examples = generated.smallest(failures.collect(), |block| {
         problem(&generated.probe.run(block).ok()?.written?.key)
     });
+
     let expected = "the same authenticated data in both requests";
     examples
         .iter()

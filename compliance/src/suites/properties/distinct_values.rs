@@ -15,15 +15,21 @@ use crate::generator::{Block, Refusal, mentions, unquoted, values};
 pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     note_gaps(generated);
     let mut findings = unknown_names(generated);
-    let attributes = generated.probe.attributes.iter().enumerate();
+
     // A component without the `secrets` grant can tell only whether a secret is set.
-    let attributes = attributes.filter(|(_, it)| !it.kind.is_hidden() || !it.required);
-    let mut attributes: Vec<_> = attributes.collect();
+    let mut attributes: Vec<_> = generated
+        .probe
+        .attributes
+        .iter()
+        .enumerate()
+        .filter(|(_, attribute)| !attribute.kind.is_hidden() || !attribute.required)
+        .collect();
     let all = attributes.len();
     if all == 0 && findings.is_empty() {
         return not_applicable("no attribute has values to compare");
     }
-    attributes.retain(|(_, it)| !generated.blocks.unfinished.contains(&it.name));
+    attributes.retain(|(_, attribute)| !generated.blocks.unfinished.contains(&attribute.name));
+
     let mut observations = Vec::new();
     for (index, attribute) in &attributes {
         let values = generated.blocks.values(attribute);
@@ -33,6 +39,7 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
                 .context
                 .note(&format!("no block works with the default of `{name}`"));
         }
+
         if let Some(finding) = unpaired(generated, attribute, &values) {
             findings.push(finding);
         } else if values.len() > 1 {
@@ -42,6 +49,7 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
             observations.extend(single_value(generated, attribute));
         }
     }
+
     findings.extend(generated.settle(observations));
     completed(
         findings,
@@ -52,6 +60,7 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
 fn note_gaps(generated: &Generated<'_>) {
     let context = generated.context;
     let blocks = generated.blocks;
+
     if !blocks.unfinished.is_empty() {
         let names = listed(&blocks.unfinished);
         context.note(&format!(
@@ -71,18 +80,22 @@ fn note_gaps(generated: &Generated<'_>) {
 }
 
 fn unknown_names(generated: &Generated<'_>) -> Vec<Finding> {
+    let Some(declared) = generated.context.declared() else {
+        return Vec::new();
+    };
+
     let mut findings = Vec::new();
     for declaration in Declaration::OF_ATTRIBUTES {
-        let names = generated
-            .context
-            .declared()
-            .into_iter()
-            .flat_map(|it| it.list(declaration));
-        let unknown = names.filter(|name| generated.probe.descriptor.attribute(name).is_none());
-        findings.extend(unknown.map(|name| {
-            let case = format!("`{}` under [declared]", declaration.name());
-            Finding::new(case, "the name of an attribute", format!("\"{name}\""))
-        }));
+        for name in declared.list(declaration) {
+            if generated.probe.descriptor.attribute(name).is_none() {
+                let case = format!("`{}` under [declared]", declaration.name());
+                findings.push(Finding::new(
+                    case,
+                    "the name of an attribute",
+                    format!("\"{name}\""),
+                ));
+            }
+        }
     }
     findings
 }
@@ -94,13 +107,21 @@ fn unpaired(
     working: &[Option<Value>],
 ) -> Option<Finding> {
     // A URL stays the same in another case, or with spaces or a slash at its end.
-    let texts = working.iter().flatten().map(unquoted);
-    let texts = texts.map(|text| text.trim().trim_end_matches('/').to_lowercase());
-    if BTreeSet::from_iter(texts).len() > 1 {
+    let texts: BTreeSet<_> = working
+        .iter()
+        .flatten()
+        .map(unquoted)
+        .map(|text| text.trim().trim_end_matches('/').to_lowercase())
+        .collect();
+    if texts.len() > 1 {
         return None;
     }
-    let mut refusals = generated.blocks.refusals(attribute);
-    let (block, refusal) = refusals.find(|(_, refusal)| matches!(refusal, Refusal::Unpaired(_)))?;
+
+    let (block, refusal) = generated
+        .blocks
+        .refusals(attribute)
+        .find(|(_, refusal)| matches!(refusal, Refusal::Unpaired(_)))?;
+
     let name = &attribute.name;
     let actual = format!(
         "the component accepts other values of `{name}`, but keyhost refuses the requests for all of them: {refusal}"
@@ -111,20 +132,13 @@ fn unpaired(
 fn single_value(generated: &Generated<'_>, attribute: &Attribute) -> Option<Observation> {
     let main = generated.blocks.bases().next()?;
     let name = &attribute.name;
-    let example = generated
-        .blocks
-        .refusals(attribute)
-        .next()
-        .map(|(block, refusal)| {
-            format!(
-                "; {:.60} is refused: {refusal}",
-                block.assignment(attribute)
-            )
-        });
-    let actual = format!(
-        "`{name}` is not tested, because no second value was found{}",
-        example.unwrap_or_default()
-    );
+
+    let mut actual = format!("`{name}` is not tested, because no second value was found");
+    if let Some((block, refusal)) = generated.blocks.refusals(attribute).next() {
+        let assignment = block.assignment(attribute);
+        actual += &format!("; {assignment:.60} is refused: {refusal}");
+    }
+
     Some(Observation {
         declaration: Declaration::SingleValue,
         name: name.clone(),
@@ -142,6 +156,7 @@ fn same_effect(
     if generated.probe.kind() == PluginKind::CredentialsHelper || generated.probe.uses_network() {
         return None;
     }
+
     let family = generated.blocks.widest_family(index)?;
     let mut first_with: HashMap<_, &Block> = HashMap::new();
     let mut pairs = Vec::new();
@@ -154,8 +169,10 @@ fn same_effect(
             pairs.push((first, &trial.block));
         }
     }
+
     let (first, second) = pairs.into_iter().min_by_key(|(_, block)| block.size())?;
-    let [one, other] = [first, second].map(|block| block.assignment(attribute));
+    let one = first.assignment(attribute);
+    let other = second.assignment(attribute);
     Some(Observation {
         declaration: Declaration::SameEffect,
         name: attribute.name.clone(),
@@ -180,21 +197,23 @@ fn mistaken_choice(
         .refusals(attribute)
         .find(|(block, _)| block.value(attribute).is_some_and(values::is_unknown))?;
     let named = format!("{refusal} {}", attribute.description);
+
     let family = blocks.widest_family(index)?;
+    // The case of a unit, as in `1m`, may matter.
     let choices = family
         .iter()
-        .filter_map(|trial| Some((trial, trial.block.value(attribute)?.as_str()?)));
-    // The case of a unit, as in `1m`, may matter.
-    let choices =
-        choices.filter(|(_, text)| text.starts_with(char::is_alphabetic) && mentions(&named, text));
+        .filter_map(|trial| Some((trial, trial.block.value(attribute)?.as_str()?)))
+        .filter(|(_, text)| text.starts_with(char::is_alphabetic) && mentions(&named, text));
+
     choices.clone().find_map(|(trial, text)| {
         let value = values::in_another_case(attribute, &text.into());
         let respelled = blocks.trial(&trial.block.with(attribute, Some(&value)))?;
-        let (_, other) = choices.clone().find(|(it, other)| {
-            it.effect() == respelled.effect()
-                && it.effect() != trial.effect()
+        let (_, other) = choices.clone().find(|(choice, other)| {
+            choice.effect() == respelled.effect()
+                && choice.effect() != trial.effect()
                 && !other.eq_ignore_ascii_case(text)
         })?;
+
         Some(generated.finding(
             &respelled.block,
             &format!("the effect of {text:?}, or an error"),

@@ -8,10 +8,10 @@ use super::{Generated, Observation, alternative};
 use crate::case::{Answer, Declaration};
 use crate::check::{CheckResult, completed_cases};
 use crate::context::Context;
-use crate::generator::{Block, Budget, Refusal, Trial, unquoted};
+use crate::generator::{Block, Budget, Probe, Refusal, Trial, unquoted};
 use crate::mutate::Mutator;
 use crate::service::Variation;
-use crate::subject::Kind;
+use crate::subject::{Kind, Settings};
 use crate::suites::examples;
 
 /// The budget for finding attributes that only allow or forbid other values or metadata.
@@ -36,26 +36,22 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
         probe,
         blocks,
     } = generated;
-    let attributes = probe.attributes.iter().enumerate();
+
     // `generated/may-encrypt` covers the secrets that the component cannot read.
-    let attributes = attributes.filter(|(_, it)| !it.kind.is_hidden() || probe.sees_secrets());
-    let tested: Vec<_> = attributes
+    let tested: Vec<_> = probe
+        .attributes
+        .iter()
+        .enumerate()
+        .filter(|(_, attribute)| !attribute.kind.is_hidden() || probe.sees_secrets())
         .filter(|(index, _)| blocks.families(*index).next().is_some())
         .collect();
-    // Generated blocks get no response, and only a few hosts. An example has neither limit.
-    let is_limited = probe.kind() == PluginKind::CredentialsHelper
-        || probe.kind() == PluginKind::EphemeralResource && probe.uses_network();
-    let idle = tested.iter().filter(|(index, attribute)| {
-        !blocks.has_effect(*index)
-            && !context.declares(Declaration::NoEffect, &attribute.name)
-            && !changes_of_blocks(generated).affects_reading(&attribute.name)
-    });
-    let proofs = Budget::new(probe, BUDGET);
-    let idle: Vec<_> = idle
-        .filter(|(_, attribute)| !(is_limited && examples::show_effect(context, &attribute.name)))
-        .filter(|(_, it)| !is_proved_by_case(generated, &proofs, it))
-        .filter(|(_, it)| is_sent_later(context, it) != Some(true))
-        .collect();
+    let idle = without_effect(generated, &tested);
+    let expected = if needs_examples(probe) {
+        "an [[example]] that shows the effect of another value"
+    } else {
+        "another key, request, token or lease for another value"
+    };
+
     let budget = Budget::new(probe, BUDGET);
     let mut findings = Vec::new();
     let mut observations = Vec::new();
@@ -63,23 +59,18 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
         let Some(family) = blocks.families(*index).next() else {
             continue;
         };
+
         let name = &attribute.name;
         let block = &family[1].block;
-        let expected = if is_limited {
-            "an [[example]] that shows the effect of another value"
-        } else {
-            "another key, request, token or lease for another value"
-        };
         if blocks.unfinished.contains(name) {
             context.note(&format!(
                 "`{name}` had no effect in the blocks that the bounded run covered"
             ));
-        } else if let Some(doubt) = doubt(
-            generated,
-            &budget.share(idle.len() - position),
-            *index,
-            attribute,
-        ) {
+            continue;
+        }
+
+        let share = budget.share(idle.len() - position);
+        if let Some(doubt) = doubt(generated, &share, *index, attribute) {
             observations.push(Observation {
                 declaration: Declaration::NoEffect,
                 name: name.clone(),
@@ -89,46 +80,101 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
             let actual = format!(
                 "`{name}` is accepted and then ignored, so a user who sets it gets nothing"
             );
-            let offer = context
-                .declared()
-                .map(|_| alternative(Declaration::NoEffect, name));
-            let expected = format!("{expected}{}", offer.unwrap_or_default());
+            let mut expected = expected.to_owned();
+            if context.declared().is_some() {
+                expected += &alternative(Declaration::NoEffect, name);
+            }
             findings.push(generated.finding(block, &expected, actual));
         }
     }
+
     findings.extend(generated.settle(observations));
     completed_cases(findings, tested.len(), "attributes")
 }
 
+/// Generated blocks get no response, and only a few hosts. An example has neither limit.
+fn needs_examples(probe: &Probe<'_>) -> bool {
+    probe.kind() == PluginKind::CredentialsHelper
+        || probe.kind() == PluginKind::EphemeralResource && probe.uses_network()
+}
+
+/// The attributes, with their indices, for which nothing shows an effect or declares its absence.
+fn without_effect<'a>(
+    generated: &Generated<'_>,
+    tested: &[(usize, &'a Attribute)],
+) -> Vec<(usize, &'a Attribute)> {
+    let context = generated.context;
+    let proofs = Budget::new(generated.probe, BUDGET);
+
+    let mut idle = Vec::new();
+    for &(index, attribute) in tested {
+        let name = &attribute.name;
+        let is_explained = generated.blocks.has_effect(index)
+            || context.declares(Declaration::NoEffect, name)
+            || changes_of_blocks(generated).affects_reading(name)
+            || needs_examples(generated.probe) && examples::show_effect(context, name)
+            || is_proved_by_case(generated, &proofs, attribute)
+            || is_sent_later(context, attribute);
+        if !is_explained {
+            idle.push((index, attribute));
+        }
+    }
+    idle
+}
+
 /// Whether the main block's value reaches the mock after the first request, such as a login.
 /// Generated blocks never get that far.
-fn is_sent_later(context: &Context<'_>, attribute: &Attribute) -> Option<bool> {
+fn is_sent_later(context: &Context<'_>, attribute: &Attribute) -> bool {
+    if !context.uses_network() {
+        return false;
+    }
+    let Ok(settings) = context.main_block() else {
+        return false;
+    };
+    let Some(value) = settings.attributes.get(&attribute.name).map(unquoted) else {
+        return false;
+    };
+
+    let ((), traffic) = context
+        .service
+        .watch(Variation::None, || send_requests(context, &settings));
+    traffic
+        .sent
+        .iter()
+        .skip(1)
+        .any(|request| contains_word(request, &value))
+}
+
+/// Makes the component contact its service. Other checks report whether the call succeeds.
+fn send_requests(context: &Context<'_>, settings: &Settings) {
     let subject = context.subject;
-    let settings = &context.main_block().ok()?;
-    let value = unquoted(settings.attributes.get(&attribute.name)?);
-    let call = || match subject.kind() {
-        _ if !context.uses_network() => None,
-        Kind::KeyProvider => subject.decide(settings, None).ok().map(drop),
-        Kind::EphemeralResource => subject
-            .ephemeral(settings, false)
-            .ok()?
-            .open()
-            .ok()
-            .map(drop),
-        Kind::CredentialsHelper => {
-            let mut hosts = context.helper_case().ok()?.0.answers.iter();
-            let (host, _) = hosts.find(|it| *it.1 == Answer::Fetched)?;
-            subject.answer(settings, host).ok().map(drop)
+    match subject.kind() {
+        Kind::KeyProvider => {
+            let _ = subject.decide(settings, None);
         }
-    };
-    let has_value = |request: &String| {
-        request.match_indices(&value).any(|(at, _)| {
-            !request[..at].ends_with(char::is_alphanumeric)
-                && !request[at + value.len()..].starts_with(char::is_alphanumeric)
-        })
-    };
-    let (_, traffic) = context.service.watch(Variation::None, call);
-    Some(traffic.sent.iter().skip(1).any(has_value))
+        Kind::EphemeralResource => {
+            if let Ok(resource) = subject.ephemeral(settings, false) {
+                let _ = resource.open();
+            }
+        }
+        Kind::CredentialsHelper => {
+            if let Ok((case, _)) = context.helper_case()
+                && let Some((host, _)) = case
+                    .answers
+                    .iter()
+                    .find(|(_, answer)| **answer == Answer::Fetched)
+            {
+                let _ = subject.answer(settings, host);
+            }
+        }
+    }
+}
+
+fn contains_word(text: &str, word: &str) -> bool {
+    text.match_indices(word).any(|(at, _)| {
+        !text[..at].ends_with(char::is_alphanumeric)
+            && !text[at + word.len()..].starts_with(char::is_alphanumeric)
+    })
 }
 
 /// Whether a metadata case passes, and would fail with another accepted value of the attribute.
@@ -143,20 +189,27 @@ fn is_proved_by_case(
         blocks,
     } = generated;
     let values = blocks.values(attribute);
-    let cases = context.cases().into_iter().flat_map(|it| &it.metadata);
-    cases
+
+    context
+        .cases()
+        .into_iter()
+        .flat_map(|cases| &cases.metadata)
         .filter(|case| case.metadata.is_some())
         .take(SAMPLES)
         .any(|case| {
             let Ok(settings) = context.settings(&case.attributes) else {
                 return false;
             };
+
             let is_read = |block: Block| {
                 probe.check(&block).ok()?;
                 Some(probe.read(&block, case.metadata.as_deref()).is_ok())
             };
             let block = Block::of(&settings, probe.descriptor);
-            let others = values.iter().map(|it| block.with(attribute, it.as_ref()));
+            let others = values
+                .iter()
+                .map(|value| block.with(attribute, value.as_ref()));
+
             budget.map([block.clone()], is_read) == [Some(case.valid)]
                 && budget.map(others, is_read).contains(&Some(!case.valid))
         })
@@ -174,11 +227,15 @@ fn doubt(
         let remarks = family
             .iter()
             .flat_map(|trial| &trial.result)
-            .map(|it| it.remarks);
+            .map(|response| response.remarks);
         remarks.clone().min() != remarks.max()
     });
     let description = attribute.description.to_lowercase();
-    let mut others = probe.attributes.iter().filter(|it| !it.kind.is_hidden());
+    let mut others = probe
+        .attributes
+        .iter()
+        .filter(|other| !other.kind.is_hidden());
+
     Some(if probe.uses_network() {
         "has no effect on the requests that the component sends before its first response"
     } else if changes_remarks {
@@ -209,22 +266,24 @@ fn changes_validation(
     let Generated { probe, blocks, .. } = generated;
     let is_rejected = |refusal: Option<&Refusal>| refusal.is_some_and(Refusal::is_rejection);
     let valid = blocks.values(attribute);
-    let Some(main) = blocks
-        .bases()
-        .next()
-        .map(|main| main.block.value(attribute).cloned())
-    else {
+    let Some(main) = blocks.bases().next() else {
         return false;
     };
+    let main = main.block.value(attribute).cloned();
+
     let mut others: Vec<_> = valid.into_iter().filter(|value| *value != main).collect();
     others.sort_by_cached_key(|value| value.as_ref().and_then(|value| value.as_i64()));
-    let trials = blocks.without_respelled().iter();
-    let trials = trials.filter(|trial| trial.block.value(attribute) == main.as_ref());
-    let mut extremes = Vec::from_iter(others.first().into_iter().chain(others.last()));
+    let trials = blocks
+        .without_respelled()
+        .iter()
+        .filter(|trial| trial.block.value(attribute) == main.as_ref());
+    let mut extremes: Vec<_> = others.first().into_iter().chain(others.last()).collect();
     extremes.dedup();
-    let changed = trials.flat_map(|trial| extremes.iter().map(move |value| (trial, *value)));
+
     // A sample, so that an attribute that is simply ignored does not spend the whole budget.
-    let changed: Vec<_> = changed.collect();
+    let changed: Vec<_> = trials
+        .flat_map(|trial| extremes.iter().map(move |value| (trial, *value)))
+        .collect();
     let step = changed.len().div_ceil(SAMPLES).max(1) | 1;
     let flips = budget.map(changed.into_iter().step_by(step), |(trial, value)| {
         let checked = probe.check(&trial.block.with(attribute, value.as_ref()));
@@ -243,19 +302,23 @@ fn changes_reading(generated: &Generated<'_>, budget: &Budget<'_>, index: usize)
     let Some(family) = blocks.families(index).next() else {
         return false;
     };
-    let Some(own) = family[0].written().and_then(|it| it.metadata.as_deref()) else {
+    let Some(own) = family[0]
+        .written()
+        .and_then(|written| written.metadata.as_deref())
+    else {
         return false;
     };
+
     let cases = context
         .cases()
         .into_iter()
-        .flat_map(|cases| &cases.metadata);
-    let cases = cases
+        .flat_map(|cases| &cases.metadata)
         .filter_map(|case| case.metadata.clone())
         .take(SAMPLES / 2);
     let mutated = Mutator::new(probe.seed, own).inputs(0).take(3 * SAMPLES);
     let unknown = own.replacen('{', r#"{"unknown":1,"#, 1);
     let inputs = cases.chain([unknown]).chain(mutated.step_by(3));
+
     let differ = budget.map(inputs, |metadata| {
         let read = |trial: &Trial| probe.read(&trial.block, Some(&metadata)).ok();
         read(family[0]) != read(family[1])

@@ -9,8 +9,11 @@ use crate::check::{CheckResult, completed, not_applicable};
 use crate::generator::{Block, Budget, KeySource, Probe, Recipe, Response, Salt, Trial};
 use crate::mutate::shape;
 
-/// The budgets for one salt with every block, and for every salt with a few blocks.
-const BUDGETS: [u64; 2] = [1_500, 300];
+/// The budget for one salt with every block.
+const BLOCKS_BUDGET: u64 = 1_500;
+
+/// The budget for every salt with a few blocks.
+const SALTS_BUDGET: u64 = 300;
 
 /// The maximum number of blocks that are tried with every salt.
 const MAXIMUM_SALTED: usize = 5;
@@ -28,34 +31,35 @@ pub(super) fn may_encrypt(generated: &Generated<'_>) -> CheckResult {
     // A cost or length below the minimum is the user's choice, and old data may need it.
     let problem = |response: &Response| {
         let weakness = recipe(response)
-            .filter(|it| it.outline().meets_minimums)?
+            .filter(|recipe| recipe.outline().meets_minimums)?
             .weakness()?;
         Some(format!(
             "{weakness}, so keyhost refuses to encrypt with this block"
         ))
     };
-    let derived = generated
+
+    let derived: Vec<_> = generated
         .blocks
         .working()
-        .filter(|(_, response)| recipe(response).is_some());
-    let derived: Vec<_> = derived.collect();
+        .filter(|(_, response)| recipe(response).is_some())
+        .collect();
     if derived.is_empty() {
         return not_applicable(NOT_DERIVED);
     }
-    for attribute in generated
-        .probe
-        .attributes
-        .iter()
-        .filter(|it| !it.kind.is_hidden())
-    {
-        note_weak_choice(generated, attribute, &derived);
+
+    for attribute in &generated.probe.attributes {
+        if !attribute.kind.is_hidden() {
+            note_weak_choice(generated, attribute, &derived);
+        }
     }
+
     let failures = derived
         .iter()
         .filter_map(|(trial, response)| Some((trial.block.clone(), problem(response)?)));
     let examples = generated.smallest(failures.collect(), |block| {
         problem(&generated.probe.run(block).ok()?)
     });
+
     let findings = examples
         .iter()
         .map(|(block, text)| generated.finding(block, "a key that may encrypt new data", text));
@@ -68,12 +72,12 @@ fn note_weak_choice(
     attribute: &Attribute,
     derived: &[(&Trial, &Response)],
 ) {
-    let strong = derived
+    let strong: Vec<_> = derived
         .iter()
-        .filter(|(trial, _)| trial.written().is_some());
-    let strong: Vec<_> = strong
+        .filter(|(trial, _)| trial.written().is_some())
         .map(|(trial, _)| trial.block.value(attribute))
         .collect();
+
     let weak = derived.iter().find_map(|(trial, response)| {
         let value = trial.block.value(attribute);
         let recipe = recipe(response)?;
@@ -82,17 +86,22 @@ fn note_weak_choice(
         if !is_choice || recipe.outline().meets_minimums || strong.contains(&value) {
             return None;
         }
+
         let main = generated
             .blocks
             .bases()
             .next()
             .filter(|main| main.written().is_some())?;
-        let is_cause = trial
+        let changed = trial
             .block
-            .differences(&main.block, &generated.probe.attributes)
-            == [attribute];
-        Some((trial.block.assignment(attribute), recipe.weakness()?)).filter(|_| is_cause)
+            .differences(&main.block, &generated.probe.attributes);
+        if changed != [attribute] {
+            return None;
+        }
+
+        Some((trial.block.assignment(attribute), recipe.weakness()?))
     });
+
     if let Some((assignment, weakness)) = weak {
         generated.context.note(&format!(
             "a block with {assignment:.80} can only decrypt: {weakness}"
@@ -102,19 +111,20 @@ fn note_weak_choice(
 
 pub(super) fn round_trip(generated: &Generated<'_>) -> CheckResult {
     generated.require_key()?;
+
     let probe = generated.probe;
-    let trials = generated
+    let trials: Vec<_> = generated
         .blocks
         .working()
-        .filter(|(_, response)| recipe(response).is_some());
-    let trials: Vec<_> = trials
+        .filter(|(_, response)| recipe(response).is_some())
         .filter(|(trial, _)| trial.written().is_some())
         .collect();
     if trials.is_empty() {
         return not_applicable(NOT_DERIVED);
     }
-    let budgets = Budget::new(probe, BUDGETS[0]);
-    let results = budgets.map(&trials, |(trial, response)| {
+
+    let budget = Budget::new(probe, BLOCKS_BUDGET);
+    let results = budget.map(&trials, |(trial, response)| {
         Some((trial.block.clone(), problem(probe, &trial.block, response)?))
     });
     let count = results.len();
@@ -123,16 +133,8 @@ pub(super) fn round_trip(generated: &Generated<'_>) -> CheckResult {
         problem(probe, block, &probe.run(block).ok()?)
     });
 
-    let salting = Budget::new(probe, BUDGETS[1]);
-    let blocks = blocks_for_salts(generated);
-    let salted = Salt::all().flat_map(|salt| blocks.iter().map(move |block| (*block, salt)));
-    let results = salting.map(salted, |(block, salt)| {
-        let text = match probe.write(block, salt) {
-            Ok(response) => problem(probe, block, &response)?,
-            Err(refusal) => format!("for some salts, there is no key: {refusal}"),
-        };
-        Some((block.clone(), text))
-    });
+    let salting = Budget::new(probe, SALTS_BUDGET);
+    let results = try_salts(generated, &salting);
     let salts = results.len();
     if examples.is_empty() {
         examples.extend(
@@ -142,17 +144,34 @@ pub(super) fn round_trip(generated: &Generated<'_>) -> CheckResult {
                 .min_by_key(|(block, _)| block.size()),
         );
     }
-    for (budget, items) in [(budgets, "blocks"), (salting, "salts")] {
+
+    for (budget, items) in [(budget, "blocks"), (salting, "salts")] {
         if budget.was_exceeded() {
             generated.context.note(&format!(
                 "not covered: the run is bounded, and left out some {items}"
             ));
         }
     }
+
     let findings = examples
         .iter()
         .map(|(block, text)| generated.finding(block, "the same key from the metadata", text));
     completed(findings, format!("{count} blocks, and {salts} more salts"))
+}
+
+/// Tries a few blocks with every salt. Each attempt that fails gives its block and the problem.
+fn try_salts(generated: &Generated<'_>, budget: &Budget<'_>) -> Vec<Option<(Block, String)>> {
+    let probe = generated.probe;
+    let blocks = blocks_for_salts(generated);
+    let salted = Salt::all().flat_map(|salt| blocks.iter().map(move |block| (*block, salt)));
+
+    budget.map(salted, |(block, salt)| {
+        let text = match probe.write(block, salt) {
+            Ok(response) => problem(probe, block, &response)?,
+            Err(refusal) => format!("for some salts, there is no key: {refusal}"),
+        };
+        Some((block.clone(), text))
+    })
 }
 
 /// Why a new key cannot be recovered, if it may encrypt and cannot.
@@ -161,6 +180,7 @@ fn problem(probe: &Probe<'_>, block: &Block, response: &Response) -> Option<Stri
     if recipe(response)?.weakness().is_some() {
         return None;
     }
+
     let result = match probe.read(block, written.metadata.as_deref()) {
         Ok(key) if key == written.key => return None,
         // The key depends on a response that a generated block never gets.
@@ -168,6 +188,7 @@ fn problem(probe: &Probe<'_>, block: &Block, response: &Response) -> Option<Stri
         Ok(KeySource::Recipe(_)) => "gives a different key".to_owned(),
         Err(refusal) => format!("is refused ({refusal})"),
     };
+
     let metadata = written.metadata.as_deref().unwrap_or("(none)");
     Some(format!(
         "encrypting fails, because its own metadata {result}: {metadata}"
@@ -177,22 +198,36 @@ fn problem(probe: &Probe<'_>, block: &Block, response: &Response) -> Option<Stri
 /// A few blocks that may encode their salts differently: they differ in the fields of their
 /// metadata, in the length of a salt, or in a choice between a few values.
 pub(crate) fn blocks_for_salts<'a>(generated: &'a Generated<'_>) -> Vec<&'a Block> {
-    let choices = generated.probe.attributes.iter();
-    let choices =
-        choices.filter(|it| !it.kind.is_hidden() && generated.blocks.values(it).len() <= 4);
-    let choices: Vec<_> = choices.collect();
+    let choices: Vec<_> = generated
+        .probe
+        .attributes
+        .iter()
+        .filter(|attribute| {
+            !attribute.kind.is_hidden() && generated.blocks.values(attribute).len() <= 4
+        })
+        .collect();
+
     let mut seen = BTreeSet::new();
-    let kinds = generated.blocks.working().filter_map(|(trial, response)| {
-        let fields = shape(trial.written()?.metadata.as_deref()?, false);
-        let derivations = recipe(response)?.outline().derivations.iter();
-        // The remainder decides the padding in base64.
-        let salts: Vec<_> = derivations.map(|kdf| kdf.salt.len() % 3).collect();
-        let choices: Vec<_> = choices
-            .iter()
-            .map(|it| trial.block.assignment(it))
-            .collect();
-        seen.insert((fields, salts, choices))
-            .then_some(&trial.block)
-    });
-    kinds.take(MAXIMUM_SALTED).collect()
+    generated
+        .blocks
+        .working()
+        .filter_map(|(trial, response)| {
+            let fields = shape(trial.written()?.metadata.as_deref()?, false);
+            // The remainder decides the padding in base64.
+            let salts: Vec<_> = recipe(response)?
+                .outline()
+                .derivations
+                .iter()
+                .map(|kdf| kdf.salt.len() % 3)
+                .collect();
+            let choices: Vec<_> = choices
+                .iter()
+                .map(|attribute| trial.block.assignment(attribute))
+                .collect();
+
+            seen.insert((fields, salts, choices))
+                .then_some(&trial.block)
+        })
+        .take(MAXIMUM_SALTED)
+        .collect()
 }

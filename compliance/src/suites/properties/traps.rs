@@ -17,12 +17,14 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
             message(generated, block, &generated.probe.run(block).err()?)
         })
     };
+
     for (block, message) in examples(late_failure) {
         let block = generated.changes(&block);
         generated.context.note(&format!(
             "{block} is not rejected as invalid, but then fails: {message}"
         ));
     }
+
     let findings = examples(trap).into_iter().map(|(block, message)| {
         generated.finding(
             &block,
@@ -54,7 +56,10 @@ fn late_failure(generated: &Generated<'_>, block: &Block, refusal: &Refusal) -> 
 
 /// Whether the block has a number that is too large for any cost or length that the host allows.
 fn is_beyond_limits(generated: &Generated<'_>, block: &Block) -> bool {
-    let attributes = generated.probe.attributes.iter();
-    let mut numbers = attributes.filter_map(|it| block.get(&it.name).and_then(Value::as_f64));
-    numbers.any(|number| number > f64::from(i32::MAX))
+    generated
+        .probe
+        .attributes
+        .iter()
+        .filter_map(|attribute| block.get(&attribute.name).and_then(Value::as_f64))
+        .any(|number| number > f64::from(i32::MAX))
 }

@@ -1,7 +1,7 @@
 //! Checks that a new release of an ephemeral resource keeps its deterministic outputs, such as a
 //! subkey with which a user has encrypted data.
 
-use super::BUDGET;
+use super::{BUDGET, NO_DESCRIPTOR};
 use crate::check::{CheckResult, Finding, completed, not_applicable};
 use crate::context::{Context, Previous};
 use crate::generator::{Block, Budget, Probe, Refusal};
@@ -13,38 +13,24 @@ const EXPECTED: &str = "the outputs of the old release";
 const OPENINGS: u64 = 32;
 
 pub(super) fn check(previous: &Previous<'_>, context: &Context<'_>) -> CheckResult {
-    let (Some(old), Some(new)) = (previous.context.probe(), context.probe()) else {
-        return Err("a release has no valid descriptor".to_owned());
-    };
+    let old = previous.context.probe().ok_or(NO_DESCRIPTOR)?;
+    let new = context.probe().ok_or(NO_DESCRIPTOR)?;
     if old.uses_network() {
         return not_applicable("the outputs depend on a service");
     }
-    let mut blocks = Vec::new();
-    for (address, block) in &previous.blocks {
-        match block {
-            Ok(block) => blocks.push((Some(address), block)),
-            Err(reason) => context.note(&format!("{address} was not compared: {reason}")),
-        }
-    }
-    match Generated::of(&previous.context) {
-        Some(it) => blocks.extend(it.blocks.working().map(|(trial, _)| (None, &trial.block))),
-        None => context
-            .note("not covered: generated blocks, because no case works with the old release"),
-    }
+
+    let blocks = blocks(previous, context);
     let budget = Budget::new(old, BUDGET);
     let mut count = 0;
     let mut rejection = None;
     for (address, block) in blocks {
         // One at a time, because confirming a change is costly and the first is enough.
-        match budget
-            .map([block], |it| compare(old, new, it))
-            .pop()
-            .flatten()
-        {
+        let mut results = budget.map([block], |block| compare(old, new, block));
+        match results.pop().flatten() {
             None => {}
-            Some(Ok(None)) => count += 1,
-            Some(Err(refusal)) => rejection = rejection.or(Some(refusal)),
-            Some(Ok(Some(change))) => {
+            Some(Comparison::Same) => count += 1,
+            Some(Comparison::Rejected(refusal)) => rejection = rejection.or(Some(refusal)),
+            Some(Comparison::Changed(change)) => {
                 let finding = match address {
                     Some(address) => Finding::new(address, EXPECTED, change),
                     None => Finding::of_block(&old.hcl(block), EXPECTED, change),
@@ -53,6 +39,7 @@ pub(super) fn check(previous: &Previous<'_>, context: &Context<'_>) -> CheckResu
             }
         }
     }
+
     if let Some(reason) = rejection {
         context.note(&format!(
             "the new release rejects a block that the old one accepts: {reason}"
@@ -61,6 +48,7 @@ pub(super) fn check(previous: &Previous<'_>, context: &Context<'_>) -> CheckResu
     if budget.was_exceeded() {
         context.note("not covered: the run is bounded, and left out some blocks");
     }
+
     match count {
         0 => not_applicable("there is no deterministic output to compare"),
         1 => completed([], "1 block"),
@@ -68,35 +56,66 @@ pub(super) fn check(previous: &Previous<'_>, context: &Context<'_>) -> CheckResu
     }
 }
 
-/// How a block's deterministic outputs change, or why the new release rejects the block. `None` if
-/// it has no such output.
-fn compare(
-    old: &Probe<'_>,
-    new: &Probe<'_>,
-    block: &Block,
-) -> Option<Result<Option<String>, Refusal>> {
+/// The operator's blocks with their addresses, then the generated ones.
+fn blocks<'a>(
+    previous: &'a Previous<'_>,
+    context: &Context<'_>,
+) -> Vec<(Option<&'a str>, &'a Block)> {
+    let mut blocks = Vec::new();
+    for (address, block) in &previous.blocks {
+        match block {
+            Ok(block) => blocks.push((Some(address.as_str()), block)),
+            Err(reason) => context.note(&format!("{address} was not compared: {reason}")),
+        }
+    }
+
+    if let Some(generated) = Generated::of(&previous.context) {
+        for (trial, _) in generated.blocks.working() {
+            blocks.push((None, &trial.block));
+        }
+    } else {
+        context.note("not covered: generated blocks, because no case works with the old release");
+    }
+
+    blocks
+}
+
+/// What the new release makes of a block's deterministic outputs.
+enum Comparison {
+    Same,
+    Changed(String),
+    /// The new release does not accept the block.
+    Rejected(Refusal),
+}
+
+/// Returns `None` if the block has no deterministic output.
+fn compare(old: &Probe<'_>, new: &Probe<'_>, block: &Block) -> Option<Comparison> {
     let mut stable = old.outputs(block, 0).ok()?;
     let second = old.outputs(block, 1).ok()?;
-    stable.retain(|it| second.contains(it));
+    stable.retain(|output| second.contains(output));
     if stable.is_empty() {
         return None;
     }
+
     if let Err(refusal) = new.check(block) {
-        return Some(Err(refusal));
+        return Some(Comparison::Rejected(refusal));
     }
     let after = match new.outputs(block, 0) {
         Ok(after) => after,
-        Err(refusal) => return Some(Ok(Some(format!("opening fails: {refusal}")))),
+        Err(refusal) => return Some(Comparison::Changed(format!("opening fails: {refusal}"))),
     };
-    stable.retain(|it| !after.contains(it));
+
+    stable.retain(|output| !after.contains(output));
     for round in 2..OPENINGS {
         if stable.is_empty() {
             break;
         }
         let again = old.outputs(block, round).ok()?;
-        stable.retain(|it| again.contains(it));
+        stable.retain(|output| again.contains(output));
     }
-    Some(Ok(stable
-        .first()
-        .map(|(name, _)| format!("the output `{name}` changes"))))
+
+    Some(match stable.first() {
+        Some((name, _)) => Comparison::Changed(format!("the output `{name}` changes")),
+        None => Comparison::Same,
+    })
 }

@@ -19,25 +19,37 @@ pub(super) struct Tolerance {
 
 impl Tolerance {
     pub(super) fn new(old: Option<&Generated<'_>>) -> Self {
-        let trials = old.into_iter().flat_map(|old| old.blocks.trials());
-        let urls = trials.filter_map(|trial| match &trial.written()?.key {
-            KeySource::Request(request) => Some(request.segments()),
-            KeySource::Recipe(_) => None,
-        });
-        let constants = urls.reduce(|all, one| &all & &one).unwrap_or_default();
-        let mut constants: BTreeSet<_> = constants.into_iter().map(str::to_owned).collect();
+        let Some(old) = old else {
+            return Self::default();
+        };
+
+        let urls = old
+            .blocks
+            .trials()
+            .iter()
+            .filter_map(|trial| match &trial.written()?.key {
+                KeySource::Request(request) => Some(request.segments()),
+                KeySource::Recipe(_) => None,
+            });
+        let mut constants: BTreeSet<_> = urls
+            .reduce(|all, one| &all & &one)
+            .unwrap_or_default()
+            .into_iter()
+            .map(str::to_owned)
+            .collect();
+
         // A generated value often extends the original one, which then seems constant.
-        for old in old.iter() {
-            let main = old.blocks.bases().next();
+        if let Some(main) = old.blocks.bases().next() {
             let values = old
                 .probe
                 .attributes
                 .iter()
-                .filter_map(|it| main?.block.value(it)?.as_str());
+                .filter_map(|attribute| main.block.value(attribute)?.as_str());
             for segment in values.flat_map(|value| value.split(['/', ':'])) {
                 constants.remove(segment);
             }
         }
+
         Self {
             constants,
             accepted: BTreeSet::new(),
@@ -48,8 +60,12 @@ impl Tolerance {
     pub(super) fn accept(&mut self, old: &Request, new: &Request) {
         let before = old.segments();
         let after = new.segments();
-        self.constants
-            .extend(before.difference(&after).map(|it| (*it).to_owned()));
+        self.constants.extend(
+            before
+                .difference(&after)
+                .map(|segment| (*segment).to_owned()),
+        );
+
         let changed = old.parts.iter().filter(|part| !new.parts.contains(part));
         self.accepted.extend(changed.map(|(name, _)| name.clone()));
     }
@@ -57,24 +73,25 @@ impl Tolerance {
     /// Why the new request may not return the key of the old one.
     pub(super) fn loss(&self, old: &Request, new: &Request) -> Option<String> {
         let is_variable = |segment: &&str| {
-            !self.constants.contains(*segment) || old.stored.iter().any(|it| it == segment)
+            !self.constants.contains(*segment) || old.stored.iter().any(|value| value == segment)
         };
-        if old
+        let loses_segment = old
             .segments()
             .into_iter()
             .filter(is_variable)
-            .any(|segment| !old.is_segment_kept_by(new, segment))
-        {
+            .any(|segment| !old.is_segment_kept_by(new, segment));
+        if loses_segment {
             return Some(format!(
                 "the request goes to {} instead of {}",
                 new.url, old.url
             ));
         }
-        for (name, value) in old
-            .parts
-            .iter()
-            .filter(|(name, _)| !self.accepted.contains(name))
-        {
+
+        for (name, value) in &old.parts {
+            if self.accepted.contains(name) {
+                continue;
+            }
+
             // A value may move only if the new request has no part with its old name.
             let is_sent = if new.parts.iter().any(|(other, _)| other == name) {
                 new.parts.contains(&(name.clone(), value.clone()))
@@ -86,6 +103,7 @@ impl Tolerance {
                 return Some(format!("the request changes or drops {name}"));
             }
         }
+
         // A service may bind a ciphertext to any field, as it does to associated data.
         let name = old.field_added_by(new)?;
         Some(format!(

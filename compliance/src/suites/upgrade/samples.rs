@@ -26,16 +26,16 @@ pub(super) fn compare_samples(
     if old.cases().is_err() && new.cases().is_err() {
         return Err("neither release has a case file".to_owned());
     }
+
     let samples = samples(old).map_err(|reason| format!("for the old release, {reason}"))?;
-    let results = new
+    let results: Vec<_> = new
         .until_timeout(&samples)
-        .filter_map(|sample| compare(old, new, sample));
-    let results: Vec<_> = results.collect();
+        .filter_map(|sample| compare(old, new, sample))
+        .collect();
+
     let count = results.len();
-    Ok((
-        completed(results.into_iter().filter_map(Result::err), "")?.0,
-        count,
-    ))
+    let (findings, _) = completed(results.into_iter().filter_map(Result::err), "")?;
+    Ok((findings, count))
 }
 
 /// Collects fresh metadata from the old release, and the valid metadata of its cases. Fails if
@@ -48,16 +48,17 @@ fn samples<'a>(old: &Context<'a>) -> Result<Vec<Sample<'a>>, String> {
         attributes: &case.attributes,
         metadata: first.decision.metadata,
     }];
-    let cases = old.cases()?.metadata.iter();
-    samples.extend(
-        cases
-            .filter(|case| case.valid && case.metadata.is_some())
-            .map(|case| Sample {
+
+    for case in &old.cases()?.metadata {
+        if case.valid && case.metadata.is_some() {
+            samples.push(Sample {
                 name: &case.name,
                 attributes: &case.attributes,
                 metadata: case.metadata.clone(),
-            }),
-    );
+            });
+        }
+    }
+
     Ok(samples)
 }
 
@@ -69,12 +70,17 @@ fn compare(
     sample: &Sample<'_>,
 ) -> Option<Result<(), Finding>> {
     let before = with_decryption(&old.settings(sample.attributes).ok()?);
+
     // If the new release rejects the sample's attributes, for example because they were renamed,
     // use the attributes in the `[provide]` section of its own case file as the closest equivalent.
-    let same_block = new.settings(sample.attributes).ok();
-    let same_block = same_block.filter(|settings| new.subject.build(settings).is_ok());
+    let same_block = new
+        .settings(sample.attributes)
+        .ok()
+        .filter(|settings| new.subject.build(settings).is_ok());
     let is_same_block = same_block.is_some();
-    let after = with_decryption(&same_block.or_else(|| Some(new.provide_case().ok()?.1))?);
+    let block = same_block.or_else(|| new.provide_case().ok().map(|(_, settings)| settings))?;
+    let after = with_decryption(&block);
+
     let metadata = sample.metadata.as_deref();
     let problem = match (old.subject.kms(), new.subject.kms()) {
         (Some(old), Some(new)) => lost_part((old, &before), (new, &after), metadata?)?,
@@ -92,10 +98,12 @@ fn compare(
         }
         _ => return None,
     };
+
     let case = format!("{} {:.200}", sample.name, metadata.unwrap_or("(none)"));
-    Some(problem.map_or(Ok(()), |actual| {
-        Err(Finding::new(case, "the same key", actual))
-    }))
+    Some(match problem {
+        Some(actual) => Err(Finding::new(case, "the same key", actual)),
+        None => Ok(()),
+    })
 }
 
 /// Describes a stored value that the old release sends in its unwrap request and the new release
@@ -116,24 +124,34 @@ fn lost_part(
     if version.is_some() && version != kept.version {
         return Some(Some("a request for another key version".to_owned()));
     }
+
     // A stored value need not be sent if it equals a field of the old wrap request, because it then
     // came from the block's attributes. A `kms-provider-v2` release declares such values in
     // `fixed_unwrap_fields` instead.
     let description = old.description(before)?;
     let is_from_block = |value: &String| {
-        let mut wrap_fields = description["wrap_fields"].as_object().into_iter().flatten();
-        wrap_fields.any(|(_, other)| other == value)
+        description["wrap_fields"]
+            .as_object()
+            .into_iter()
+            .flatten()
+            .any(|(_, other)| other == value)
     };
+
     let fixed = new.description(after)?["fixed_unwrap_fields"].take();
-    let fixed = fixed.as_object().into_iter().flatten();
-    let fixed = fixed.map(|(name, value)| (name.clone(), unquoted(value)));
+    let fixed = fixed
+        .as_object()
+        .into_iter()
+        .flatten()
+        .map(|(name, value)| (name.clone(), unquoted(value)));
     let sent: Vec<_> = kept.fields.into_iter().chain(fixed).collect();
+
     // A value may move to another field only if the new request has no field with its old name.
     let is_sent = |name: &String, value: &String| match sent.iter().find(|(other, _)| other == name)
     {
         Some((_, other)) => other == value,
         None => sent.iter().any(|(_, other)| other == value),
     };
+
     let lost = fields
         .iter()
         .find(|(name, value)| !is_sent(name, value) && !is_from_block(value));
