@@ -154,6 +154,7 @@ impl Client {
         loop {
             let outcome = self.attempt(request, deadline);
             attempts += 1;
+
             let remaining = deadline.saturating_duration_since(Instant::now());
             match self.retry.delay(attempts, &outcome) {
                 Some(delay) if delay < remaining => thread::sleep(delay),
@@ -177,6 +178,7 @@ impl Client {
     fn attempt(&self, request: &Request, deadline: Instant) -> Result<Response> {
         let mut url = request.url.clone();
         let mut response = self.transport.send(request, &url, deadline)?;
+
         for _ in 0..self.max_redirects {
             if !matches!(response.status.as_u16(), 301 | 302 | 307 | 308) {
                 break;
@@ -184,6 +186,7 @@ impl Client {
             url = redirect_target(&url, &response)?;
             response = self.transport.send(request, &url, deadline)?;
         }
+
         Ok(response.withhold(request.secrets()))
     }
 }
@@ -195,6 +198,7 @@ fn redirect_target(from: &Url, response: &Response) -> Result<Url> {
         Some(_) => "the new location does not use https",
         None => "the Location header is missing or invalid",
     };
+
     let origin = from.origin().ascii_serialization();
     Err(Error::new(
         ErrorKind::Redirect,

@@ -32,11 +32,13 @@ impl Proxies {
     /// applies to a scheme whose own variable is unset or empty.
     pub fn from_env() -> Self {
         let read = |name: &str| {
-            let values = [env::var(name), env::var(name.to_lowercase())];
-            let mut values = values.into_iter().flatten();
-            values.find(|value| !value.is_empty())
+            [env::var(name), env::var(name.to_lowercase())]
+                .into_iter()
+                .flatten()
+                .find(|value| !value.is_empty())
         };
         let proxy = |name| read(name).or_else(|| read("ALL_PROXY")).unwrap_or_default();
+
         Self {
             http: proxy("HTTP_PROXY"),
             https: proxy("HTTPS_PROXY"),
@@ -54,6 +56,7 @@ impl Proxies {
         if !self.forced.is_empty() {
             return parse(&self.forced).map(Some);
         }
+
         let proxy = match url.scheme() {
             "https" => &self.https,
             _ => &self.http,
@@ -61,14 +64,17 @@ impl Proxies {
         if proxy.is_empty() || self.is_direct(url) {
             return Ok(None);
         }
+
         parse(proxy).map(Some)
     }
 
     pub(crate) fn validate(&self) -> Result<()> {
-        [&self.http, &self.https, &self.forced]
-            .into_iter()
-            .filter(|proxy| !proxy.is_empty())
-            .try_for_each(|proxy| parse(proxy).map(drop))
+        for proxy in [&self.http, &self.https, &self.forced] {
+            if !proxy.is_empty() {
+                parse(proxy)?;
+            }
+        }
+        Ok(())
     }
 
     fn is_direct(&self, url: &Url) -> bool {
@@ -82,8 +88,13 @@ impl Proxies {
             Some(IpAddr::V6(address)) => address.is_loopback() || address == EC2_METADATA,
             None => matches!(url.domain(), Some("localhost" | "metadata.google.internal")),
         };
-        let mut entries = self.no_proxy.split(',').map(str::trim);
-        is_local || entries.any(|entry| matches(entry, url, address))
+        if is_local {
+            return true;
+        }
+
+        self.no_proxy
+            .split(',')
+            .any(|entry| matches(entry.trim(), url, address))
     }
 }
 
@@ -103,6 +114,7 @@ fn matches(entry: &str, url: &Url, address: Option<IpAddr>) -> bool {
     if let Ok(network) = entry.parse::<IpNet>() {
         return address.is_some_and(|address| network.contains(&address));
     }
+
     let host = match entry.rsplit_once(':') {
         Some((host, port)) if host.ends_with(']') || !host.contains(':') => {
             if !port.is_empty() && port.parse().ok() != url.port_or_known_default() {
@@ -112,9 +124,11 @@ fn matches(entry: &str, url: &Url, address: Option<IpAddr>) -> bool {
         }
         _ => entry,
     };
+
     if let Ok(listed) = host.trim_matches(['[', ']']).parse::<IpAddr>() {
         return address == Some(listed.to_canonical());
     }
+
     let parent = host.strip_prefix("*.").or_else(|| host.strip_prefix('.'));
     let Ok(Host::Domain(listed)) = Host::parse(parent.unwrap_or(host)) else {
         return false;
@@ -135,12 +149,13 @@ fn parse(proxy: &str) -> Result<Url> {
         "socks" | "socks5" | "socks5h" => Url::parse(&format!("socks5h://{rest}")).ok(),
         _ => None,
     };
+
     // Require a valid `Uri` too, because reqwest would otherwise silently bypass the proxy.
-    let url = url.filter(|url| url.has_host() && url.as_str().parse::<http::Uri>().is_ok());
-    url.ok_or_else(|| {
-        Error::configuration(format!(
-            "invalid proxy \"{}\": expected an http, https or socks5 URL",
-            without_userinfo(proxy)
-        ))
-    })
+    url.filter(|url| url.has_host() && url.as_str().parse::<http::Uri>().is_ok())
+        .ok_or_else(|| {
+            Error::configuration(format!(
+                "invalid proxy \"{}\": expected an http, https or socks5 URL",
+                without_userinfo(proxy)
+            ))
+        })
 }

@@ -48,10 +48,12 @@ impl Request {
                 without_userinfo(url)
             )));
         };
+
         let mut secrets = Redactions::default();
         if let Some(password) = url.password() {
             secrets.remember(&Secret::new(percent_decode_str(password).collect()));
         }
+
         Ok(Self {
             method,
             url,
@@ -163,24 +165,31 @@ impl Request {
                 "invalid character in the {part} of the header \"{name}\""
             ))
         };
+
         let key = HeaderName::try_from(name).map_err(|_| invalid("name"))?;
         let mut value = HeaderValue::from_bytes(value).map_err(|_| invalid("value"))?;
         value.set_sensitive(is_secret);
-        let inserted = self.headers.try_insert(key, value);
-        inserted.map_err(|_| Error::configuration("too many headers"))?;
+
+        self.headers
+            .try_insert(key, value)
+            .map_err(|_| Error::configuration("too many headers"))?;
         Ok(self)
     }
 
     fn expose<'a>(&mut self, fields: &[(&'a str, Field<'a>)]) -> Result<Vec<(&'a str, &'a str)>> {
-        let expose = |&(name, field): &(&'a str, Field<'a>)| match field {
-            Field::Text(text) => Ok((name, text)),
-            Field::Secret(secret) => {
-                self.secrets.remember(secret);
-                let invalid = |_| Error::configuration(format!("{name} is not valid UTF-8"));
-                Ok((name, str::from_utf8(secret.expose()).map_err(invalid)?))
-            }
-        };
-        fields.iter().map(expose).collect()
+        let mut exposed = Vec::new();
+        for &(name, field) in fields {
+            let text = match field {
+                Field::Text(text) => text,
+                Field::Secret(secret) => {
+                    self.secrets.remember(secret);
+                    str::from_utf8(secret.expose())
+                        .map_err(|_| Error::configuration(format!("{name} is not valid UTF-8")))?
+                }
+            };
+            exposed.push((name, text));
+        }
+        Ok(exposed)
     }
 }
 
@@ -215,6 +224,7 @@ pub fn path_segment(text: &str) -> Result<String> {
         .remove(b'_')
         .remove(b'~')
         .remove(b'@');
+
     if matches!(text, "" | "." | "..") {
         return Err(Error::configuration(format!(
             "\"{text}\" is not a valid path segment"
@@ -226,8 +236,9 @@ pub fn path_segment(text: &str) -> Result<String> {
 /// An upper bound on the size of the encoded fields. The body is allocated once with this size,
 /// because reallocating would leave copies of secrets in freed memory.
 fn encoded_size(fields: &[(&str, &str)]) -> usize {
-    let bytes = fields
+    let bytes: usize = fields
         .iter()
-        .map(|(name, value)| name.len() + value.len() + 1);
-    r"\u0000".len() * (bytes.sum::<usize>() + 1)
+        .map(|(name, value)| name.len() + value.len() + 1)
+        .sum();
+    r"\u0000".len() * (bytes + 1)
 }

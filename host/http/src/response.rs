@@ -41,6 +41,7 @@ impl Response {
         if self.status.is_success() || self.body.is_empty() {
             return status;
         }
+
         let body = String::from_utf8_lossy(self.body.expose());
         let words: Vec<_> = body.split_whitespace().collect();
         format!("{status}: {}", shown_text::sanitize(&words.join(" ")))

@@ -29,10 +29,12 @@ impl Retry {
         if !may_succeed_later || attempts >= self.max_attempts {
             return None;
         }
-        let response = outcome.as_ref().ok();
-        let header = response.and_then(|response| response.header("retry-after"));
+
+        let requested = match outcome {
+            Ok(response) => response.header("retry-after").and_then(parse_retry_after),
+            Err(_) => None,
+        };
         // `Retry-After` can only lengthen the delay.
-        let requested = header.and_then(parse_retry_after);
         Some(backoff(attempts).max(requested.unwrap_or_default()))
     }
 }

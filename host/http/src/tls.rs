@@ -37,28 +37,13 @@ pub struct Tls {
 impl Tls {
     pub(crate) fn client_config(&self) -> Result<ClientConfig> {
         let provider = Arc::new(crypto::ring::default_provider());
-        let roots = self
-            .ca_certificates
-            .as_ref()
-            .map(|pem| certificates(pem, "CA certificate"));
-        let server_name = self
-            .server_name
-            .clone()
-            .map(ServerName::try_from)
-            .transpose();
-        let verifier = Verifier {
-            roots: roots.transpose()?.map(Roots::new),
-            server_name: server_name.map_err(|_| {
-                Error::configuration("invalid TLS server name: expected a host name without a port")
-            })?,
-            skip: self.insecure_skip_verify,
-            algorithms: provider.signature_verification_algorithms,
-        };
+        let verifier = self.verifier(provider.signature_verification_algorithms)?;
         let builder = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .map_err(|error| Error::configuration(error.to_string()))?
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(verifier));
+
         let Some((chain, key)) = &self.client_identity else {
             return Ok(builder.with_no_client_auth());
         };
@@ -71,6 +56,28 @@ impl Tls {
                 let error = unsupported(&error).map_or(error.to_string(), String::from);
                 Error::configuration(format!("invalid client certificate or key: {error}"))
             })
+    }
+
+    fn verifier(&self, algorithms: WebPkiSupportedAlgorithms) -> Result<Verifier> {
+        let roots = match &self.ca_certificates {
+            Some(pem) => Some(Roots::new(certificates(pem, "CA certificate")?)),
+            None => None,
+        };
+        let server_name = self
+            .server_name
+            .clone()
+            .map(ServerName::try_from)
+            .transpose()
+            .map_err(|_| {
+                Error::configuration("invalid TLS server name: expected a host name without a port")
+            })?;
+
+        Ok(Verifier {
+            roots,
+            server_name,
+            skip: self.insecure_skip_verify,
+            algorithms,
+        })
     }
 }
 
@@ -87,13 +94,13 @@ fn certificates(pem: &Secret, role: &str) -> Result<Vec<CertificateDer<'static>>
 
 /// Removes the byte order marks and indentation that editors and heredocs add.
 fn normalize(pem: &Secret) -> Zeroizing<Vec<u8>> {
-    let lines = pem.expose().split(|byte| *byte == b'\n');
-    let lines = lines.map(|line| {
-        line.strip_prefix("\u{feff}".as_bytes())
-            .unwrap_or(line)
-            .trim_ascii()
-    });
-    Zeroizing::new(lines.collect::<Vec<_>>().join(&b'\n'))
+    let lines: Vec<_> = pem
+        .expose()
+        .split(|byte| *byte == b'\n')
+        .map(|line| line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(line))
+        .map(|line| line.trim_ascii())
+        .collect();
+    Zeroizing::new(lines.join(&b'\n'))
 }
 
 #[derive(Debug)]
@@ -136,6 +143,7 @@ impl ServerCertVerifier for Verifier {
         if self.skip {
             return Ok(ServerCertVerified::assertion());
         }
+
         let roots = self.roots.as_ref().unwrap_or_else(|| &SYSTEM_ROOTS);
         let parsed = ParsedCertificate::try_from(end_entity)?;
         match verify_server_cert_signed_by_trust_anchor(
@@ -154,6 +162,7 @@ impl ServerCertVerifier for Verifier {
             }
             outcome => outcome?,
         }
+
         verify_server_name(&parsed, self.server_name.as_ref().unwrap_or(server_name))?;
         Ok(ServerCertVerified::assertion())
     }
@@ -190,8 +199,10 @@ pub(crate) fn unsupported(error: &rustls::Error) -> Option<&'static str> {
         ) => Some(
             "a certificate uses an unsupported algorithm, such as P-521, ECDSA with SHA-512, or SHA-1",
         ),
-        _ => (*webpki_error(error)? == webpki::Error::UnsupportedCertVersion)
-            .then_some("X.509 version 1 is not supported; reissue the certificate as version 3"),
+        _ if webpki_error(error) == Some(&webpki::Error::UnsupportedCertVersion) => {
+            Some("X.509 version 1 is not supported; reissue the certificate as version 3")
+        }
+        _ => None,
     }
 }
 

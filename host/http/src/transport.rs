@@ -83,10 +83,12 @@ impl Transport {
             }
             (None, None) => (self.direct_route(url), host.to_owned()),
         };
+
         // Use a separate thread, because reqwest's blocking client may panic inside an async
         // runtime, and the caller may be running in one.
-        let outcome = threads::apart(|| self.exchange(request, url, &route?, deadline)).flatten();
-        outcome.map_err(|error| explain(&error, &peer, request.secrets()))
+        threads::apart(|| self.exchange(request, url, &route?, deadline))
+            .flatten()
+            .map_err(|error| explain(&error, &peer, request.secrets()))
     }
 
     fn direct_route(&self, url: &Url) -> io::Result<Route> {
@@ -112,11 +114,13 @@ impl Transport {
             target.set_host(Some(name)).map_err(io::Error::other)?;
             headers.insert(HOST, host_and_port(url).parse().map_err(io::Error::other)?);
         }
+
         // hyper omits `Content-Length` for an empty body, and some servers then respond with 411
         // (Length Required).
         if request.body.is_empty() && matches!(request.method.as_str(), "POST" | "PUT" | "PATCH") {
             headers.insert(CONTENT_LENGTH, 0.into());
         }
+
         let mut response = self
             .pool(route)
             .map_err(io::Error::other)?
@@ -126,6 +130,7 @@ impl Transport {
             .timeout(deadline.saturating_duration_since(Instant::now()))
             .send()
             .map_err(|error| io::Error::other(error.without_url()))?;
+
         Ok(Response {
             status: response.status(),
             headers: mem::take(response.headers_mut()),
@@ -140,6 +145,7 @@ impl Transport {
         response
             .take((limit as u64).saturating_add(1))
             .read_to_end(&mut body)?;
+
         if body.len() > limit {
             let message = format!("the response is larger than {limit} bytes");
             return Err(io::Error::new(io::ErrorKind::FileTooLarge, message));
@@ -152,6 +158,7 @@ impl Transport {
         if let Some(pool) = pools.get(route) {
             return Ok(pool.clone());
         }
+
         let builder = reqwest_builder(self.tls.clone());
         let builder = match route {
             Route::Direct => builder,
@@ -159,6 +166,7 @@ impl Transport {
             Route::Proxy(proxy) => builder.proxy(reqwest::Proxy::all(proxy.clone())?),
             Route::Alias(name, addresses) => builder.resolve_to_addrs(name, addresses),
         };
+
         let pool = builder.build()?;
         pools.insert(route.clone(), pool.clone());
         Ok(pool)
@@ -197,6 +205,7 @@ fn explain(error: &io::Error, peer: &str, secrets: &Redactions) -> Error {
         None if error.kind() == io::ErrorKind::FileTooLarge => ErrorKind::TooLarge,
         None => ErrorKind::Connection,
     };
+
     let root = causes().last().unwrap_or(error).to_string();
     let root = tls.and_then(unsupported).unwrap_or(&root);
     let message = secrets.sanitize(&match kind {

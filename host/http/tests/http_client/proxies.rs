@@ -11,7 +11,9 @@ use crate::server::{Server, get, read_request, respond};
 
 fn proxies(http: &str, https: &str, no_proxy: &str) -> Proxies {
     let mut proxies = Proxies::default();
-    (proxies.http, proxies.https, proxies.no_proxy) = (http.into(), https.into(), no_proxy.into());
+    proxies.http = http.into();
+    proxies.https = https.into();
+    proxies.no_proxy = no_proxy.into();
     proxies
 }
 

@@ -45,7 +45,8 @@ fn an_echoed_credential_is_detected() {
 fn random_keys_are_found_in_every_encoding_and_nowhere_else() {
     let mut random = StdRng::seed_from_u64(2);
     for round in 0..150 {
-        let (bytes, other): ([u8; 32], [u8; 32]) = (random.random(), random.random());
+        let bytes: [u8; 32] = random.random();
+        let other: [u8; 32] = random.random();
         let key = &bytes[round % 3..][..16];
         assert!(occurs(key, bytes));
         for body in [
