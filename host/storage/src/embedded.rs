@@ -76,6 +76,7 @@ impl EmbeddedStorage {
             let Some(database) = self.open_to_read()? else {
                 return Ok(T::default());
             };
+
             let read = || {
                 let transaction = database.begin_read()?;
                 work(&transaction.open_table(TABLE)?)
@@ -95,9 +96,11 @@ impl EmbeddedStorage {
                 Some(database) => database,
                 None => self.create()?,
             };
+
             let write = || {
                 // Fail if the table is missing, instead of adding it to another program's database.
                 database.begin_read()?.open_table(TABLE)?;
+
                 let mut transaction = database.begin_write()?;
                 transaction.set_durability(Durability::Immediate)?;
                 let changed = work(&mut transaction.open_table(TABLE)?)?;
@@ -140,6 +143,7 @@ impl EmbeddedStorage {
             let Some(file) = file::open(&self.path, access)? else {
                 return Ok(None);
             };
+
             let in_time = start.elapsed() < self.wait;
             match open(file) {
                 Ok(database) => return Ok(Some(database)),
@@ -170,6 +174,7 @@ impl EmbeddedStorage {
             };
             initialise().map_err(|error| self.map_error(error))
         })?;
+
         self.open_to_write()?.ok_or_else(|| {
             let reason = message!(
                 "the file was removed while it was being created",
@@ -209,6 +214,7 @@ impl Storage for EmbeddedStorage {
             let value = ReadableTable::get(table, (bucket, key))?;
             Ok(value.map(|value| truncate(value.value())))
         })?;
+
         check_length(&self.location(), value.as_deref().unwrap_or_default())?;
         Ok(value)
     }
@@ -224,10 +230,12 @@ impl Storage for EmbeddedStorage {
 
     fn set_if_absent(&self, bucket: &str, key: &str, value: &[u8]) -> Result<bool, StorageError> {
         check_length(&self.location(), value)?;
+
         // Check with a read first, which is cheaper and does not block other readers.
         if self.exists(bucket, key)? {
             return Ok(false);
         }
+
         self.write(|table| {
             if table.get((bucket, key))?.is_some() {
                 return Ok(false);

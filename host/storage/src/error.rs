@@ -94,8 +94,8 @@ impl Explain for StorageError {
 
 /// Rejects a value longer than [`MAXIMUM_VALUE_LENGTH`].
 pub(crate) fn check_length(location: &str, value: &[u8]) -> Result<(), StorageError> {
-    match value.len() {
-        ..=MAXIMUM_VALUE_LENGTH => Ok(()),
-        _ => Err(StorageError::TooLong(location.to_owned())),
+    if value.len() > MAXIMUM_VALUE_LENGTH {
+        return Err(StorageError::TooLong(location.to_owned()));
     }
+    Ok(())
 }

@@ -48,8 +48,11 @@ impl Storage for MemoryStorage {
     }
 
     fn keys(&self, bucket: &str) -> Result<Vec<String>, StorageError> {
-        let buckets = self.buckets();
-        let keys = buckets.keys().filter(|(other, _)| other == bucket);
-        Ok(keys.map(|(_, key)| key.clone()).collect())
+        Ok(self
+            .buckets()
+            .keys()
+            .filter(|(other, _)| other == bucket)
+            .map(|(_, key)| key.clone())
+            .collect())
     }
 }

@@ -60,6 +60,7 @@ impl RedisStorage {
         if is_tls(client.get_connection_info().addr()) {
             install_crypto_provider();
         }
+
         Ok(Self {
             client,
             certificates: TlsCertificates {
@@ -78,8 +79,9 @@ impl RedisStorage {
     /// [`StorageError::Authority`] if the file is unreadable or has no valid certificate, and
     /// [`StorageError::Address`] if the store does not use TLS.
     pub fn with_ca(mut self, path: &Path) -> Result<Self, StorageError> {
-        let unusable = |reason: String| StorageError::Authority(shown_text::path(path), reason);
         self.require_tls()?;
+
+        let unusable = |reason: String| StorageError::Authority(shown_text::path(path), reason);
         let pem = read_pem::<CertificateDer<'_>>(path, "certificate").map_err(unusable)?;
         self.certificates.root_cert = Some(pem);
         self.rebuild_client()
@@ -96,6 +98,7 @@ impl RedisStorage {
         key: &Path,
     ) -> Result<Self, StorageError> {
         self.require_tls()?;
+
         let place = self.place.clone();
         let unusable = |path, reason: String| {
             let reason = format!("cannot use {}: {reason}", shown_text::path(path));
@@ -107,16 +110,16 @@ impl RedisStorage {
             client_key: read_pem::<PrivateKeyDer<'_>>(key, "unencrypted private key")
                 .map_err(|reason| unusable(key, reason))?,
         });
+
         self.rebuild_client()
             .map_err(|_| unusable(certificate, "invalid PEM".to_owned()))
     }
 
     fn require_tls(&self) -> Result<(), StorageError> {
-        if is_tls(self.client.get_connection_info().addr()) {
-            Ok(())
-        } else {
-            Err(invalid_url("a certificate file needs rediss://"))
+        if !is_tls(self.client.get_connection_info().addr()) {
+            return Err(invalid_url("a certificate file needs rediss://"));
         }
+        Ok(())
     }
 
     fn rebuild_client(self) -> Result<Self, RedisError> {
@@ -137,6 +140,7 @@ impl RedisStorage {
         let response = command
             .query(&mut connection)
             .map_err(|error| self.map_error(&error))?;
+
         // Reuse the connection only after a success. After an error, a late response could be
         // mistaken for the next command's.
         *self.idle.lock().unwrap_or_else(PoisonError::into_inner) = Some(connection);
@@ -150,12 +154,14 @@ impl RedisStorage {
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .take();
+
         // Check the connection first instead of retrying, because a write must not be sent twice.
         if let Some(mut connection) = idle
             && connection.check_connection()
         {
             return Ok(connection);
         }
+
         self.connect().map_err(|error| self.map_error(&error))
     }
 
@@ -176,6 +182,7 @@ impl Storage for RedisStorage {
         let name = encode_name(bucket, key);
         let prefix: Vec<u8> =
             self.execute(cmd("GETRANGE").arg(&name).arg(0).arg(MAXIMUM_VALUE_LENGTH))?;
+
         // GETRANGE bounds the response size, but returns the same for a missing key and an empty
         // value. Distinguish them with GET rather than EXISTS: if another process sets the key in
         // between, EXISTS would make its value look empty.
@@ -184,6 +191,7 @@ impl Storage for RedisStorage {
         } else {
             Some(prefix)
         };
+
         check_length(&self.place, value.as_deref().unwrap_or_default())?;
         Ok(value)
     }
@@ -213,6 +221,7 @@ impl Storage for RedisStorage {
         // Collect into a set, because SCAN can return a key more than once.
         let mut keys = BTreeSet::new();
         let mut cursor = 0;
+
         loop {
             let mut scan = cmd("SCAN");
             scan.arg(cursor)
@@ -222,6 +231,7 @@ impl Storage for RedisStorage {
                 .arg(SCAN_COUNT);
             let (next, names): (u64, Vec<Vec<u8>>) = self.execute(&scan)?;
             keys.extend(names.iter().filter_map(|name| decode_name(bucket, name)));
+
             if next == 0 {
                 return Ok(keys.into_iter().collect());
             }
@@ -257,6 +267,7 @@ fn parse_url(url: &str) -> Result<ConnectionInfo, StorageError> {
     if url.fragment().is_some() {
         return Err(invalid_url("the URL must not have a fragment (#)"));
     }
+
     url.into_connection_info()
         .map_err(|_| invalid_url("invalid host, port or database number"))
 }
@@ -315,6 +326,7 @@ fn read_pem<T: PemObject>(path: &Path, item: &str) -> Result<Vec<u8>, String> {
     if pem.starts_with(bom) {
         pem.drain(..bom.len());
     }
+
     T::from_pem_slice(&pem).map_err(|_| format!("the file contains no {item}"))?;
     Ok(mem::take(&mut *pem))
 }

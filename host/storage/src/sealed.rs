@@ -52,8 +52,9 @@ impl Bucket {
         let Some(mut value) = self.storage.storage.get(&self.name, key)? else {
             return Ok(None);
         };
-        let opened = aead::open_in_place(&self.storage.key, &mut value, &self.associated_data(key));
-        opened.map_err(|_| {
+
+        let associated_data = self.associated_data(key);
+        aead::open_in_place(&self.storage.key, &mut value, &associated_data).map_err(|_| {
             StorageError::Changed(format!("{} in {}", key.escape_debug(), self.name))
         })?;
         Ok(Some(Secret::new(value)))
@@ -88,8 +89,8 @@ impl Bucket {
 
     fn seal(&self, key: &str, value: &[u8]) -> Result<Vec<u8>, StorageError> {
         let value = Secret::from(value).into_bytes();
-        let sealed = aead::seal_in_place(&self.storage.key, value, &self.associated_data(key));
-        sealed.map_err(|error| StorageError::Failed(self.name.to_string(), error.to_string()))
+        aead::seal_in_place(&self.storage.key, value, &self.associated_data(key))
+            .map_err(|error| StorageError::Failed(self.name.to_string(), error.to_string()))
     }
 
     /// Binds a ciphertext to its bucket and key. The encoding is unambiguous, because no bucket

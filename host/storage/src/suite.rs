@@ -56,10 +56,12 @@ fn a_value_over_the_limit_is_refused(storage: &dyn Storage) {
     let longest = vec![b'x'; MAXIMUM_VALUE_LENGTH];
     set(storage, "long", "key", &longest);
     assert!(get(storage, "long", "key") == Some(longest.clone()));
+
     let longer = [&longest[..], b"x"].concat();
     let refused = storage.set("long", "key", &longer).expect_err("refused");
     assert!(matches!(refused, StorageError::TooLong { .. }), "{refused}");
     assert!(get(storage, "long", "key") == Some(longest), "unchanged");
+
     storage.delete("long", "key").expect("the storage deletes");
     let refused = storage.set_if_absent("long", "key", &longer);
     assert!(matches!(refused, Err(StorageError::TooLong { .. })));
@@ -104,11 +106,13 @@ fn delete_removes_only_its_key(storage: &dyn Storage) {
             .delete("deleting", key)
             .expect("the storage deletes")
     };
+
     delete("nothing");
     set(storage, "deleting", "a", b"1");
     set(storage, "deleting", "b", b"2");
     delete("a");
     delete("a");
+
     assert_eq!(get(storage, "deleting", "a"), None);
     assert_eq!(keys(storage, "deleting"), ["b"]);
     assert!(
@@ -124,6 +128,7 @@ fn buckets_are_isolated(storage: &dyn Storage) {
         set(storage, bucket, "key", bucket.as_bytes());
         set(storage, bucket, ":key", b"second");
     }
+
     for bucket in buckets {
         assert_eq!(
             get(storage, bucket, "key").as_deref(),
@@ -144,6 +149,7 @@ fn unusual_keys_round_trip(storage: &dyn Storage) {
     for key in unusual {
         set(storage, "odd", key, key.as_bytes());
     }
+
     for key in unusual {
         assert_eq!(
             get(storage, "odd", key).as_deref(),
@@ -151,6 +157,7 @@ fn unusual_keys_round_trip(storage: &dyn Storage) {
             "{key:?}"
         );
     }
+
     let mut sorted = unusual.map(str::to_owned);
     sorted.sort();
     assert_eq!(keys(storage, "odd"), sorted);
@@ -189,15 +196,17 @@ fn only_one_concurrent_set_if_absent_succeeds(storage: &dyn Storage) {
                 .expect("the storage writes")
                 .then_some(value)
         };
+
         let winners: Vec<String> = thread::scope(|scope| {
             let threads: Vec<_> = (0..THREADS)
                 .map(|thread| scope.spawn(move || run(thread)))
                 .collect();
-            let handles = threads.into_iter();
-            handles
+            threads
+                .into_iter()
                 .filter_map(|handle| handle.join().expect("the thread ends"))
                 .collect()
         });
+
         assert_eq!(winners.len(), 1, "{winners:?}");
         assert_eq!(
             get(storage, "race", &key).as_deref(),

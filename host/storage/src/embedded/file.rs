@@ -30,6 +30,7 @@ pub(super) fn open(path: &Path, access: Access) -> Result<Option<File>, StorageE
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(failed(directory, error)),
     }
+
     // NONBLOCK keeps a named pipe from blocking the process.
     let flags = OFlags::NOFOLLOW | OFlags::NONBLOCK;
     let file = OpenOptions::new()
@@ -48,6 +49,7 @@ pub(super) fn open(path: &Path, access: Access) -> Result<Option<File>, StorageE
         }
         Err(error) => return Err(failed(path, error)),
     };
+
     let metadata = file.metadata().map_err(|error| failed(path, error))?;
     check_file(path, &metadata)?;
     Ok(Some(file))
@@ -63,11 +65,13 @@ pub(super) fn create_atomically(
     make_directory(directory).map_err(directory_error)?;
     let metadata = fs::metadata(directory).map_err(directory_error)?;
     check_directory(directory, &metadata)?;
+
     let temporary = tempfile::Builder::new()
         .prefix(".keyhost-new-")
         .tempfile_in(directory)
         .map_err(directory_error)?;
     initialise(temporary.reopen().map_err(|error| failed(path, error))?)?;
+
     match temporary.persist_noclobber(path) {
         Ok(_) => {}
         Err(failure) if failure.error.kind() == ErrorKind::AlreadyExists => {}
@@ -80,6 +84,7 @@ fn make_directory(directory: &Path) -> io::Result<()> {
     if directory.try_exists()? {
         return Ok(());
     }
+
     let parent_directory = parent(directory);
     make_directory(parent_directory)?;
     match DirBuilder::new().mode(0o700).create(directory) {
@@ -112,10 +117,12 @@ fn check_file(path: &Path, metadata: &Metadata) -> Result<(), StorageError> {
     if !metadata.is_file() {
         return Err(damaged(path, "not a regular file"));
     }
+
     check_owner(path, metadata)?;
     if metadata.mode() & ACCESSIBLE_TO_OTHERS != 0 {
         return Err(insecure(path, "other users can read or write the file"));
     }
+
     // Reject an empty file, because redb would silently initialize it as a new database.
     if metadata.len() == 0 {
         return Err(damaged(path, "the file is empty"));

@@ -16,12 +16,14 @@ pub(super) fn to_storage_error(
 ) -> StorageError {
     let unavailable =
         |reason: Message| StorageError::Unavailable(location.to_owned(), reason.to_string());
+
     if error.kind() == ErrorKind::AuthenticationFailed {
         return unavailable(authentication_failed());
     }
     if error.kind() == ErrorKind::Io {
         return unavailable(connection_reason(timeout, error));
     }
+
     // The `redis` crate has no error kind for a failed SELECT or a mismatched TLS client key, so
     // look for them in the message.
     let message = error.to_string();
@@ -33,6 +35,7 @@ pub(super) fn to_storage_error(
     if message.contains("KeyMismatch") {
         return unavailable(message!("client_key does not belong to client_certificate"));
     }
+
     match error.code() {
         Some("NOAUTH" | "WRONGPASS") => unavailable(authentication_failed()),
         Some("LOADING") => unavailable(message!(
@@ -87,6 +90,7 @@ fn connection_reason(timeout: Duration, error: &RedisError) -> Message {
             help = "use rediss:// for TLS and redis:// otherwise; with TLS, the server may also require client_certificate and client_key"
         );
     }
+
     // This message comes from the operating system or from TLS, so it contains no request data.
     let text = error.to_string();
     if text.contains("CertificateRequired") || text.contains("UnknownCA") {
@@ -98,6 +102,7 @@ fn connection_reason(timeout: Duration, error: &RedisError) -> Message {
             help = "check the host name, or configure the server's CA certificate"
         );
     }
+
     message!(
         "{text}",
         help = "check the host and port, and whether the server uses TLS"
