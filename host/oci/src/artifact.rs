@@ -35,6 +35,7 @@ impl Artifact {
             Some(digest) => repository.manifest(digest)?,
             None => repository.manifest_by_tag(reference.tag.as_deref().unwrap_or("latest"))?,
         };
+
         Ok(Self {
             repository,
             requested: reference.clone(),
@@ -55,12 +56,8 @@ impl Artifact {
 
     /// Checks that the manifest's component layer has the digest that the configuration pins.
     fn check_pin(&self, sha256: Digest) -> Result<()> {
-        check_digest(
-            "the component",
-            sha256,
-            parse_digest(&self.layout.component.digest)?,
-        )
-        .map_err(|error| {
+        let published = parse_digest(&self.layout.component.digest)?;
+        check_digest("the component", sha256, published).map_err(|error| {
             error.with_help(
                 "`source` and `sha256` name different components; `keyhost add` writes both",
             )
@@ -125,15 +122,18 @@ pub fn pull(
             "run `keyhost add {reference}` to review and pin it"
         )));
     };
+
     let policy = source
         .signer
         .as_ref()
         .map(|signer| Policy::new(signer, directory))
         .transpose()?;
+
     let mut artifact = Artifact::resolve(&reference, credentials)?;
     artifact.check_pin(sha256)?;
     if let Some(policy) = policy {
         artifact.verify(&policy)?;
     }
+
     artifact.component(component.limits.get(Limit::ComponentSize), progress)
 }

@@ -43,6 +43,7 @@ pub(crate) fn attach(
         "config": repository.put_blob("application/vnd.oci.empty.v1+json", b"{}")?,
         "layers": [layer],
     });
+
     let mut referrer = portable.clone();
     referrer["artifactType"] = MEDIA_TYPE.into();
     referrer["subject"] = descriptor(MANIFEST_TYPE, subject);
@@ -53,6 +54,7 @@ pub(crate) fn attach(
     if header(&response, "oci-subject").is_some() {
         return Ok(());
     }
+
     // The registry has no referrers API, so the manifest needs a tag. Do not use the fallback tag
     // itself: signing tools need that one, and an immutable tag can be written only once.
     let tag = format!("{}.cases", referrers::fallback_tag(Digest::of(subject)));
@@ -64,10 +66,12 @@ pub(crate) fn download(repository: &mut Repository, layout: &Layout) -> Result<O
     let Some(descriptor) = &layout.cases else {
         return Ok(None);
     };
+
     let missing = match repository.blob(descriptor, WHAT, MAX_CASES_SIZE as u64, &|_| {}) {
         Err(error) if error.kind() == ErrorKind::NotFound => error,
         result => return result.map(Some),
     };
+
     let cases = embedded(repository, &layout.config)?.ok_or_else(|| {
         missing.with_help("if this is a mirror, copy the component with `oras cp --recursive`")
     })?;
@@ -78,7 +82,9 @@ pub(crate) fn download(repository: &mut Repository, layout: &Layout) -> Result<O
 fn embedded(repository: &mut Repository, config: &Descriptor) -> Result<Option<Vec<u8>>> {
     let config = optional(repository.blob(config, "the config", MAX_CONFIG_SIZE, &|_| {}))?;
     let config: Value = serde_json::from_slice(&config.unwrap_or_default()).unwrap_or_default();
-    let encoded = config[CONFIG_FIELD].as_str();
-    let cases = encoded.and_then(|text| STANDARD.decode(text).ok());
-    Ok(cases.filter(|cases| cases.len() <= MAX_CASES_SIZE))
+
+    Ok(config[CONFIG_FIELD]
+        .as_str()
+        .and_then(|text| STANDARD.decode(text).ok())
+        .filter(|cases| cases.len() <= MAX_CASES_SIZE))
 }

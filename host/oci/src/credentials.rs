@@ -69,6 +69,7 @@ impl Credentials {
                 under("HOME", ".docker/config.json"),
             ];
         }
+
         Self::from_files(files.into_iter().flatten().collect())
     }
 
@@ -84,6 +85,7 @@ impl Credentials {
             };
             candidates.extend(parse(path, &text, &reference.name())?);
         }
+
         candidates.sort_by_key(|(specificity, _)| Reverse(*specificity));
         for (_, candidate) in candidates {
             match candidate {
@@ -100,6 +102,7 @@ impl Credentials {
                 }
             }
         }
+
         Ok(None)
     }
 }
@@ -140,10 +143,10 @@ fn empty_if_null<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(
 
 /// Returns a file's entries that apply to the repository `name`, each with its specificity.
 pub(crate) fn parse(path: &Path, text: &str, name: &str) -> Result<Vec<(usize, Candidate)>> {
-    let mut found = Vec::new();
     if text.trim().is_empty() {
-        return Ok(found);
+        return Ok(Vec::new());
     }
+
     // Report only the position, because serde's message could quote a password.
     let file: ConfigFile = serde_json::from_str(text).map_err(|error| {
         let line = error.line();
@@ -152,10 +155,15 @@ pub(crate) fn parse(path: &Path, text: &str, name: &str) -> Result<Vec<(usize, C
             "invalid JSON or unexpected value at line {line}, column {column}"
         ))
     })?;
+
+    let mut found = Vec::new();
     for (key, helper) in file.cred_helpers.into_iter().flatten() {
-        let helper = helper.unwrap_or_default();
-        let specificity = specificity(&key, name).filter(|_| !helper.is_empty());
-        found.extend(specificity.zip(Some(Candidate::Helper(helper))));
+        if let Some(specificity) = specificity(&key, name)
+            && let Some(helper) = helper
+            && !helper.is_empty()
+        {
+            found.push((specificity, Candidate::Helper(helper)));
+        }
     }
     for (key, entry) in file.auths.into_iter().flatten() {
         if let Some(specificity) = specificity(&key, name)
@@ -164,8 +172,12 @@ pub(crate) fn parse(path: &Path, text: &str, name: &str) -> Result<Vec<(usize, C
             found.push((specificity, Candidate::Inline(login)));
         }
     }
-    let store = file.creds_store.filter(|helper| !helper.is_empty());
-    found.extend(store.map(|helper| (0, Candidate::Helper(helper))));
+    if let Some(helper) = file.creds_store
+        && !helper.is_empty()
+    {
+        found.push((0, Candidate::Helper(helper)));
+    }
+
     Ok(found)
 }
 
@@ -181,9 +193,10 @@ fn specificity(key: &str, name: &str) -> Option<usize> {
         "index.docker.io" | "registry-1.docker.io" => "docker.io",
         other => other,
     };
+
     let (start, rest) = name.split_at_checked(prefix.len())?;
-    (start.eq_ignore_ascii_case(prefix) && (rest.is_empty() || rest.starts_with('/')))
-        .then_some(prefix.len())
+    let ends_at_segment = rest.is_empty() || rest.starts_with('/');
+    (start.eq_ignore_ascii_case(prefix) && ends_at_segment).then_some(prefix.len())
 }
 
 impl Entry {
@@ -201,11 +214,14 @@ impl Entry {
         } else {
             (self.username, self.password)
         };
-        let origin = path.display().to_string();
-        Ok((!secret.is_empty()).then_some(Login {
+        if secret.is_empty() {
+            return Ok(None);
+        }
+
+        Ok(Some(Login {
             username,
             secret,
-            origin,
+            origin: path.display().to_string(),
         }))
     }
 }
@@ -246,9 +262,11 @@ fn run_helper(helper: &str, registry: &str) -> Result<Option<(String, Zeroizing<
         .with_cause(cause)
         .with_help("check `credsStore` and `credHelpers` in Docker's config.json")
     };
+
     if helper.contains('/') {
         return Err(failed("a helper's name must not contain `/`"));
     }
+
     let mut output = Zeroizing::new(Vec::with_capacity(MAX_HELPER_OUTPUT));
     let status = program::run(
         Command::new(helper).arg("get").stdin(Stdio::piped()),
@@ -269,12 +287,14 @@ fn run_helper(helper: &str, registry: &str) -> Result<Option<(String, Zeroizing<
         Failure::TimeLimit => failed("it timed out"),
         Failure::Refused(cause) => failed(cause),
     })?;
+
     if output.starts_with(b"credentials not found") {
         return Ok(None);
     }
     if !status.success() {
         return Err(failed(&status.to_string()));
     }
+
     let HelperResponse { username, secret } = serde_json::from_slice(&output)
         .map_err(|_| failed("expected a JSON object with `Username` and `Secret`"))?;
     Ok((!secret.is_empty()).then_some((username, secret)))

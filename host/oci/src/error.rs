@@ -119,8 +119,9 @@ impl fmt::Display for Error {
 
 impl Explain for Error {
     fn explain(&self) -> Message {
-        let message = Message::new(&self.lines[0]).causes(&self.lines[1..]);
-        message.or_help(self.help.as_deref())
+        Message::new(&self.lines[0])
+            .causes(&self.lines[1..])
+            .or_help(self.help.as_deref())
     }
 }
 

@@ -24,8 +24,10 @@ pub fn parse(data: &[u8]) {
         };
         Policy::new(&signer, Path::new("")).expect("the built-in trusted root is valid")
     });
+
     let _ = Layout::parse(data, "fuzz");
     assert!(signature::check(data, Digest::of(b""), &POLICY).is_err());
+
     if let Ok(text) = str::from_utf8(data) {
         let _ = credentials::parse(Path::new("fuzz"), text, "registry.example/a/b");
         if let Ok(reference) = text.parse::<Reference>() {

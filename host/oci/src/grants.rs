@@ -56,6 +56,7 @@ impl FromStr for Grant {
                 .map_err(|error| Error::new(ErrorKind::InvalidInput, error))?;
             return Ok(Self::Network(host.to_string()));
         }
+
         [Self::Secrets, Self::ChooseKeys, Self::Storage]
             .into_iter()
             .find(|grant| grant.to_string() == text)
@@ -112,6 +113,7 @@ impl GrantPlan {
         sha256: Digest,
     ) {
         let held = Grant::list(&previous.grants);
+
         let signer = previous
             .source
             .as_ref()
@@ -121,6 +123,7 @@ impl GrantPlan {
         if is_same_signer || previous.sha256 == Some(sha256) {
             self.confirmed.extend(held.clone());
         }
+
         // A bundled component's grants are defaults, which are not written in the configuration.
         if previous.official.is_none() {
             self.written.clone_from(&held);
@@ -142,6 +145,7 @@ impl GrantPlan {
             )
             .with_help(format!("remove --grant {grant}")));
         }
+
         self.all.insert(grant.clone());
         self.confirmed.insert(grant.clone());
         Ok(())

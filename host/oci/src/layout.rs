@@ -44,14 +44,14 @@ impl Layout {
             .with_cause(cause)
             .with_help("check the reference; components are published with `keyhost push`")
         };
-        if parse::<Value>(manifest, "the manifest")?
-            .get("manifests")
-            .is_some()
-        {
+
+        let untyped: Value = parse(manifest, "the manifest")?;
+        if untyped.get("manifests").is_some() {
             return Err(refuse(
                 "it is an index, such as a multi-platform container image",
             ));
         }
+
         let manifest: Manifest = parse(manifest, "the manifest")?;
         if matches!(
             &*manifest.config.media_type,
@@ -59,21 +59,19 @@ impl Layout {
         ) {
             return Err(refuse("it is a container image"));
         }
+
         let component = match &manifest.layers[..] {
             [layer] if is_wasm(layer) => layer.clone(),
             [layer] => {
-                return Err(refuse(&format!(
-                    "its layer is {}, not {LAYER_TYPE}",
-                    layer.media_type
-                )));
+                let cause = format!("its layer is {}, not {LAYER_TYPE}", layer.media_type);
+                return Err(refuse(&cause));
             }
             layers => {
-                return Err(refuse(&format!(
-                    "it has {} layers instead of one",
-                    layers.len()
-                )));
+                let cause = format!("it has {} layers instead of one", layers.len());
+                return Err(refuse(&cause));
             }
         };
+
         let annotations = manifest.annotations.unwrap_or_default();
         let size = annotations
             .get(CASES_SIZE)
@@ -86,11 +84,11 @@ impl Layout {
                 ..Descriptor::default()
             }),
             (Some(_), None) => {
-                return Err(refuse(&format!(
-                    "the annotation {CASES_SIZE} is missing or invalid"
-                )));
+                let cause = format!("the annotation {CASES_SIZE} is missing or invalid");
+                return Err(refuse(&cause));
             }
         };
+
         Ok(Self {
             component,
             config: manifest.config,

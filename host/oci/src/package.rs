@@ -60,12 +60,14 @@ impl<'a> Package<'a> {
                     .with_help("name only a tag, as in oci://REGISTRY/REPOSITORY:1.0.0"),
             );
         }
+
         let created = DateTime::from_timestamp(self.created, 0)
             .filter(|time| (0..=9999).contains(&time.year()))
             .ok_or_else(|| {
                 Error::new(ErrorKind::InvalidInput, "the creation time is out of range")
             })?
             .to_rfc3339_opts(SecondsFormat::Secs, true);
+
         let mut repository = Repository::connect(reference, credentials)?;
         let manifest = self.upload_component(&mut repository, &created)?;
         if let Some(cases) = self.cases {
@@ -74,6 +76,7 @@ impl<'a> Package<'a> {
         if let Some(tag) = &reference.tag {
             repository.tag(tag, &manifest)?;
         }
+
         Ok(Digest::of(&manifest))
     }
 
@@ -81,6 +84,7 @@ impl<'a> Package<'a> {
     fn upload_component(&self, repository: &mut Repository, created: &str) -> Result<Vec<u8>> {
         let mut layer = repository.put_blob(LAYER_TYPE, self.component)?;
         layer["annotations"] = json!({ TITLE: format!("{}.wasm", self.name) });
+
         let mut config = json!({
             "created": created,
             "architecture": "wasm",
@@ -100,6 +104,7 @@ impl<'a> Package<'a> {
             );
             annotations.insert(CASES_SIZE.to_owned(), cases.len().to_string());
         }
+
         let manifest = json!({
             "schemaVersion": 2,
             "mediaType": MANIFEST_TYPE,
@@ -110,6 +115,7 @@ impl<'a> Package<'a> {
         let mut portable = manifest.clone();
         portable["config"]["mediaType"] = PORTABLE_CONFIG_TYPE.into();
         portable["layers"][0]["mediaType"] = PORTABLE_LAYER_TYPE.into();
+
         let (manifest, _) = repository.put_manifest(&manifest, &portable)?;
         Ok(manifest)
     }

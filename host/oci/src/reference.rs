@@ -60,6 +60,7 @@ impl FromStr for Reference {
             Error::new(ErrorKind::InvalidInput, format!("invalid OCI reference: {cause}"))
                 .with_help("the form is oci://REGISTRY/REPOSITORY[:TAG][@sha256:DIGEST], with a lowercase repository")
         };
+
         let text = text
             .strip_prefix("oci://")
             .ok_or_else(|| invalid("it must start with oci://"))?;
@@ -68,6 +69,7 @@ impl FromStr for Reference {
                 "it must be at most {MAX_LENGTH} ASCII characters"
             )));
         }
+
         let (host, _) = text.split_once('/').unwrap_or_default();
         if host.contains('@') {
             return Err(invalid("it must not contain credentials")
@@ -78,6 +80,7 @@ impl FromStr for Reference {
         if !host.contains(['.', ':']) && host != "localhost" {
             return Err(invalid("it must name a registry host and a repository"));
         }
+
         let parts = GRAMMAR
             .captures(text)
             .ok_or_else(|| invalid("invalid reference format"))?;
@@ -94,14 +97,19 @@ impl FromStr for Reference {
                 "repository name must not be more than {MAX_REPOSITORY_LENGTH} characters"
             )));
         }
+
         let digest = part(4).map(parse_digest).transpose().map_err(|_| {
             invalid("only sha256 digests are supported, with 64 hexadecimal digits")
         })?;
-        let default_tag = digest.is_none().then_some("latest");
+        let tag = match part(3) {
+            None if digest.is_none() => Some("latest"),
+            tag => tag,
+        };
+
         Ok(Self {
             registry: registry.to_owned(),
             repository,
-            tag: part(3).or(default_tag).map(str::to_owned),
+            tag: tag.map(str::to_owned),
             digest,
         })
     }
@@ -110,25 +118,25 @@ impl FromStr for Reference {
 impl fmt::Display for Reference {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "oci://{}", self.name())?;
-        self.tag
-            .iter()
-            .try_for_each(|tag| write!(formatter, ":{tag}"))?;
-        self.digest
-            .iter()
-            .try_for_each(|digest| write!(formatter, "@sha256:{digest}"))
+        if let Some(tag) = &self.tag {
+            write!(formatter, ":{tag}")?;
+        }
+        if let Some(digest) = &self.digest {
+            write!(formatter, "@sha256:{digest}")?;
+        }
+        Ok(())
     }
 }
 
 /// Parses `sha256:HEX`. Every digest from a registry is parsed before it is used in a URL, so that
 /// it cannot change the path.
 pub(crate) fn parse_digest(text: &str) -> Result<Digest> {
-    let digest = text
-        .strip_prefix("sha256:")
-        .and_then(|hex| hex.parse().ok());
-    digest.ok_or_else(|| {
-        Error::new(
-            ErrorKind::Registry,
-            format!("expected a sha256 digest, found \"{text}\""),
-        )
-    })
+    text.strip_prefix("sha256:")
+        .and_then(|hex| hex.parse().ok())
+        .ok_or_else(|| {
+            Error::new(
+                ErrorKind::Registry,
+                format!("expected a sha256 digest, found \"{text}\""),
+            )
+        })
 }

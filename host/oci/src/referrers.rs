@@ -27,7 +27,7 @@ pub(crate) fn from_tag(repository: &mut Repository, subject: Digest) -> Result<V
     let content = optional(repository.manifest_by_tag(&tag))?.unwrap_or_default();
     let referrers = digests(&content).unwrap_or_default();
     if referrers.len() > MAX_REFERRERS {
-        return Err(too_long(&repository.0.url("")));
+        return Err(too_long(&repository.session.url("")));
     }
     Ok(referrers)
 }
@@ -35,22 +35,29 @@ pub(crate) fn from_tag(repository: &mut Repository, subject: Digest) -> Result<V
 /// Queries the referrers API. The list is empty if the registry does not support the API.
 pub(crate) fn from_api(repository: &mut Repository, subject: Digest) -> Result<Vec<Digest>> {
     let mut referrers = Vec::new();
-    let mut url = repository.0.url(&format!("referrers/sha256:{subject}"));
+    let mut url = repository
+        .session
+        .url(&format!("referrers/sha256:{subject}"));
     for page in 0..MAX_PAGES {
         let request = Request::get(url.clone(), INDEX_TYPE);
-        let response = match repository.0.send(&request, WHAT) {
+        let response = match repository.session.send(&request, WHAT) {
             Err(error) if page == 0 && is_unsupported(&error) => return Ok(referrers),
             response => response?,
         };
+
         let next = next_page(&response);
         let index = read_body(response, WHAT, MAX_MANIFEST_SIZE, &|_| {})?;
         referrers.extend(digests(&index)?);
+        if referrers.len() > MAX_REFERRERS {
+            break;
+        }
+
         match next {
-            _ if referrers.len() > MAX_REFERRERS => break,
             Some(next) => url = next,
             None => return Ok(referrers),
         }
     }
+
     Err(too_long(&url))
 }
 
@@ -62,13 +69,15 @@ fn is_unsupported(error: &Error) -> bool {
 
 fn digests(index: &[u8]) -> Result<Vec<Digest>> {
     let entries = parse::<Index>(index, WHAT)?.manifests;
-    let digests = entries.iter().map(|entry| parse_digest(&entry.digest));
-    Ok(digests.flatten().collect())
+    Ok(entries
+        .iter()
+        .filter_map(|entry| parse_digest(&entry.digest).ok())
+        .collect())
 }
 
 fn next_page(response: &Response) -> Option<Url> {
-    let links = header(response, "link")?.split('<');
-    let (target, _) = links
+    let (target, _) = header(response, "link")?
+        .split('<')
         .filter_map(|link| link.split_once('>'))
         .find(|(_, parameters)| parameters.replace('"', "").contains("rel=next"))?;
     response.url().join(target).ok()

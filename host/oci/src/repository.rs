@@ -19,11 +19,14 @@ use crate::transport::{Request, header, location, read_body};
 /// to support.
 pub(crate) const MAX_MANIFEST_SIZE: u64 = 4 << 20;
 
-pub(crate) struct Repository(pub(crate) Session);
+pub(crate) struct Repository {
+    pub(crate) session: Session,
+}
 
 impl Repository {
     pub(crate) fn connect(reference: &Reference, credentials: &Credentials) -> Result<Self> {
-        Session::connect(reference, credentials).map(Self)
+        let session = Session::connect(reference, credentials)?;
+        Ok(Self { session })
     }
 
     pub(crate) fn manifest_by_tag(&mut self, tag: &str) -> Result<Vec<u8>> {
@@ -45,8 +48,9 @@ impl Repository {
             DOCKER_LIST_TYPE,
         ]
         .join(", ");
-        let url = self.0.url(&format!("manifests/{name}"));
-        let response = self.0.send(&Request::get(url, &accept), what)?;
+        let url = self.session.url(&format!("manifests/{name}"));
+        let response = self.session.send(&Request::get(url, &accept), what)?;
+
         let announced =
             header(&response, "docker-content-digest").and_then(|text| parse_digest(text).ok());
         let bytes = read_body(response, "the manifest", MAX_MANIFEST_SIZE, &|_| {})?;
@@ -76,8 +80,9 @@ impl Repository {
                     format!("{what} is {size} bytes, and the limit is {limit}"),
                 )
             })?;
-        let url = self.0.url(&format!("blobs/sha256:{digest}"));
-        let response = self.0.send(&Request::get(url, "*/*"), what)?;
+
+        let url = self.session.url(&format!("blobs/sha256:{digest}"));
+        let response = self.session.send(&Request::get(url, "*/*"), what)?;
         let bytes =
             read_body(response, what, size, progress).map_err(|error| match error.kind() {
                 ErrorKind::TooLarge => damaged(&format!(
@@ -85,6 +90,7 @@ impl Repository {
                 )),
                 _ => error,
             })?;
+
         if bytes.len() as u64 != size {
             return Err(damaged(&format!(
                 "{what} is truncated: received {} of {size} bytes",
@@ -98,12 +104,16 @@ impl Repository {
     /// Uploads a blob and returns its descriptor.
     pub(crate) fn put_blob(&mut self, media_type: &str, bytes: &[u8]) -> Result<Value> {
         const OCTETS: &str = "application/octet-stream";
-        let start = Request::new(Method::POST, self.0.url("blobs/uploads/"), OCTETS, &[]);
-        let mut url = location(&self.0.send(&start, "the upload")?)?;
+
+        let uploads = self.session.url("blobs/uploads/");
+        let start = Request::new(Method::POST, uploads, OCTETS, &[]);
+        let mut url = location(&self.session.send(&start, "the upload")?)?;
+
         url.query_pairs_mut()
             .append_pair("digest", &format!("sha256:{}", Digest::of(bytes)));
-        self.0
-            .send(&Request::new(Method::PUT, url, OCTETS, bytes), "the upload")?;
+        let upload = Request::new(Method::PUT, url, OCTETS, bytes);
+        self.session.send(&upload, "the upload")?;
+
         Ok(descriptor(media_type, bytes))
     }
 
@@ -120,6 +130,7 @@ impl Repository {
             Ok((bytes, response))
         };
         let is_rejection = |error: &Error| matches!(error.status, Some(400..=499));
+
         match put(preferred) {
             Err(first) if is_rejection(&first) => put(portable).map_err(|second| {
                 if is_rejection(&second) {
@@ -138,6 +149,7 @@ impl Repository {
         let Err(error) = self.put(tag, manifest) else {
             return Ok(());
         };
+
         match self.manifest_by_tag(tag) {
             Ok(existing) if existing == manifest => Ok(()),
             _ => Err(error),
@@ -145,14 +157,18 @@ impl Repository {
     }
 
     fn put(&mut self, name: &str, manifest: &[u8]) -> Result<Response> {
-        let url = self.0.url(&format!("manifests/{name}"));
+        let url = self.session.url(&format!("manifests/{name}"));
         let request = Request::new(Method::PUT, url, MANIFEST_TYPE, manifest);
-        self.0.send(&request, "the manifest upload")
+        self.session.send(&request, "the manifest upload")
     }
 }
 
 pub(crate) fn descriptor(media_type: &str, bytes: &[u8]) -> Value {
-    json!({ "mediaType": media_type, "digest": format!("sha256:{}", Digest::of(bytes)), "size": bytes.len() })
+    json!({
+        "mediaType": media_type,
+        "digest": format!("sha256:{}", Digest::of(bytes)),
+        "size": bytes.len(),
+    })
 }
 
 pub(crate) fn parse<T: DeserializeOwned>(bytes: &[u8], what: &str) -> Result<T> {

@@ -61,7 +61,12 @@ impl Session {
         // credentials, and ignore their challenges, which could name any token service.
         let origin = self.api.origin();
         let is_registry = request.url.origin() == origin;
-        let authorization = self.authorization.as_ref().filter(|_| is_registry);
+        let authorization = if is_registry {
+            self.authorization.as_ref()
+        } else {
+            None
+        };
+
         let mut response = self.transport.send(request, authorization)?;
         if response.status() == 401 && is_registry && response.url().origin() == origin {
             self.authorization = self.authenticate(&response, &request.method)?;
@@ -69,6 +74,7 @@ impl Session {
                 response = self.transport.send(request, Some(authorization))?;
             }
         }
+
         self.check_status(response, what)
     }
 
@@ -80,27 +86,17 @@ impl Session {
         if self.login.is_none() {
             self.login = self.credentials.find(&self.reference)?;
         }
-        let mut basic = None;
-        if let Some(Login {
-            username, secret, ..
-        }) = &self.login
-        {
-            self.redactions.remember(&Secret::from(secret.as_bytes()));
-            let pair = Zeroizing::new([username.as_str(), secret].join(":"));
-            basic = self.header("Basic", &Zeroizing::new(STANDARD.encode(&*pair)));
-        }
-        let headers = response.headers().get_all(WWW_AUTHENTICATE).into_iter();
-        let bearer = headers
-            .filter_map(|value| http_auth::parse_challenges(value.to_str().ok()?).ok())
-            .flatten()
-            .find(|challenge| challenge.scheme.eq_ignore_ascii_case("bearer"));
-        let Some(challenge) = bearer else {
+
+        let basic = self.basic_header();
+        let Some(challenge) = bearer_challenge(response) else {
             return Ok(basic);
         };
+
         let response = self.request_token(&challenge, method, basic.as_ref())?;
         let url = response.url().clone();
         let body = read_body(response, "the token response", MAX_RESPONSE_SIZE, &|_| {})?;
         let body: Value = serde_json::from_slice(&body).unwrap_or_default();
+
         let token = |name| body[name].as_str().filter(|token| !token.is_empty());
         token("token")
             .or(token("access_token"))
@@ -109,46 +105,40 @@ impl Session {
             .ok_or_else(|| bad_response(&url, "it contains no valid token"))
     }
 
+    fn basic_header(&mut self) -> Option<HeaderValue> {
+        let Login {
+            username, secret, ..
+        } = self.login.as_ref()?;
+        self.redactions.remember(&Secret::from(secret.as_bytes()));
+
+        let pair = Zeroizing::new([username.as_str(), secret].join(":"));
+        self.header("Basic", &Zeroizing::new(STANDARD.encode(&*pair)))
+    }
+
     fn request_token(
         &self,
         challenge: &ChallengeRef<'_>,
         method: &Method,
         basic: Option<&HeaderValue>,
     ) -> Result<Response> {
-        let parameter = |name: &str| {
-            let found = challenge
-                .params
-                .iter()
-                .find(|(key, _)| key.eq_ignore_ascii_case(name));
-            found.map(|(_, value)| value.to_unescaped())
-        };
-        let mut realm = parameter("realm")
+        let mut realm = parameter(challenge, "realm")
             .and_then(|realm| Url::parse(&realm).ok())
             .ok_or_else(|| bad_response(&self.api, "its Bearer challenge has no valid realm"))?;
+
         let actions = if method == Method::GET {
             "pull"
         } else {
             "pull,push"
         };
-        let mut fields = vec![(
-            "scope",
-            format!("repository:{}:{actions}", self.reference.repository),
-        )];
-        fields.extend(parameter("service").map(|service| ("service", service)));
+        let scope = format!("repository:{}:{actions}", self.reference.repository);
+        let mut fields = vec![("scope", scope)];
+        if let Some(service) = parameter(challenge, "service") {
+            fields.push(("service", service));
+        }
+
         let response = match &self.login {
             Some(login) if login.is_identity_token() => {
-                let form = Zeroizing::new(
-                    form_urlencoded::Serializer::new(String::new())
-                        .extend_pairs(fields)
-                        .append_pair("client_id", "keyhost")
-                        .append_pair("grant_type", "refresh_token")
-                        .append_pair("refresh_token", &login.secret)
-                        .finish(),
-                );
-                let media_type = "application/x-www-form-urlencoded";
-                let mut request = Request::new(Method::POST, realm, media_type, form.as_bytes());
-                request.has_secret_body = true;
-                self.transport.send(&request, None)?
+                self.redeem_identity_token(realm, &fields, &login.secret)?
             }
             _ => {
                 realm.query_pairs_mut().extend_pairs(fields);
@@ -156,6 +146,7 @@ impl Session {
                     .send(&Request::get(realm, "application/json"), basic)?
             }
         };
+
         // Do not report this 404 as `NotFound`, which callers would take to mean that the requested
         // manifest is absent.
         if response.status() == 404 {
@@ -164,12 +155,35 @@ impl Session {
                 "the token service was not found",
             ));
         }
+
         // Clear the token service's status, because callers would take it for the registry's
         // response to their own request.
         self.check_status(response, "a token").map_err(|mut error| {
             error.status = None;
             error
         })
+    }
+
+    /// Exchanges an OAuth 2 refresh token for an access token.
+    fn redeem_identity_token(
+        &self,
+        realm: Url,
+        fields: &[(&str, String)],
+        token: &str,
+    ) -> Result<Response> {
+        let form = Zeroizing::new(
+            form_urlencoded::Serializer::new(String::new())
+                .extend_pairs(fields)
+                .append_pair("client_id", "keyhost")
+                .append_pair("grant_type", "refresh_token")
+                .append_pair("refresh_token", token)
+                .finish(),
+        );
+
+        let media_type = "application/x-www-form-urlencoded";
+        let mut request = Request::new(Method::POST, realm, media_type, form.as_bytes());
+        request.has_secret_body = true;
+        self.transport.send(&request, None)
     }
 
     fn header(&mut self, scheme: &str, secret: &str) -> Option<HeaderValue> {
@@ -180,11 +194,21 @@ impl Session {
     }
 
     fn check_status(&self, response: Response, what: &str) -> Result<Response> {
+        if response.status().is_success() {
+            return Ok(response);
+        }
+
+        let error = self.explain_status(&response, what);
+        let body = read_body(response, what, MAX_RESPONSE_SIZE, &|_| {}).unwrap_or_default();
+        Err(self.add_registry_causes(error, &body))
+    }
+
+    fn explain_status(&self, response: &Response, what: &str) -> Error {
         let status = response.status();
         let host = host_and_port(response.url());
         let name = self.reference.name();
-        let mut error = match status.as_u16() {
-            200..=299 => return Ok(response),
+
+        match status.as_u16() {
             401 | 403 => Error::new(
                 ErrorKind::Authentication,
                 format!("access to {name} was denied ({status})"),
@@ -207,7 +231,7 @@ impl Session {
                 format!("{host} is rate limiting requests ({status})"),
             )
             .with_help(
-                match transport::retry_after(&response).map(|delay| delay.as_secs()) {
+                match transport::retry_after(response).map(|delay| delay.as_secs()) {
                     Some(seconds @ 2..) => format!("try again in {seconds} seconds"),
                     _ => "try again later".to_owned(),
                 },
@@ -218,11 +242,15 @@ impl Session {
                 error.status = Some(other);
                 error
             }
-        };
-        let body = read_body(response, what, MAX_RESPONSE_SIZE, &|_| {}).unwrap_or_default();
+        }
+    }
+
+    /// Adds the messages in the body of an error response to `error`, with secrets redacted.
+    fn add_registry_causes(&self, mut error: Error, body: &[u8]) -> Error {
         // Untyped, because registries add their own error codes and `detail` may be any JSON.
-        let body: Value = serde_json::from_slice(&body).unwrap_or_default();
+        let body: Value = serde_json::from_slice(body).unwrap_or_default();
         let entries = body["errors"].as_array().into_iter().flatten();
+
         for entry in entries.take(MAX_ERRORS) {
             for field in ["message", "detail"] {
                 let text = match &entry[field] {
@@ -235,6 +263,24 @@ impl Session {
                 }
             }
         }
-        Err(error)
+        error
     }
+}
+
+fn bearer_challenge(response: &Response) -> Option<ChallengeRef<'_>> {
+    response
+        .headers()
+        .get_all(WWW_AUTHENTICATE)
+        .into_iter()
+        .filter_map(|value| http_auth::parse_challenges(value.to_str().ok()?).ok())
+        .flatten()
+        .find(|challenge| challenge.scheme.eq_ignore_ascii_case("bearer"))
+}
+
+fn parameter(challenge: &ChallengeRef<'_>, name: &str) -> Option<String> {
+    challenge
+        .params
+        .iter()
+        .find(|(key, _)| key.eq_ignore_ascii_case(name))
+        .map(|(_, value)| value.to_unescaped())
 }

@@ -28,6 +28,7 @@ pub(crate) fn verify(
 ) -> Result<()> {
     let mut rejections = Vec::new();
     let mut failure = None;
+
     // A signature may predate the registry's support for the referrers API, so search both the
     // fallback tag and the API. A failure in one matters only if the other has no valid signature.
     for list in [referrers::from_tag, referrers::from_api] {
@@ -42,12 +43,14 @@ pub(crate) fn verify(
     if let Some(error) = failure {
         return Err(error);
     }
+
     let legacy_tag = format!("{}.sig", referrers::fallback_tag(subject));
     if optional(repository.manifest_by_tag(&legacy_tag))?.is_some() {
         rejections.push(Rejection::Unsupported(format!(
             "cosign 2 format, at the tag {legacy_tag}"
         )));
     }
+
     Err(explain(name, policy, rejections))
 }
 
@@ -76,6 +79,7 @@ fn search(
             },
         }
     }
+
     Ok(false)
 }
 
@@ -94,6 +98,7 @@ fn check_referrer(
     let Some(layer @ Descriptor { media_type, .. }) = manifest.layers.first() else {
         return Ok(None);
     };
+
     let unsupported = |format: &str| Some(Err(Rejection::Unsupported(format.to_owned())));
     Ok(match media_type.as_str() {
         "application/vnd.dev.cosign.simplesigning.v1+json" => unsupported("cosign 2 format"),
@@ -108,6 +113,7 @@ fn check_referrer(
 
 fn explain(name: &Reference, policy: &Policy, mut rejections: Vec<Rejection>) -> Error {
     rejections.sort();
+
     let error = |kind, problem: &str| Error::new(kind, format!("{name} {problem}"));
     let error = match rejections.first() {
         Some(Rejection::Invalid(_)) => {
@@ -137,5 +143,6 @@ fn explain(name: &Reference, policy: &Policy, mut rejections: Vec<Rejection>) ->
                 "ask the publisher to sign it; to mirror signatures, use `oras cp --recursive`",
             ),
     };
+
     rejections.into_iter().fold(error, Error::with_cause)
 }

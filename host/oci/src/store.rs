@@ -36,19 +36,7 @@ impl Store {
     /// # Errors
     /// [`ErrorKind::Store`] if the file cannot be written.
     pub fn insert(&self, component: &[u8]) -> Result<()> {
-        let path = stored_path(&self.directory, Digest::of(component));
-        let parent = path.parent().unwrap_or(&self.directory);
-        let write = || -> io::Result<()> {
-            fs::create_dir_all(parent)?;
-            let mut file = tempfile::Builder::new()
-                .permissions(Permissions::from_mode(0o644))
-                .tempfile_in(parent)?;
-            file.write_all(component)?;
-            file.as_file().sync_all()?;
-            file.persist(&path)?;
-            Ok(())
-        };
-        write().map_err(|error| {
+        self.write(component).map_err(|error| {
             let message = format!(
                 "cannot write to the component store {}",
                 self.directory.display()
@@ -57,5 +45,19 @@ impl Store {
                 .with_cause(error)
                 .with_help("set KEYHOST_COMPONENT_DIR to a writable directory")
         })
+    }
+
+    fn write(&self, component: &[u8]) -> io::Result<()> {
+        let path = stored_path(&self.directory, Digest::of(component));
+        let parent = path.parent().unwrap_or(&self.directory);
+        fs::create_dir_all(parent)?;
+
+        let mut file = tempfile::Builder::new()
+            .permissions(Permissions::from_mode(0o644))
+            .tempfile_in(parent)?;
+        file.write_all(component)?;
+        file.as_file().sync_all()?;
+        file.persist(&path)?;
+        Ok(())
     }
 }

@@ -77,6 +77,7 @@ impl Transport {
         };
         let http = api("http")?;
         let https = api("https")?;
+
         let client = keyhost_http::Client::builder()
             .into_reqwest()
             .map_err(|error| Error::new(ErrorKind::Registry, error))?
@@ -87,6 +88,7 @@ impl Transport {
             client,
             allows_loopback_http: is_loopback(&http),
         };
+
         // A registry on loopback may use plain HTTP, so probe for that. A TLS server drops a plain
         // HTTP request or responds with 400.
         let is_plain = transport.allows_loopback_http
@@ -109,6 +111,7 @@ impl Transport {
             if !matches!(response.status().as_u16(), 301..=303 | 307 | 308) {
                 return Ok(response);
             }
+
             let next = location(&response)?;
             if next.origin() != request.url.origin() {
                 if request.has_secret_body {
@@ -121,6 +124,7 @@ impl Transport {
             }
             request.url = next;
         }
+
         Err(bad_response(&request.url, "too many redirects"))
     }
 
@@ -137,6 +141,7 @@ impl Transport {
             }
             thread::sleep(delay);
         }
+
         self.send_once(request, authorization)
     }
 
@@ -152,6 +157,7 @@ impl Transport {
                 "plain HTTP is allowed only when both this host and the registry are on loopback",
             ));
         }
+
         let mut builder = self.client.request(request.method.clone(), url.clone());
         builder = match request.method {
             Method::GET => builder.header(ACCEPT, request.media_type),
@@ -166,6 +172,7 @@ impl Transport {
         if let Some(authorization) = authorization {
             builder = builder.header(AUTHORIZATION, authorization);
         }
+
         builder
             .send()
             .map_err(|error| connection_failed(url, error))
@@ -191,6 +198,7 @@ pub(crate) fn read_body(
     {
         return Err(too_large());
     }
+
     let started = Instant::now();
     let mut body = Vec::new();
     let mut chunk = vec![0; 64 << 10];
@@ -248,6 +256,7 @@ fn connection_failed(url: &Url, error: reqwest::Error) -> Error {
     } else {
         "check the registry's address, and HTTPS_PROXY if you use a proxy"
     };
+
     Error::new(
         ErrorKind::Registry,
         format!("cannot connect to {}", host_and_port(url)),

@@ -50,6 +50,7 @@ pub(crate) fn check(bytes: &[u8], subject: Digest, policy: &Policy) -> Result<()
     let bundle = parse(bytes)?;
     let subject = Sha256Hash::new(*subject.as_bytes());
     let envelope = signature_envelope(&bundle, &subject)?;
+
     let other_signer = || Rejection::OtherSigner(claimed_signer(&bundle));
     match &policy.requirement {
         Some(Requirement::Key(key, scheme)) if bundle.signing_certificate().is_none() => {
@@ -97,6 +98,7 @@ fn verify_with_key(
 fn parse(bytes: &[u8]) -> Result<Bundle, Rejection> {
     let untyped: Value = serde_json::from_slice(bytes).map_err(malformed)?;
     let unsupported = |format: String| Err(Rejection::Unsupported(format));
+
     if let Some(media_type) = untyped["mediaType"].as_str()
         && media_type.parse::<MediaType>().is_err()
     {
@@ -107,6 +109,7 @@ fn parse(bytes: &[u8]) -> Result<Bundle, Rejection> {
     {
         return unsupported(format!("the log entry type {kind}"));
     }
+
     serde_json::from_slice(bytes).map_err(malformed)
 }
 
@@ -128,6 +131,7 @@ fn signature_envelope<'a>(
             ));
         }
     };
+
     let statement: Statement =
         serde_json::from_slice(envelope.payload.as_bytes()).map_err(malformed)?;
     if statement.predicate_type != SIGNATURE_PREDICATE {
@@ -138,6 +142,7 @@ fn signature_envelope<'a>(
             "the signature is for another artifact".to_owned(),
         ));
     }
+
     Ok(envelope)
 }
 
@@ -161,6 +166,7 @@ fn claimed_signer(bundle: &Bundle) -> String {
             certificate.issuer?
         ))
     };
+
     key_hint(bundle)
         .map(|hint| format!("key sha256:{}", hint.to_hex()))
         .or_else(identity)

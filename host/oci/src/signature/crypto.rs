@@ -44,6 +44,7 @@ impl CryptoProvider for Provider {
                 .verify(data, signature)
                 .ok()
         };
+
         let verified = match scheme {
             SigningScheme::EcdsaP256Sha256 => with_ring(&signature::ECDSA_P256_SHA256_ASN1),
             SigningScheme::EcdsaP256Sha384 => with_ring(&signature::ECDSA_P256_SHA384_ASN1),
@@ -106,6 +107,7 @@ mod tests {
     #[test]
     fn each_scheme_accepts_only_its_own_unmodified_openssl_signature() {
         use SigningScheme::*;
+
         install();
         let vectors = include_str!("../../tests/vectors/signatures.json");
         let vectors: serde_json::Value = serde_json::from_str(vectors).expect("JSON");
@@ -126,6 +128,7 @@ mod tests {
             MlDsa65,
             MlDsa87,
         ];
+
         for signed in schemes {
             let field = |name| vectors[format!("{signed:?}")][name].as_str().expect(name);
             let key = DerPublicKey::from_base64(field("key")).expect("a key");
@@ -133,10 +136,12 @@ mod tests {
             let verifies = |data: &[u8], signature: &SignatureBytes, scheme| {
                 crypto::verify_signature(&key, data, signature, scheme).is_ok()
             };
+
             for scheme in schemes {
                 let accepted = verifies(b"keyhost", &signature, scheme);
                 assert_eq!(accepted, scheme == signed, "{signed:?} as {scheme:?}");
             }
+
             assert!(!verifies(b"keyhosT", &signature, signed), "{signed:?}");
             let truncated = SignatureBytes::new(signature.as_bytes()[1..].to_vec());
             assert!(!verifies(b"keyhost", &truncated, signed), "{signed:?}");

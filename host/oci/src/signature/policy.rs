@@ -33,6 +33,7 @@ impl Policy {
     /// [`ErrorKind::InvalidInput`] if the key or the trusted root is unusable.
     pub fn new(signer: &Signer, directory: &Path) -> Result<Self> {
         super::crypto::install();
+
         let requirement = match signer {
             Signer::PublicKey(text) => {
                 let (key, scheme) = parse_key(text, "`public_key`")?;
@@ -54,6 +55,7 @@ impl Policy {
                 ));
             }
         };
+
         Ok(Self {
             signer: Some(signer.clone()),
             requirement: Some(requirement),
@@ -73,10 +75,9 @@ impl Policy {
             )
             .with_cause(error)
         })?;
-        Self::new(
-            &Signer::PublicKey(parse_key(&text, &name)?.0.to_base64()),
-            Path::new(""),
-        )
+
+        let (key, _) = parse_key(&text, &name)?;
+        Self::new(&Signer::PublicKey(key.to_base64()), Path::new(""))
     }
 
     /// Returns the signer to record in a configuration.
@@ -123,22 +124,20 @@ impl fmt::Display for Policy {
 }
 
 fn parse_key(text: &str, name: &str) -> Result<(DerPublicKey, SigningScheme)> {
-    let key = DerPublicKey::from_pem(text).or_else(|_| DerPublicKey::from_base64(text.trim()));
-    key.ok()
-        .and_then(|key| {
-            let scheme = KeyAlgorithm::from_spki(&key).ok()?.default_signing_scheme();
-            Some((key, scheme))
-        })
-        .ok_or_else(|| {
-            let problem = if text.contains("PRIVATE KEY") {
-                "is a private key"
-            } else {
-                "is not a supported public key"
-            };
-            Error::new(ErrorKind::InvalidInput, format!("{name} {problem}")).with_help(
-                "use the publisher's cosign.pub, which starts with -----BEGIN PUBLIC KEY-----",
-            )
-        })
+    let parsed = DerPublicKey::from_pem(text).or_else(|_| DerPublicKey::from_base64(text.trim()));
+    if let Ok(key) = parsed
+        && let Ok(algorithm) = KeyAlgorithm::from_spki(&key)
+    {
+        return Ok((key, algorithm.default_signing_scheme()));
+    }
+
+    let problem = if text.contains("PRIVATE KEY") {
+        "is a private key"
+    } else {
+        "is not a supported public key"
+    };
+    let help = "use the publisher's cosign.pub, which starts with -----BEGIN PUBLIC KEY-----";
+    Err(Error::new(ErrorKind::InvalidInput, format!("{name} {problem}")).with_help(help))
 }
 
 fn verifier(path: Option<&Path>) -> Result<Verifier> {
@@ -149,6 +148,7 @@ fn verifier(path: Option<&Path>) -> Result<Verifier> {
         };
         Ok(Verifier::new(&root)?)
     };
+
     load().map_err(|cause| {
         let name = path.unwrap_or(Path::new("built into keyhost")).display();
         Error::new(
