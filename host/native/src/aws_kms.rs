@@ -10,6 +10,8 @@ mod transport;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
+use aws_credential_types::Credentials;
+use keyhost_http::Response;
 use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text::sanitize;
@@ -72,9 +74,11 @@ impl AwsKms {
     fn new(settings: &Settings) -> Result<Self> {
         let attributes: Attributes = remote::attributes(settings)?;
         attributes.check()?;
+
         let mut warnings = attributes.warnings();
         let files = shared_files::select(settings, &attributes, &mut warnings);
         let account = Account::new(settings, &attributes, files)?;
+
         Ok(Self {
             service: Service::new(&account.config, &account.region, &account.client)?,
             account,
@@ -89,32 +93,42 @@ impl AwsKms {
     fn call<T: DeserializeOwned>(&self, action: &str, mut request: Value) -> Result<T> {
         request["KeyId"] = self.key_id.as_str().into();
         let credentials = self.account.credentials()?;
+
         let body = request.to_string();
         let response = self
             .service
             .send(action, body.as_bytes(), credentials.clone())?;
         if !response.status.is_success() {
-            let refusal = ErrorResponse::of(&response);
-            let key = &self.key_id;
-            let service = &self.service;
-            let who = self.account.describe_caller(&credentials);
-            return Err(if refusal.is_denied() {
-                Error::AccessDenied(
-                    message!(
-                        "{who} may not call kms:{action} for {key}\n  {refusal}",
-                        help = "allow that action in the IAM policy and the key policy"
-                    )
-                    .to_string(),
-                )
-            } else {
-                Error::Failed(format!(
-                    "{service} refused kms:{action} for {key}\n  {refusal}\n  identity: {who}"
-                ))
-            });
+            return Err(self.explain_refusal(action, &response, &credentials));
         }
+
         response
             .json()
             .ok_or_else(|| Error::Failed(format!("{} sent an unexpected response", self.service)))
+    }
+
+    fn explain_refusal(
+        &self,
+        action: &str,
+        response: &Response,
+        credentials: &Credentials,
+    ) -> Error {
+        let refusal = ErrorResponse::of(response);
+        let key = &self.key_id;
+        let service = &self.service;
+        let who = self.account.describe_caller(credentials);
+
+        if refusal.is_denied() {
+            let message = message!(
+                "{who} may not call kms:{action} for {key}\n  {refusal}",
+                help = "allow that action in the IAM policy and the key policy"
+            );
+            Error::AccessDenied(message.to_string())
+        } else {
+            Error::Failed(format!(
+                "{service} refused kms:{action} for {key}\n  {refusal}\n  identity: {who}"
+            ))
+        }
     }
 }
 
@@ -124,23 +138,24 @@ impl KeyProvider for AwsKms {
         if !self.encryption_context.is_empty() {
             request["EncryptionContext"] = json!(self.encryption_context);
         }
+
         let generated: DataKey = self.call("GenerateDataKey", request)?;
         provider::check_ciphertext(&generated.ciphertext_blob)?;
-        if let Some(arn) = generated
-            .key_id
-            .filter(|_| self.key_id.starts_with("alias/"))
+        if self.key_id.starts_with("alias/")
+            && let Some(arn) = generated.key_id
         {
             self.arn.get_or_init(|| sanitize(&arn));
         }
+
         let metadata = Metadata {
             ciphertext_blob: generated.ciphertext_blob,
             encryption_context: self.encryption_context.clone(),
         };
-        let metadata = serde_json::to_string(&metadata);
         let length = if self.key_spec == "AES_128" { 16 } else { 32 };
         Ok(NewKey {
             key: data_key(&generated.plaintext, Some(length))?,
-            metadata: metadata.map_err(|error| Error::Failed(error.to_string()))?,
+            metadata: serde_json::to_string(&metadata)
+                .map_err(|error| Error::Failed(error.to_string()))?,
         })
     }
 
@@ -151,6 +166,7 @@ impl KeyProvider for AwsKms {
         if !metadata.encryption_context.is_empty() {
             request["EncryptionContext"] = json!(metadata.encryption_context);
         }
+
         let decrypted: Decrypted = self.call("Decrypt", request)?;
         data_key(&decrypted.plaintext, None)
     }

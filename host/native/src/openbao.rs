@@ -34,10 +34,12 @@ pub(crate) const NATIVE: Native = Native {
 
 fn attributes() -> Vec<Attribute> {
     use AttributeType::{Number, Passphrase, String};
+
     let with_default = |name, kind, default, description| Attribute {
         default: Some(default),
         ..Attribute::optional(name, kind, description)
     };
+
     vec![
         Attribute {
             required: true,
@@ -143,6 +145,7 @@ impl OpenBao {
     fn new(settings: &Settings) -> Result<Self> {
         let attributes: Attributes = remote::attributes(settings)?;
         let invalid = |message: &str| Err(Error::Configuration(message.to_owned()));
+
         if attributes.key_name.is_empty() {
             return invalid("key_name is empty");
         }
@@ -153,6 +156,7 @@ impl OpenBao {
         if STANDARD.decode(&attributes.associated_data).is_err() {
             return invalid("associated_data is not base64");
         }
+
         let mount = attributes
             .transit_engine_path
             .as_deref()
@@ -188,6 +192,7 @@ impl KeyProvider for OpenBao {
             &self.associated_data,
         )?;
         let Body::<DataKey> { data, warnings } = self.server.parse(&path, &response)?;
+
         if warnings
             .iter()
             .flatten()
@@ -203,16 +208,19 @@ impl KeyProvider for OpenBao {
             ));
         }
         provider::check_ciphertext(&data.ciphertext)?;
-        let metadata = serde_json::to_string(&Metadata {
+
+        let metadata = Metadata {
             ciphertext: STANDARD.encode(&data.ciphertext),
             associated_data: self.associated_data.clone(),
-        });
+        };
         if !self.associated_data.is_empty() {
             self.bound().insert(data.ciphertext);
         }
+
         Ok(NewKey {
             key: data_key(&data.plaintext, Some(self.key_length))?,
-            metadata: metadata.map_err(|error| Error::Failed(error.to_string()))?,
+            metadata: serde_json::to_string(&metadata)
+                .map_err(|error| Error::Failed(error.to_string()))?,
         })
     }
 
@@ -223,11 +231,13 @@ impl KeyProvider for OpenBao {
             .decode(metadata.ciphertext)
             .map_err(|error| damaged(&error))?;
         let ciphertext = String::from_utf8(ciphertext).map_err(|error| damaged(&error))?;
+
         let path = format!("{}/decrypt/{}", self.mount, self.key_name);
         let decrypt = |associated_data| {
             self.post(&path, json!({ "ciphertext": ciphertext }), associated_data)
         };
         let mut response = decrypt(&metadata.associated_data)?;
+
         // Existing metadata may name associated data that the server never bound to the key, so
         // retry without it. That weakens nothing, because an attacker could remove it from the
         // metadata too. New keys are not retried, so that their round-trip check detects such a
@@ -238,6 +248,7 @@ impl KeyProvider for OpenBao {
         {
             response = decrypt("")?;
         }
+
         let body: Body<Decrypted> = self.server.parse(&path, &response)?;
         data_key(&body.data.plaintext, None)
     }

@@ -32,6 +32,7 @@ impl Recipient {
         let (Some(left), Some(right)) = (&self.fingerprint, &other.fingerprint) else {
             return false;
         };
+
         let abbreviates = |short: &str, full: &str| {
             short
                 .strip_suffix(ELLIPSIS)
@@ -48,6 +49,7 @@ impl fmt::Display for Recipient {
             Some(_) if self.key.ends_with(ELLIPSIS) => self.key.clone(),
             Some(fingerprint) => format!("{} {fingerprint}", self.key),
         };
+
         match &self.comment {
             Some(comment) => write!(formatter, "{} ({})", sanitize(comment), sanitize(&key)),
             None => formatter.write_str(&sanitize(&key)),

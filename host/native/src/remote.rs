@@ -60,9 +60,11 @@ pub(crate) fn causes(error: &(dyn std::error::Error + 'static)) -> Vec<String> {
 /// Decodes a data key. For a new key, `requested` is the length in bytes that it must have. A
 /// stored key may have any length.
 pub(crate) fn data_key(base64: &str, requested: Option<usize>) -> Result<Secret> {
-    let key = STANDARD.decode(base64).map(Secret::new);
-    let key =
-        key.map_err(|_| Error::Failed("the service returned a key that is not base64".into()))?;
+    let key = STANDARD
+        .decode(base64)
+        .map(Secret::new)
+        .map_err(|_| Error::Failed("the service returned a key that is not base64".into()))?;
+
     match requested {
         Some(length) if length != key.len() => Err(Error::Failed(format!(
             "the service returned a key of {} bytes instead of {length}",

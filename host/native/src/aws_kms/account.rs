@@ -3,7 +3,7 @@
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
 
-use aws_config::profile::ProfileFileCredentialsProvider;
+use aws_config::profile::{ProfileFileCredentialsProvider, ProfileSet};
 use aws_config::provider_config::ProviderConfig;
 use aws_config::retry::RetryConfig;
 use aws_config::{BehaviorVersion, Region, SdkConfig};
@@ -47,62 +47,18 @@ impl Account {
         attributes: &Attributes,
         files: EnvConfigFiles,
     ) -> Result<Self> {
-        // The SDK would take an empty variable for a name.
-        let profile = attributes
-            .profile
-            .clone()
-            .or_else(|| variable("AWS_PROFILE"));
-        let profile = profile.unwrap_or_else(|| DEFAULT_PROFILE.to_owned());
-        // A load error is ignored here. The credential provider reports a malformed file if it needs
-        // that file.
-        let selected = Some(profile.clone().into());
-        let profiles = block_on(aws_config::profile::load(
-            &Fs::real(),
-            &Env::real(),
-            &files,
-            selected,
-        ))?
-        .ok();
-        let setting = |name| Some(profiles.as_ref()?.get(name)?.to_owned());
+        let profile = Profile::load(attributes, files)?;
         let own = static_credentials(settings)?;
         let web_identity = Role::web_identity(settings)?;
         let has_identity =
             own.is_some() || web_identity.is_some() || variable("AWS_ACCESS_KEY_ID").is_some();
         // The SDK would go on to the machine's role, which may be in another account.
-        if !has_identity
-            && profile != DEFAULT_PROFILE
-            && profiles
-                .as_ref()
-                .is_some_and(|all| all.get_profile(&profile).is_none())
-        {
-            let message = message!(
-                "the AWS profile \"{}\" does not exist",
-                shown_text::sanitize(&profile),
-                help = "correct the attribute profile, or AWS_PROFILE"
-            );
-            return Err(Error::Configuration(message.to_string()));
+        if !has_identity {
+            profile.check_exists()?;
         }
-        let client = client(settings, attributes, setting("ca_bundle"))?;
-        let mut loader = aws_config::defaults(BehaviorVersion::latest())
-            .http_client(transport::shared(&client))
-            .retry_config(RetryConfig::standard().with_max_attempts(attributes.max_attempts()))
-            .profile_name(profile)
-            .profile_files(files.clone());
-        let region = attributes
-            .region
-            .clone()
-            .or_else(|| variable("AWS_REGION"))
-            .or_else(|| variable("AWS_DEFAULT_REGION"));
-        if let Some(region) = region.or_else(|| setting("region")) {
-            loader = loader.region(Region::new(region));
-        }
-        if attributes.use_fips_endpoint {
-            loader = loader.use_fips(true);
-        }
-        if attributes.use_dualstack_endpoint {
-            loader = loader.use_dual_stack(true);
-        }
-        let config = block_on(loader.load())?;
+
+        let client = client(settings, attributes, profile.setting("ca_bundle"))?;
+        let config = load_config(attributes, &profile, &client)?;
         let region = config.region().cloned().ok_or_else(|| {
             let message = message!(
                 "no AWS region is configured",
@@ -110,27 +66,19 @@ impl Account {
             );
             Error::Configuration(message.to_string())
         })?;
-        let name = region.to_string();
+
         // As in OpenTofu, the block takes precedence over the environment.
         let provider = match (own, &attributes.profile) {
             (Some(credentials), _) => Some(SharedCredentialsProvider::new(credentials)),
-            (None, Some(profile)) => {
-                let base = ProviderConfig::without_region()
-                    .with_region(Some(region))
-                    .with_http_client(transport::shared(&client));
-                let provider = ProfileFileCredentialsProvider::builder()
-                    .configure(&base)
-                    .profile_name(profile)
-                    .profile_files(files);
-                Some(SharedCredentialsProvider::new(provider.build()))
-            }
+            (None, Some(_)) => Some(profile.into_credentials_provider(&region, &client)),
             (None, None) => config.credentials_provider(),
         };
         let mut config = config.into_builder();
         config.set_credentials_provider(provider);
+
         Ok(Self {
             config: config.build(),
-            region: name,
+            region: region.to_string(),
             client,
             roles: Roles {
                 region: attributes.sts_region.clone(),
@@ -150,10 +98,13 @@ impl Account {
         {
             return Ok(credentials.clone());
         }
+
         let credentials = block_on(self.roles.assume(&self.config))??;
-        let refresh_at = credentials.expiry().map(|expiry| expiry - EXPIRY_MARGIN);
-        let refresh_at =
-            refresh_at.map_or(now + CACHE_LIFETIME, |time| time.min(now + CACHE_LIFETIME));
+        let latest = now + CACHE_LIFETIME;
+        let refresh_at = match credentials.expiry() {
+            Some(expiry) => latest.min(expiry - EXPIRY_MARGIN),
+            None => latest,
+        };
         *cached = Some((refresh_at, credentials.clone()));
         Ok(credentials)
     }
@@ -169,23 +120,117 @@ impl Account {
     }
 }
 
+/// The selected profile, and the shared files that may define it.
+struct Profile {
+    name: String,
+    files: EnvConfigFiles,
+    /// The contents of the files, if they could be loaded.
+    loaded: Option<ProfileSet>,
+}
+
+impl Profile {
+    fn load(attributes: &Attributes, files: EnvConfigFiles) -> Result<Self> {
+        // The SDK would take an empty variable for a name.
+        let name = attributes
+            .profile
+            .clone()
+            .or_else(|| variable("AWS_PROFILE"))
+            .unwrap_or_else(|| DEFAULT_PROFILE.to_owned());
+
+        // A load error is ignored here. The credential provider reports a malformed file if it
+        // needs that file.
+        let loaded = block_on(aws_config::profile::load(
+            &Fs::real(),
+            &Env::real(),
+            &files,
+            Some(name.clone().into()),
+        ))?
+        .ok();
+
+        Ok(Self {
+            name,
+            files,
+            loaded,
+        })
+    }
+
+    fn check_exists(&self) -> Result<()> {
+        if self.name != DEFAULT_PROFILE
+            && let Some(profiles) = &self.loaded
+            && profiles.get_profile(&self.name).is_none()
+        {
+            let message = message!(
+                "the AWS profile \"{}\" does not exist",
+                shown_text::sanitize(&self.name),
+                help = "correct the attribute profile, or AWS_PROFILE"
+            );
+            return Err(Error::Configuration(message.to_string()));
+        }
+        Ok(())
+    }
+
+    fn setting(&self, name: &str) -> Option<String> {
+        self.loaded.as_ref()?.get(name).map(str::to_owned)
+    }
+
+    fn into_credentials_provider(
+        self,
+        region: &Region,
+        client: &Client,
+    ) -> SharedCredentialsProvider {
+        let base = ProviderConfig::without_region()
+            .with_region(Some(region.clone()))
+            .with_http_client(transport::shared(client));
+        let provider = ProfileFileCredentialsProvider::builder()
+            .configure(&base)
+            .profile_name(self.name)
+            .profile_files(self.files)
+            .build();
+        SharedCredentialsProvider::new(provider)
+    }
+}
+
+fn load_config(attributes: &Attributes, profile: &Profile, client: &Client) -> Result<SdkConfig> {
+    let mut loader = aws_config::defaults(BehaviorVersion::latest())
+        .http_client(transport::shared(client))
+        .retry_config(RetryConfig::standard().with_max_attempts(attributes.max_attempts()))
+        .profile_name(&profile.name)
+        .profile_files(profile.files.clone());
+
+    let region = attributes
+        .region
+        .clone()
+        .or_else(|| variable("AWS_REGION"))
+        .or_else(|| variable("AWS_DEFAULT_REGION"))
+        .or_else(|| profile.setting("region"));
+    if let Some(region) = region {
+        loader = loader.region(Region::new(region));
+    }
+    if attributes.use_fips_endpoint {
+        loader = loader.use_fips(true);
+    }
+    if attributes.use_dualstack_endpoint {
+        loader = loader.use_dual_stack(true);
+    }
+
+    block_on(loader.load())
+}
+
 /// Runs an SDK call on its own thread, because the caller may be a task of another runtime.
 fn block_on<T: Send>(call: impl Future<Output = T> + Send) -> Result<T> {
-    let output = threads::apart(|| {
-        let runtime = Builder::new_current_thread().enable_all().build();
-        runtime.map(|runtime| runtime.block_on(call))
-    });
-    output
-        .flatten()
-        .map_err(|error| Error::Failed(error.to_string()))
+    threads::apart(|| {
+        let runtime = Builder::new_current_thread().enable_all().build()?;
+        Ok(runtime.block_on(call))
+    })
+    .flatten()
+    .map_err(|error| Error::Failed(error.to_string()))
 }
 
 fn static_credentials(settings: &Settings) -> Result<Option<Credentials>> {
-    match ["access_key", "secret_key", "token"]
-        .map(|name| settings.secret(name).as_ref().map(exposed))
-    {
-        [None, None, None] => Ok(None),
-        [Some(id), Some(secret), token] => {
+    let secret = |name| settings.secret(name).as_ref().map(exposed);
+    match (secret("access_key"), secret("secret_key"), secret("token")) {
+        (None, None, None) => Ok(None),
+        (Some(id), Some(secret), token) => {
             Ok(Some(Credentials::new(id, secret, token, None, "block")))
         }
         // Falling back to the environment would silently use another identity.
@@ -206,11 +251,13 @@ fn client(
         .or_else(|| variable("AWS_CA_BUNDLE"))
         .or(profile_bundle)
         .filter(|path| !path.is_empty());
+
     let mut tls = Tls::default();
-    tls.ca_certificates = bundle
-        .map(|path| read_credential(&expand(settings, &path)))
-        .transpose()?;
+    if let Some(path) = bundle {
+        tls.ca_certificates = Some(read_credential(&expand(settings, &path))?);
+    }
     tls.insecure_skip_verify = attributes.insecure;
+
     Ok(Client::builder()
         .tls(tls)
         .proxies(proxies(settings, attributes))
@@ -224,6 +271,7 @@ fn client(
 fn proxies(settings: &Settings, attributes: &Attributes) -> Proxies {
     let attribute = |name: &str| Some(settings.attributes.get(name)?.as_str()?.to_owned());
     let mut proxies = Proxies::from_env();
+
     if let Some(proxy) = attribute("http_proxy") {
         // `http_proxy` also applies to HTTPS unless `HTTPS_PROXY` is set. It overrides `ALL_PROXY`,
         // because the attribute is more specific.
@@ -235,7 +283,12 @@ fn proxies(settings: &Settings, attributes: &Attributes) -> Proxies {
         }
         proxies.http = proxy;
     }
-    proxies.https = attribute("https_proxy").unwrap_or(proxies.https);
-    proxies.no_proxy = attributes.no_proxy.clone().unwrap_or(proxies.no_proxy);
+
+    if let Some(proxy) = attribute("https_proxy") {
+        proxies.https = proxy;
+    }
+    if let Some(hosts) = &attributes.no_proxy {
+        proxies.no_proxy.clone_from(hosts);
+    }
     proxies
 }

@@ -46,45 +46,43 @@ impl Attributes {
 
     /// Returns a warning for each attribute whose setting keyhost ignores.
     pub(super) fn warnings(&self) -> Vec<String> {
-        let use_arn = "use a key ARN as kms_key_id to pin the account";
-        [
-            (
-                "retry_mode",
-                self.retry_mode
-                    .as_ref()
-                    .is_some_and(|mode| mode != "standard"),
-                "keyhost always uses the standard mode",
-            ),
-            (
+        let mut warnings = Vec::new();
+        let mut ignore =
+            |name: &str, advice: &str| warnings.push(format!("{name} is ignored: {advice}"));
+
+        if let Some(mode) = &self.retry_mode
+            && mode != "standard"
+        {
+            ignore("retry_mode", "keyhost always uses the standard mode");
+        }
+        if self.skip_credentials_validation == Some(false) {
+            ignore(
                 "skip_credentials_validation",
-                self.skip_credentials_validation == Some(false),
                 "the first KMS request validates the credentials",
-            ),
-            (
+            );
+        }
+        if self.skip_requesting_account_id == Some(false) {
+            ignore(
                 "skip_requesting_account_id",
-                self.skip_requesting_account_id == Some(false),
                 "keyhost does not need the account ID",
-            ),
-            (
+            );
+        }
+        if self.skip_metadata_api_check.is_some() {
+            ignore(
                 "skip_metadata_api_check",
-                self.skip_metadata_api_check.is_some(),
                 "set AWS_EC2_METADATA_DISABLED instead",
-            ),
-            (
-                "allowed_account_ids",
-                !self.allowed_account_ids.is_empty(),
-                use_arn,
-            ),
-            (
-                "forbidden_account_ids",
-                !self.forbidden_account_ids.is_empty(),
-                use_arn,
-            ),
-        ]
-        .into_iter()
-        .filter(|(_, is_set, _)| *is_set)
-        .map(|(name, _, advice)| format!("{name} is ignored: {advice}"))
-        .collect()
+            );
+        }
+
+        let use_arn = "use a key ARN as kms_key_id to pin the account";
+        if !self.allowed_account_ids.is_empty() {
+            ignore("allowed_account_ids", use_arn);
+        }
+        if !self.forbidden_account_ids.is_empty() {
+            ignore("forbidden_account_ids", use_arn);
+        }
+
+        warnings
     }
 
     /// # Errors
@@ -97,6 +95,7 @@ impl Attributes {
         if !["AES_256", "AES_128"].contains(&self.key_spec.as_str()) {
             return invalid("key_spec must be AES_256 or AES_128");
         }
+
         let instance = [
             ("endpoint", &self.ec2_metadata_service_endpoint),
             ("endpoint_mode", &self.ec2_metadata_service_endpoint_mode),
@@ -114,11 +113,13 @@ impl Attributes {
 
 pub(super) fn all() -> Vec<Attribute> {
     use AttributeType::{Bool, ListOfString, MapOfString, Number, Object, Passphrase, String};
+
     let required = |name, description| Attribute {
         required: true,
         ..Attribute::optional(name, String, description)
     };
     let ignored = "Accepted for compatibility, and ignored.";
+
     let mut attributes = vec![
         required("kms_key_id", "The ID, ARN or alias of the KMS key."),
         required("key_spec", "AES_256 or AES_128."),

@@ -65,6 +65,7 @@ impl Role {
         let Some(mut role) = Self::read(settings, name, variable("AWS_ROLE_ARN"))? else {
             return Ok(None);
         };
+
         let token = match (
             role.web_identity_token.take(),
             &role.web_identity_token_file,
@@ -89,15 +90,17 @@ impl Role {
         let Some(Value::Object(fields)) = settings.attributes.get(name) else {
             return Ok(None);
         };
+
         let mut role: Self = serde_json::from_value(without_unset(fields.clone()))
             .map_err(|error| invalid(name, &error.to_string()))?;
         if role.role_arn.is_empty() {
             role.role_arn = default_arn.ok_or_else(|| invalid(name, "role_arn is required"))?;
         }
+
         if let Some(text) = &role.duration {
-            let seconds =
-                duration::parse(text).and_then(|duration| duration.as_secs().try_into().ok());
-            role.seconds = seconds.filter(|seconds| DURATIONS.contains(seconds));
+            role.seconds = duration::parse(text)
+                .and_then(|duration| duration.as_secs().try_into().ok())
+                .filter(|seconds| DURATIONS.contains(seconds));
             if role.seconds.is_none() {
                 return Err(invalid(name, "duration must be between 15m and 12h"));
             }
@@ -156,6 +159,7 @@ impl Roles {
             WebToken::Inline(token) => exposed(token),
             WebToken::File(path) => exposed(&read_credential(path)?),
         };
+
         let arn = &role.role_arn;
         let request = self
             .client(config, None)
@@ -166,6 +170,7 @@ impl Roles {
             .set_duration_seconds(role.seconds)
             .set_policy(role.policy.clone())
             .set_policy_arns(policies(role));
+
         match request.send().await {
             Ok(response) => credentials(response.credentials),
             Err(error) => Err(assume_role_error("the web identity", arn, &error)),
@@ -180,11 +185,13 @@ impl Roles {
     ) -> Result<Credentials> {
         let arn = &role.role_arn;
         let name = format!("the access key {}", source.access_key_id());
-        let tags = role.tags.iter().map(|(key, value)| {
-            let tag = Tag::builder().key(key).value(value).build();
-            tag.map_err(|error| Error::Configuration(error.to_string()))
-        });
-        let tags = tags.collect::<Result<Vec<_>>>()?;
+        let tags = role
+            .tags
+            .iter()
+            .map(|(key, value)| Tag::builder().key(key).value(value).build())
+            .collect::<std::result::Result<Vec<_>, _>>()
+            .map_err(|error| Error::Configuration(error.to_string()))?;
+
         let request = self
             .client(config, Some(source))
             .assume_role()
@@ -196,6 +203,7 @@ impl Roles {
             .set_policy_arns(policies(role))
             .set_tags((!tags.is_empty()).then_some(tags))
             .set_transitive_tag_keys(role.transitive_tag_keys.clone());
+
         match request.send().await {
             Ok(response) => credentials(response.credentials),
             Err(error) => Err(assume_role_error(&name, arn, &error)),
@@ -205,8 +213,10 @@ impl Roles {
 
 /// Resolves credentials through the SDK configuration's provider.
 async fn base_credentials(config: &SdkConfig) -> Result<Credentials> {
-    let provider = config.credentials_provider();
-    let provider = provider.ok_or_else(|| Error::Failed("found no AWS credentials".to_owned()))?;
+    let provider = config
+        .credentials_provider()
+        .ok_or_else(|| Error::Failed("found no AWS credentials".to_owned()))?;
+
     provider.provide_credentials().await.map_err(|error| {
         if matches!(error, CredentialsError::CredentialsNotLoaded(_)) {
             let help = "run `aws login`, `aws configure` or `aws sso login`, or set AWS_PROFILE";
@@ -214,6 +224,7 @@ async fn base_credentials(config: &SdkConfig) -> Result<Credentials> {
                 message!("found no AWS credentials", help = "{help}").to_string(),
             );
         }
+
         let causes = shown_text::sanitize(&causes(&error)[1..].join(": "));
         Error::Failed(format!("cannot load AWS credentials\n  {causes}"))
     })
@@ -227,19 +238,25 @@ fn session_name(role: &Role) -> String {
 }
 
 fn policies(role: &Role) -> Option<Vec<PolicyDescriptorType>> {
-    let policy = |arn: &String| PolicyDescriptorType::builder().arn(arn).build();
-    let policies = role.policy_arns.as_ref()?;
-    Some(policies.iter().map(policy).collect())
+    let policies = role
+        .policy_arns
+        .as_ref()?
+        .iter()
+        .map(|arn| PolicyDescriptorType::builder().arn(arn).build())
+        .collect();
+    Some(policies)
 }
 
 fn credentials(issued: Option<types::Credentials>) -> Result<Credentials> {
-    let missing = || Error::Failed("AWS STS returned no credentials".to_owned());
-    let issued = issued.ok_or_else(missing)?;
-    let expiry = issued.expiration.try_into().ok();
-    let token = Some(issued.session_token);
-    let id = issued.access_key_id;
-    let secret = issued.secret_access_key;
-    Ok(Credentials::new(id, secret, token, expiry, "role"))
+    let issued =
+        issued.ok_or_else(|| Error::Failed("AWS STS returned no credentials".to_owned()))?;
+    Ok(Credentials::new(
+        issued.access_key_id,
+        issued.secret_access_key,
+        Some(issued.session_token),
+        issued.expiration.try_into().ok(),
+        "role",
+    ))
 }
 
 fn assume_role_error<E>(who: &str, arn: &str, error: &SdkError<E>) -> Error

@@ -36,11 +36,6 @@ pub(super) struct Service {
 }
 
 impl Service {
-    /// The URL, without credentials.
-    pub(super) fn endpoint(&self) -> String {
-        keyhost_http::without_userinfo(&self.endpoint)
-    }
-
     pub(super) fn new(config: &SdkConfig, region: &str, client: &Client) -> Result<Self> {
         // Validate the region, because it becomes part of a host name.
         if region.is_empty()
@@ -53,20 +48,20 @@ impl Service {
                 shown_text::sanitize(region)
             )));
         }
-        let custom = ServiceConfigKey::builder()
-            .service_id("KMS")
-            .env("AWS_ENDPOINT_URL")
-            .profile("endpoint_url")
-            .build();
-        let custom = config.service_config().zip(custom.ok());
-        let custom = custom.and_then(|(config, key)| config.load_config(key));
-        let custom = custom.or_else(|| config.endpoint_url().map(ToOwned::to_owned));
-        let endpoint = custom.unwrap_or_else(|| endpoint_of(config, region));
+
+        let endpoint = custom_endpoint(config)
+            .or_else(|| config.endpoint_url().map(ToOwned::to_owned))
+            .unwrap_or_else(|| endpoint_of(config, region));
         Ok(Self {
             client: client.clone(),
             region: region.to_owned(),
             endpoint: format!("{}/", endpoint.trim_end_matches('/')),
         })
+    }
+
+    /// The URL, without credentials.
+    pub(super) fn endpoint(&self) -> String {
+        keyhost_http::without_userinfo(&self.endpoint)
     }
 
     /// Signs and sends a request for an action such as `Decrypt`.
@@ -84,6 +79,7 @@ impl Service {
             ("content-type", "application/x-amz-json-1.1"),
             ("x-amz-target", &target),
         ];
+
         let identity = credentials.into();
         let signing = SigningParams::builder()
             .identity(&identity)
@@ -98,9 +94,12 @@ impl Service {
             &self.endpoint,
             headers.into_iter(),
             SignableBody::Bytes(body),
-        );
-        let signature = signable.and_then(|signable| sign(signable, &signing.into()));
-        let (signature, _) = signature.map_err(|error| unusable(&error))?.into_parts();
+        )
+        .map_err(|error| unusable(&error))?;
+        let (signature, _) = sign(signable, &signing.into())
+            .map_err(|error| unusable(&error))?
+            .into_parts();
+
         let mut request = http::Request::post(&self.endpoint);
         for (name, value) in headers {
             request = request.header(name, value);
@@ -111,6 +110,7 @@ impl Service {
         let request = request
             .body(body.to_vec())
             .map_err(|error| unusable(&error))?;
+
         Ok(self.client.send(&transport::convert_request(request)?)?)
     }
 }
@@ -121,19 +121,32 @@ impl fmt::Display for Service {
     }
 }
 
+/// The endpoint that the environment or the profile sets for KMS.
+fn custom_endpoint(config: &SdkConfig) -> Option<String> {
+    let key = ServiceConfigKey::builder()
+        .service_id("KMS")
+        .env("AWS_ENDPOINT_URL")
+        .profile("endpoint_url")
+        .build()
+        .ok()?;
+    config.service_config()?.load_config(key)
+}
+
 fn endpoint_of(config: &SdkConfig, region: &str) -> String {
     let fips = match config.use_fips() {
         Some(true) => "-fips",
         _ => "",
     };
-    let partition = PARTITIONS
+
+    let (_, ipv4, dual_stack) = PARTITIONS
         .into_iter()
-        .find(|(prefix, ..)| region.starts_with(prefix));
-    let (_, ipv4, dual_stack) = partition.unwrap_or(("", "amazonaws.com", "api.aws"));
+        .find(|(prefix, ..)| region.starts_with(prefix))
+        .unwrap_or(("", "amazonaws.com", "api.aws"));
     let domain = match config.use_dual_stack() {
         Some(true) => dual_stack,
         _ => ipv4,
     };
+
     format!("https://kms{fips}.{region}.{domain}")
 }
 
@@ -154,8 +167,7 @@ pub(super) struct ErrorResponse {
 
 impl ErrorResponse {
     pub(super) fn of(response: &Response) -> Self {
-        let read = serde_json::from_slice(response.body.expose());
-        read.unwrap_or_else(|_| Self {
+        serde_json::from_slice(response.body.expose()).unwrap_or_else(|_| Self {
             kind: response.status.to_string(),
             message: String::from_utf8_lossy(response.body.expose()).into_owned(),
         })

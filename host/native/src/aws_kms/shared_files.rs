@@ -24,13 +24,14 @@ pub(super) fn select(
     };
     let credentials = expand_all(&attributes.shared_credentials_files);
     let mut config = expand_all(&attributes.shared_config_files);
-    if config.is_empty() {
+    if config.is_empty()
+        && let Some(path) = variable("AWS_SHARED_CONFIG_FILE")
+    {
         // A path in an environment variable is relative to the working directory, so it is expanded
         // with empty settings.
-        config.extend(
-            variable("AWS_SHARED_CONFIG_FILE").map(|path| expand(&Settings::default(), &path)),
-        );
+        config.push(expand(&Settings::default(), &path));
     }
+
     let mut files = EnvConfigFiles::builder()
         .include_default_config_file(config.is_empty())
         .include_default_credentials_file(credentials.is_empty());
@@ -60,14 +61,17 @@ pub(super) fn expand(settings: &Settings, path: &str) -> PathBuf {
     let mut parts = path.split('$');
     let mut expanded = parts.next().unwrap_or_default().to_owned();
     for part in parts {
-        let end =
-            part.find(|character: char| !character.is_ascii_alphanumeric() && character != '_');
+        let end = part
+            .find(|character: char| !character.is_ascii_alphanumeric() && character != '_')
+            .unwrap_or(part.len());
         let braced = part.strip_prefix('{').and_then(|part| part.split_once('}'));
-        let (name, rest) = braced.unwrap_or_else(|| part.split_at(end.unwrap_or(part.len())));
+        let (name, rest) = braced.unwrap_or_else(|| part.split_at(end));
+
         match variable(name) {
             Some(value) => expanded.extend([&value, rest]),
             None => expanded.extend(["$", part]),
         }
     }
+
     settings.path(&expanded)
 }

@@ -29,22 +29,35 @@ const SECRET_FIELDS: [&str; 3] = ["WebIdentityToken", "clientSecret", "refreshTo
 
 /// Converts an SDK request, and marks its secrets for redaction.
 pub(super) fn convert_request(request: http::Request<Vec<u8>>) -> keyhost_http::Result<Request> {
+    let secrets = secrets_of(&request);
+
+    let mut request = Request::try_from(request)?;
+    for secret in &secrets {
+        request = request.redact(secret);
+    }
+    Ok(request)
+}
+
+fn secrets_of(request: &http::Request<Vec<u8>>) -> Vec<Secret> {
     let headers = SECRET_HEADERS
         .iter()
-        .filter_map(|name| request.headers().get(*name)?.to_str().ok());
-    // Redact only the signature in `authorization`. The credential scope before it is public, and
-    // errors about the region quote it.
-    let headers = headers.filter_map(|value| value.rsplit("Signature=").next());
+        .filter_map(|name| request.headers().get(*name)?.to_str().ok())
+        // Redact only the signature in `authorization`. The credential scope before it is public,
+        // and errors about the region quote it.
+        .filter_map(|value| value.rsplit("Signature=").next())
+        .map(|value| Secret::from(value.as_bytes()));
+
     let json: Value = serde_json::from_slice(request.body()).unwrap_or_default();
-    let fields = SECRET_FIELDS.iter().filter_map(|name| json[name].as_str());
-    let mut secrets: Vec<Secret> = headers
-        .chain(fields)
-        .map(|text| text.as_bytes().into())
-        .collect();
-    let form =
-        form_urlencoded::parse(request.body()).filter(|(name, _)| SECRET_FIELDS.contains(&&**name));
-    secrets.extend(form.map(|(_, value)| Secret::from(value.into_owned())));
-    Ok(secrets.iter().fold(request.try_into()?, Request::redact))
+    let json_fields = SECRET_FIELDS
+        .iter()
+        .filter_map(|name| json[name].as_str())
+        .map(|value| Secret::from(value.as_bytes()));
+
+    let form_fields = form_urlencoded::parse(request.body())
+        .filter(|(name, _)| SECRET_FIELDS.contains(&name.as_ref()))
+        .map(|(_, value)| Secret::from(value.into_owned()));
+
+    headers.chain(json_fields).chain(form_fields).collect()
 }
 
 pub(super) fn shared(client: &Client) -> SharedHttpClient {
@@ -78,13 +91,17 @@ impl Transport {
         let request =
             convert_request(request.map(|body| body.bytes().unwrap_or_default().to_vec()))
                 .map_err(|error| ConnectorError::user(error.into()))?;
+
         let connect = self.settings.connect_timeout();
         let read = self.settings.read_timeout();
         let timeout = connect
             .zip(read)
             .map_or(TIMEOUT, |(connect, read)| connect + read);
-        let response = self.client.send_once(&request.timeout(timeout));
-        let response = response.map_err(|error| ConnectorError::io(error.into()))?;
+
+        let response = self
+            .client
+            .send_once(&request.timeout(timeout))
+            .map_err(|error| ConnectorError::io(error.into()))?;
         HttpResponse::try_from(http::Response::from(response).map(SdkBody::from))
             .map_err(|error| ConnectorError::other(error.into(), None))
     }

@@ -17,6 +17,7 @@ use crate::provider::{Result, Settings};
 /// The attributes that select credentials.
 pub fn attributes() -> Vec<Attribute> {
     use AttributeType::{Bool, Passphrase, String};
+
     let with_variable = [
         ("tenant_id", String, "The Microsoft Entra tenant."),
         ("subscription_id", String, "Selects the Azure CLI account."),
@@ -34,14 +35,15 @@ pub fn attributes() -> Vec<Attribute> {
         ("oidc_token_file_path", String, "A file with the ID token."),
         ("oidc_request_url", String, "A URL that issues ID tokens."),
         ("oidc_request_token", Passphrase, "The token for that URL."),
-    ];
-    let with_variable = with_variable.map(|(name, kind, description)| {
+    ]
+    .map(|(name, kind, description)| {
         Attribute::optional(
             name,
             kind,
             &format!("{description} Defaults to ARM_{}.", name.to_uppercase()),
         )
     });
+
     let others = [
         ("use_oidc", Bool, "Log in with a federated ID token."),
         ("use_msi", Bool, "Log in with a managed identity."),
@@ -55,9 +57,9 @@ pub fn attributes() -> Vec<Attribute> {
         ("client_certificate", Passphrase, "Not supported."),
         ("client_certificate_password", Passphrase, "Not supported."),
         ("client_certificate_path", String, "Not supported."),
-    ];
-    let others =
-        others.map(|(name, kind, description)| Attribute::optional(name, kind, description));
+    ]
+    .map(|(name, kind, description)| Attribute::optional(name, kind, description));
+
     with_variable.into_iter().chain(others).collect()
 }
 

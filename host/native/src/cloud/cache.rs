@@ -22,9 +22,14 @@ impl TokenCache {
         fetch: impl FnOnce() -> Result<(Secret, SystemTime)>,
     ) -> Result<Secret> {
         let mut cached = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        match &*cached {
-            Some((token, expiry)) if SystemTime::now() + MARGIN < *expiry => Ok(token.clone()),
-            _ => Ok(cached.insert(fetch()?).0.clone()),
+        if let Some((token, expiry)) = &*cached
+            && SystemTime::now() + MARGIN < *expiry
+        {
+            return Ok(token.clone());
         }
+
+        let (token, expiry) = fetch()?;
+        *cached = Some((token.clone(), expiry));
+        Ok(token)
     }
 }

@@ -23,19 +23,10 @@ impl Worker {
         &mut self,
         task: impl Future<Output = Result<T>> + Send + 'static,
     ) -> Result<T> {
-        let runtime = match self.0.take() {
-            Some(runtime) => Ok(runtime),
-            None => Builder::new_multi_thread()
-                .worker_threads(1)
-                .enable_all()
-                .build(),
-        };
-        let runtime = runtime.map_err(|error| Error::Failed(error.to_string()))?;
+        let runtime = self.runtime()?;
         let (sender, receiver) = mpsc::channel();
-        let task = self
-            .0
-            .insert(runtime)
-            .spawn(async move { sender.send(task.await) });
+        let task = runtime.spawn(async move { sender.send(task.await) });
+
         receiver.recv_timeout(TIMEOUT).map_err(|error| {
             task.abort();
             // Give the task a moment to kill its child process before this process exits.
@@ -45,6 +36,18 @@ impl Worker {
                 RecvTimeoutError::Disconnected => "the credential library crashed".to_owned(),
             })
         })?
+    }
+
+    fn runtime(&mut self) -> Result<&Runtime> {
+        let runtime = match self.0.take() {
+            Some(runtime) => runtime,
+            None => Builder::new_multi_thread()
+                .worker_threads(1)
+                .enable_all()
+                .build()
+                .map_err(|error| Error::Failed(error.to_string()))?,
+        };
+        Ok(self.0.insert(runtime))
     }
 }
 

@@ -30,10 +30,12 @@ pub(super) fn client(warnings: &mut Vec<String>) -> Result<ClientBuilder> {
     let mut tls = certificates()?;
     tls.server_name = variable("TLS_SERVER_NAME");
     tls.insecure_skip_verify = flag("SKIP_VERIFY", warnings);
+
     let mut proxies = Proxies::from_env();
     proxies.forced = variable("PROXY_ADDR")
         .or_else(|| variable("HTTP_PROXY"))
         .unwrap_or_default();
+
     let mut client = Client::builder()
         .tls(tls)
         .proxies(proxies)
@@ -41,6 +43,7 @@ pub(super) fn client(warnings: &mut Vec<String>) -> Result<ClientBuilder> {
         .max_redirects(u32::from(!flag("DISABLE_REDIRECTS", warnings)))
         // Retry 412, which a node sends if its replica of the data is not yet up to date.
         .retry_if(|response| response.status == StatusCode::PRECONDITION_FAILED);
+
     let timeout = parsed(
         "CLIENT_TIMEOUT",
         duration::FORM,
@@ -50,11 +53,14 @@ pub(super) fn client(warnings: &mut Vec<String>) -> Result<ClientBuilder> {
     if let Some(timeout) = timeout.filter(|timeout| !timeout.is_zero()) {
         client = client.timeout(timeout);
     }
-    if let Some(retries) = parsed("MAX_RETRIES", "an integer", warnings, |text| {
+
+    let retries = parsed("MAX_RETRIES", "an integer", warnings, |text| {
         text.parse::<u32>().ok()
-    }) {
+    });
+    if let Some(retries) = retries {
         client = client.max_attempts(retries.saturating_add(1));
     }
+
     for (name, is_set) in [
         ("RATE_LIMIT", variable("RATE_LIMIT").is_some()),
         ("SRV_LOOKUP", flag("SRV_LOOKUP", warnings)),
@@ -66,6 +72,7 @@ pub(super) fn client(warnings: &mut Vec<String>) -> Result<ClientBuilder> {
             ));
         }
     }
+
     Ok(client)
 }
 
@@ -87,12 +94,12 @@ fn parsed<T>(
 
 /// Accepts the spellings of Go's `strconv.ParseBool`.
 fn flag(name: &str, warnings: &mut Vec<String>) -> bool {
-    let value = parsed(name, "true or false", warnings, |text| match text {
+    parsed(name, "true or false", warnings, |text| match text {
         "1" | "t" | "T" | "true" | "True" | "TRUE" => Some(true),
         "0" | "f" | "F" | "false" | "False" | "FALSE" => Some(false),
         _ => None,
-    });
-    value.unwrap_or_default()
+    })
+    .unwrap_or_default()
 }
 
 fn certificates() -> Result<Tls> {
@@ -101,6 +108,7 @@ fn certificates() -> Result<Tls> {
         (None, Some(directory)) => Some(Secret::new(read_directory(Path::new(&directory))?)),
         (pem, _) => pem,
     };
+
     let certificate = pem("CLIENT_CERT")?;
     let key = pem("CLIENT_KEY")?;
     if certificate.is_some() != key.is_some() {
@@ -110,6 +118,7 @@ fn certificates() -> Result<Tls> {
             "{certificate} and {key} must be set together"
         )));
     }
+
     tls.client_identity = certificate.zip(key);
     Ok(tls)
 }

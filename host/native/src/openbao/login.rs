@@ -23,6 +23,27 @@ struct Attributes {
     auth_path: Option<String>,
 }
 
+impl Attributes {
+    /// Adds a warning for each attribute that the selected login method does not use.
+    fn warn_of_unused(&self, settings: &Settings, warnings: &mut Vec<String>) {
+        let has = |name| settings.secret(name).is_some();
+        let has_role = self.role_id.is_some() || self.role.is_some();
+
+        if has("secret_id") && self.role_id.is_none() {
+            warnings.push("secret_id is ignored without role_id".to_owned());
+        }
+        if has("jwt") && self.role.is_none() {
+            warnings.push("jwt is ignored without role".to_owned());
+        }
+        if self.auth_path.is_some() && !has_role {
+            warnings.push("auth_path is ignored without role or role_id".to_owned());
+        }
+        if has("token") && has_role {
+            warnings.push("token is ignored when role or role_id is set".to_owned());
+        }
+    }
+}
+
 pub(super) enum Login {
     /// A token, and a description of its origin.
     Token(Secret, String),
@@ -48,30 +69,14 @@ enum Method {
 
 impl Login {
     pub(super) fn new(settings: &Settings, warnings: &mut Vec<String>) -> Result<Self> {
+        let attributes: Attributes = remote::attributes(settings)?;
+        attributes.warn_of_unused(settings, warnings);
+
         let Attributes {
             role_id,
             role,
             auth_path,
-        } = remote::attributes(settings)?;
-        let has = |name| settings.secret(name).is_some();
-        let has_role = role_id.is_some() || role.is_some();
-        for (is_ignored, warning) in [
-            (
-                has("secret_id") && role_id.is_none(),
-                "secret_id is ignored without role_id",
-            ),
-            (has("jwt") && role.is_none(), "jwt is ignored without role"),
-            (
-                auth_path.is_some() && !has_role,
-                "auth_path is ignored without role or role_id",
-            ),
-            (
-                has("token") && has_role,
-                "token is ignored when role or role_id is set",
-            ),
-        ] {
-            warnings.extend(is_ignored.then(|| warning.to_owned()));
-        }
+        } = attributes;
         let (name, mount, method) = match (role_id, role, settings.secret("jwt")) {
             (Some(_), Some(_), _) => {
                 let message = "set either role_id (AppRole) or role (JWT, Kubernetes), not both";
@@ -86,8 +91,13 @@ impl Login {
             (None, Some(name), None) => (name, "kubernetes", Method::Kubernetes),
             (None, None, _) => return Ok(Self::find_token(settings, warnings)),
         };
-        let mount = auth_path.as_deref().unwrap_or(mount).trim_matches('/');
-        let mount = mount.trim_start_matches("auth/").to_owned();
+
+        let mount = auth_path
+            .as_deref()
+            .unwrap_or(mount)
+            .trim_matches('/')
+            .trim_start_matches("auth/")
+            .to_owned();
         Ok(Self::Role(Role {
             mount,
             name,
@@ -102,16 +112,18 @@ impl Login {
         if let Some(token) = variable("TOKEN") {
             return Self::Token(token.into(), full_name("TOKEN"));
         }
+
         if let Some(path) = token_helper_config() {
             warnings.push(format!(
                 "token_helper in {} is ignored: set BAO_TOKEN to the output of `bao print token`",
                 shown_text::path(&path)
             ));
         }
-        let file = variable("TOKEN_PATH")
+
+        variable("TOKEN_PATH")
             .map(PathBuf::from)
-            .or_else(|| Some(home()?.join(".vault-token")));
-        file.filter(|file| file.exists())
+            .or_else(|| Some(home()?.join(".vault-token")))
+            .filter(|file| file.exists())
             .map_or(Self::Anonymous, Self::TokenFile)
     }
 
@@ -135,6 +147,7 @@ impl Role {
             Method::Kubernetes => ("role", "jwt", Some(read_credential(Path::new(POD_TOKEN))?)),
         };
         let secret = secret.as_ref().map_or(Field::Text(""), Field::Secret);
+
         Ok(request.json(&[
             (name_field, Field::Text(&self.name)),
             (secret_field, secret),
@@ -148,10 +161,13 @@ fn token_helper_config() -> Option<PathBuf> {
         Some(path) => vec![path.into()],
         None => vec![home()?.join(".bao"), home()?.join(".vault")],
     };
+
     paths.into_iter().find(|path| {
         read_credential(path).is_ok_and(|config| {
-            let mut lines = config.expose().split(|byte| *byte == b'\n');
-            lines.any(|line| line.trim_ascii().starts_with(b"token_helper"))
+            config
+                .expose()
+                .split(|byte| *byte == b'\n')
+                .any(|line| line.trim_ascii().starts_with(b"token_helper"))
         })
     })
 }

@@ -66,26 +66,31 @@ impl Server {
                 full_name("AGENT_ADDR")
             ));
         }
+
         let address = address.or(agent).or_else(|| variable("ADDR"));
         let address = address
             .as_deref()
             .unwrap_or(DEFAULT_ADDRESS)
             .trim()
             .trim_end_matches('/');
+
         let client = environment::client(&mut warnings)?;
         let (client, base_url) = match address.strip_prefix("unix://") {
             Some(path) => (client.unix_socket(path), "http://localhost"),
             None => (client, address),
         };
+
+        let namespace = match settings.attributes.get("namespace").and_then(Value::as_str) {
+            Some("") => None,
+            Some(name) => Some(name.to_owned()),
+            None => variable("NAMESPACE"),
+        };
+
         Ok(Self {
             client: client.build()?,
             address: without_userinfo(address),
             base_url: base_url.to_owned(),
-            namespace: match settings.attributes.get("namespace").and_then(Value::as_str) {
-                Some("") => None,
-                Some(name) => Some(name.to_owned()),
-                None => variable("NAMESPACE"),
-            },
+            namespace,
             login: Login::new(settings, &mut warnings)?,
             issued: Mutex::default(),
             warnings,
@@ -99,16 +104,17 @@ impl Server {
             .header("Content-Type", "application/json")?
             .body(body.to_string());
         let send = |token: &Secret| {
-            Ok(self
-                .client
-                .send(&request.clone().secret_header(TOKEN_HEADER, token)?)?)
+            let request = request.clone().secret_header(TOKEN_HEADER, token)?;
+            Ok(self.client.send(&request)?)
         };
+
         let role = match &self.login {
             Login::Anonymous => return Ok(self.client.send(&request)?),
             Login::Token(token, _) => return send(token),
             Login::TokenFile(path) => return send(&read_credential(path)?),
             Login::Role(role) => role,
         };
+
         let token = self.role_token(role, None)?;
         let response = send(&token)?;
         // The token may have expired, so log in again and retry. If a new login fails, as it does
@@ -128,6 +134,7 @@ impl Server {
                 .json()
                 .ok_or_else(|| Error::Failed(format!("{self} sent an unexpected response")));
         }
+
         let identity = self.login.identity();
         let reason = reason(response);
         Err(match (response.status.as_u16(), &self.login) {
@@ -152,13 +159,15 @@ impl Server {
     /// Returns the current token, after logging in if there is none or it was `denied`.
     fn role_token(&self, role: &Role, denied: Option<&Secret>) -> Result<Secret> {
         let mut issued = self.issued.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(token) = issued.last().filter(|token| Some(*token) != denied) {
+        if let Some(token) = issued.last()
+            && Some(token) != denied
+        {
             return Ok(token.clone());
         }
+
         let path = format!("auth/{}/login", role.mount);
-        let response = self
-            .client
-            .send(&role.authenticate(self.request(&path)?)?)?;
+        let request = role.authenticate(self.request(&path)?)?;
+        let response = self.client.send(&request)?;
         if !response.status.is_success() {
             let identity = self.login.identity();
             let reason = reason(&response);
@@ -166,6 +175,7 @@ impl Server {
                 "{self} rejected the login of {identity}\n  {reason}"
             )));
         }
+
         let token = Secret::from(self.parse::<LoggedIn>(&path, &response)?.auth.client_token);
         if !token.expose().iter().all(u8::is_ascii_graphic) {
             return Err(Error::Failed(format!("{self} sent an unusable token")));
@@ -175,12 +185,14 @@ impl Server {
     }
 
     fn request(&self, path: &str) -> Result<Request> {
-        let segments = path.split('/').filter(|segment| !segment.is_empty());
-        let segments = segments
+        let segments = path
+            .split('/')
+            .filter(|segment| !segment.is_empty())
             .map(path_segment)
             .collect::<keyhost_http::Result<Vec<_>>>()?;
         let request = Request::post(&format!("{}/v1/{}", self.base_url, segments.join("/")))?
             .header("X-Vault-Request", "true")?;
+
         Ok(match &self.namespace {
             Some(namespace) => request.header("X-Vault-Namespace", namespace)?,
             None => request,
@@ -188,17 +200,13 @@ impl Server {
     }
 
     fn revoke_issued_tokens(&self) -> Result<()> {
-        for token in self
-            .issued
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .iter()
-        {
+        let issued = self.issued.lock().unwrap_or_else(PoisonError::into_inner);
+        for token in issued.iter() {
             let request = self
                 .request("auth/token/revoke-self")?
-                .timeout(REVOKE_TIMEOUT);
-            self.client
-                .send_once(&request.secret_header(TOKEN_HEADER, token)?)?;
+                .timeout(REVOKE_TIMEOUT)
+                .secret_header(TOKEN_HEADER, token)?;
+            self.client.send_once(&request)?;
         }
         Ok(())
     }
@@ -231,13 +239,16 @@ fn reason(response: &Response) -> String {
         .json::<Errors>()
         .map(|body| body.errors)
         .unwrap_or_default();
+
     // The server formats some errors as "2 errors occurred:" and a bulleted list. Keep only the
     // list's items.
-    let lines = errors.iter().flat_map(|error| error.lines());
-    let lines = lines.map(|line| line.trim().trim_start_matches("* "));
-    let lines: Vec<_> = lines
+    let lines: Vec<_> = errors
+        .iter()
+        .flat_map(|error| error.lines())
+        .map(|line| line.trim().trim_start_matches("* "))
         .filter(|line| !line.is_empty() && !line.ends_with(" occurred:"))
         .collect();
+
     if lines.is_empty() {
         response.summary()
     } else {

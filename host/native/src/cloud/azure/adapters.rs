@@ -43,6 +43,7 @@ impl Transport {
     fn send(&self, original: &http::Request) -> keyhost_http::Result<Response> {
         let mut url = self.endpoint.as_ref().unwrap_or(original.url()).clone();
         url.set_query(original.url().query());
+
         let mut request = match original.method() {
             http::Method::Get => Request::get(url.as_str())?,
             _ => Request::post(url.as_str())?.body(Bytes::from(original.body())),
@@ -50,8 +51,11 @@ impl Transport {
         for (name, value) in original.headers().iter() {
             request = request.header(name.as_str(), value.as_str())?;
         }
-        self.client
-            .send(&self.secret.iter().fold(request, Request::redact))
+        if let Some(secret) = &self.secret {
+            request = request.redact(secret);
+        }
+
+        self.client.send(&request)
     }
 }
 
@@ -67,6 +71,7 @@ impl HttpClient for Transport {
             .send(request)
             .map_err(|error| failed(error.to_string()))?;
         let body: Value = response.json().unwrap_or_default();
+
         // Reject a huge lifetime, because `azure_identity` panics if the expiry date overflows.
         if body["expires_in"]
             .as_i64()
@@ -74,6 +79,7 @@ impl HttpClient for Transport {
         {
             return Err(failed("the token's lifetime is out of range".to_owned()));
         }
+
         if response.status.is_success() {
             let body = response.body.expose().to_vec();
             return Ok(AsyncRawResponse::from_bytes(
@@ -82,12 +88,13 @@ impl HttpClient for Transport {
                 body,
             ));
         }
+
         // Build the error here, because `azure_identity` cannot parse a description that contains
         // escapes such as line breaks.
-        let description = body["error_description"].as_str();
-        Err(failed(
-            description.map_or_else(|| response.summary(), str::to_owned),
-        ))
+        match body["error_description"].as_str() {
+            Some(description) => Err(failed(description.to_owned())),
+            None => Err(failed(response.summary())),
+        }
     }
 }
 
@@ -115,6 +122,7 @@ impl Executor for Subprocess {
                 .to_string_lossy()
                 .replacen("&& az ", "&& exec az ", 1)
         });
+
         Command::new(program)
             .args(arguments)
             .stdin(Stdio::null())

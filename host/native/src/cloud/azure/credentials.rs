@@ -83,6 +83,7 @@ impl Credentials {
             .retry_if(|response| {
                 matches!(response.status, StatusCode::NOT_FOUND | StatusCode::GONE)
             });
+
         Ok(Self {
             method: Method::select(Inputs(settings), &mut warnings)?,
             environment: Environment::new(Inputs(settings), kms_host)?,
@@ -97,6 +98,7 @@ impl Credentials {
         let scope = self.environment.scope.clone();
         let token = Worker::default()
             .run(async move { credential.get_token(&[&scope], None).await.map_err(explain) })?;
+
         match token.token.secret() {
             "" => Err(Error::Failed("the response contains no token".to_owned())),
             text => Ok((text.as_bytes().into(), token.expires_on.into())),
@@ -149,6 +151,7 @@ impl Credentials {
             Proof::ClientSecret(source) | Proof::IdToken(source) => source.read()?,
             Proof::IdTokenRequest(url, bearer) => self.request_id_token(url.clone(), bearer)?,
         };
+
         let mut cloud = CustomConfiguration::default();
         cloud.authority_host = self.environment.authority(&self.client)?;
         let transport = Transport {
@@ -158,6 +161,7 @@ impl Credentials {
         };
         let mut client_options = transport.into_options();
         client_options.cloud = Some(Arc::new(cloud.into()));
+
         if let Proof::ClientSecret(_) = proof {
             let options = Some(ClientSecretCredentialOptions { client_options });
             let credential = ClientSecretCredential::new(
@@ -168,6 +172,7 @@ impl Credentials {
             );
             return Ok(credential.map_err(explain)?);
         }
+
         let options = Some(ClientAssertionCredentialOptions { client_options });
         let credential = ClientAssertionCredential::new(
             tenant.into(),
@@ -183,9 +188,9 @@ impl Credentials {
             url.query_pairs_mut()
                 .append_pair("audience", self.environment.oidc_audience);
         }
-        let response = self
-            .client
-            .send(&Request::get(url.as_str())?.bearer(bearer)?)?;
+
+        let request = Request::get(url.as_str())?.bearer(bearer)?;
+        let response = self.client.send(&request)?;
         match response.json::<IssuedIdToken>() {
             Some(token) if response.status.is_success() => Ok(token.value.into()),
             _ => Err(Error::Failed(format!(
@@ -226,17 +231,15 @@ fn explain(error: azure_core::Error) -> Error {
     let root = successors(Some(error), |cause| (*cause).source())
         .last()
         .unwrap_or(error);
+
     // serde's errors are not shown, because they quote their input, which may be a token.
     if root.is::<serde_json::Error>() {
         return Error::Failed("the response is not a valid token response".to_owned());
     }
-    Error::Failed(shown_text::sanitize(
-        &root
-            .to_string()
-            .split_whitespace()
-            .collect::<Vec<_>>()
-            .join(" "),
-    ))
+
+    let message = root.to_string();
+    let words: Vec<_> = message.split_whitespace().collect();
+    Error::Failed(shown_text::sanitize(&words.join(" ")))
 }
 
 struct Cloud {
@@ -262,6 +265,7 @@ impl Environment {
             .unwrap_or_default()
             .to_ascii_lowercase();
         let metadata_host = inputs.text("metadata_host");
+
         let hosting = CLOUDS
             .iter()
             .find(|cloud| host.ends_with(&format!(".{}", cloud.domain)));
@@ -269,12 +273,14 @@ impl Environment {
             Some(name) if metadata_host.is_none() => named(&name)?,
             _ => hosting.unwrap_or(&CLOUDS[0]),
         };
+
         let domain = hosting.unwrap_or(cloud).domain;
         let resource = match host.split_once('.') {
             Some((_, parent)) if hosting.is_none() && metadata_host.is_some() => parent.to_owned(),
             _ if host.contains(".managedhsm.") => format!("managedhsm.{domain}"),
             _ => format!("vault.{domain}"),
         };
+
         Ok(Self {
             scope: format!("https://{resource}/.default"),
             oidc_audience: cloud.oidc_audience,
@@ -289,6 +295,7 @@ impl Environment {
         let Some(host) = &self.metadata_host else {
             return Ok(self.authority.clone());
         };
+
         let url = format!("https://{host}/metadata/endpoints?api-version=2023-11-01");
         let response = client.send(&Request::get(&url)?)?;
         let metadata: Value = response.json().unwrap_or_default();

@@ -50,11 +50,14 @@ impl Inputs<'_> {
 
     pub(super) fn source(self, name: &str) -> Result<Option<Source>> {
         let file = format!("{name}_file_path");
-        let path = self.attribute(&file).map(|path| self.0.path(&path));
-        let path = path.or_else(|| arm_variable(&file).map(PathBuf::from));
+        let path = self
+            .attribute(&file)
+            .map(|path| self.0.path(&path))
+            .or_else(|| arm_variable(&file).map(PathBuf::from));
         let value = self
             .secret(name)
             .map(|value| Secret::from(value.expose().trim_ascii()));
+
         match (value, path) {
             (Some(value), Some(path)) if value != read_credential(&path)? => {
                 Err(Error::Configuration(
@@ -71,9 +74,10 @@ impl Inputs<'_> {
     }
 
     pub(super) fn client_id(self) -> Result<Option<String>> {
-        self.source("client_id")?
-            .map(|source| Ok(exposed(&source.read()?)))
-            .transpose()
+        match self.source("client_id")? {
+            Some(source) => Ok(Some(exposed(&source.read()?))),
+            None => Ok(None),
+        }
     }
 }
 

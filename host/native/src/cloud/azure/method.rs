@@ -36,39 +36,28 @@ pub(super) enum Proof {
 impl Method {
     /// Selects the first complete method, and adds a warning for each incomplete one.
     pub(super) fn select(inputs: Inputs<'_>, warnings: &mut Vec<String>) -> Result<Self> {
-        // A certificate is an error, not a warning. OpenTofu prefers it to the other methods, so
-        // ignoring it could select another identity.
-        if inputs.secret("client_certificate").is_some()
-            || inputs.text("client_certificate_path").is_some()
-        {
-            return Err(Error::Configuration(
-                message!(
-                    "Azure client certificates are not supported",
-                    help = "unset the certificate, and log in with it through `az login --service-principal`"
-                )
-                .to_string(),
-            ));
-        }
+        reject_certificate(inputs)?;
+
         let tenant = inputs.text("tenant_id");
         let client_id = inputs.client_id()?;
         let mut ignore =
             |name: &str, needs: &str| warnings.push(format!("{name} is ignored: it needs {needs}"));
+
         if let Some(secret) = inputs.source("client_secret")? {
-            match application(
-                tenant.clone(),
-                client_id.clone(),
-                Some(Proof::ClientSecret(secret)),
-            ) {
+            let proof = Proof::ClientSecret(secret);
+            match application(tenant.clone(), client_id.clone(), Some(proof)) {
                 Some(method) => return Ok(method),
                 None => ignore("client_secret", "tenant_id and client_id"),
             }
         }
+
         if inputs.flag("use_oidc") == Some(true) {
             match application(tenant.clone(), client_id.clone(), id_token(inputs)?) {
                 Some(method) => return Ok(method),
                 None => ignore("use_oidc", "tenant_id, client_id and an ID token"),
             }
         }
+
         if inputs.flag("use_msi") == Some(true) {
             let endpoint = inputs
                 .attribute("msi_endpoint")
@@ -82,6 +71,7 @@ impl Method {
                 endpoint,
             });
         }
+
         if inputs.flag("use_aks_workload_identity") == Some(true) {
             let file = variable("AZURE_FEDERATED_TOKEN_FILE");
             match application(
@@ -96,6 +86,7 @@ impl Method {
                 ),
             }
         }
+
         Self::cli(inputs, warnings)
     }
 
@@ -115,6 +106,7 @@ impl Method {
                 ));
             }
         }
+
         if inputs.flag("use_cli") == Some(false) {
             let causes: String = warnings.iter().flat_map(|cause| ["\n  ", cause]).collect();
             return Err(Error::Configuration(
@@ -125,10 +117,14 @@ impl Method {
                 .to_string(),
             ));
         }
+
         let tenant = inputs.text("tenant_id");
         // `az` accepts a tenant or a subscription, but not both. The tenant wins, because it is
         // enough to determine the token.
-        let subscription = inputs.text("subscription_id").filter(|_| tenant.is_none());
+        let subscription = match tenant {
+            Some(_) => None,
+            None => inputs.text("subscription_id"),
+        };
         Ok(Self::Cli {
             tenant,
             subscription,
@@ -164,6 +160,22 @@ impl Method {
     }
 }
 
+/// A certificate is an error, not a warning. OpenTofu prefers it to the other methods, so
+/// ignoring it could select another identity.
+fn reject_certificate(inputs: Inputs<'_>) -> Result<()> {
+    if inputs.secret("client_certificate").is_some()
+        || inputs.text("client_certificate_path").is_some()
+    {
+        let message = message!(
+            "Azure client certificates are not supported",
+            help =
+                "unset the certificate, and log in with it through `az login --service-principal`"
+        );
+        return Err(Error::Configuration(message.to_string()));
+    }
+    Ok(())
+}
+
 fn application(
     tenant: Option<String>,
     client_id: Option<String>,
@@ -180,6 +192,7 @@ fn id_token(inputs: Inputs<'_>) -> Result<Option<Proof>> {
     if let Some(token) = inputs.source("oidc_token")? {
         return Ok(Some(Proof::IdToken(token)));
     }
+
     let endpoint = inputs
         .text("oidc_request_url")
         .or_else(|| variable("ACTIONS_ID_TOKEN_REQUEST_URL"));
@@ -189,6 +202,7 @@ fn id_token(inputs: Inputs<'_>) -> Result<Option<Proof>> {
     let Some((endpoint, token)) = endpoint.zip(token) else {
         return Ok(None);
     };
+
     Ok(Some(Proof::IdTokenRequest(
         url("oidc_request_url", &endpoint)?,
         token,

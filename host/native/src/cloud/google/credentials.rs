@@ -39,9 +39,11 @@ pub(super) fn find(settings: &Settings) -> Result<Box<dyn TokenSource>> {
         Some(value) => Some((value, format!("`{attribute}`"))),
         None => variable(name).map(|value| (value.into(), name.to_owned())),
     };
+
     if let Some((token, origin)) = lookup("access_token", "GOOGLE_OAUTH_ACCESS_TOKEN") {
         return Ok(Box::new(AccessToken { token, origin }));
     }
+
     let (json, origin) = if let Some((value, origin)) = lookup("credentials", "GOOGLE_CREDENTIALS")
     {
         let text = zeroize::Zeroizing::new(exposed(&value));
@@ -119,6 +121,7 @@ impl Credentials {
         // The error is safe to show, because JSON syntax errors give a position and quote no input.
         let file: Value =
             serde_json::from_slice(json.expose()).map_err(|error| invalid(error.to_string()))?;
+
         let (build, kind, help): (Build, _, _) = match file["type"].as_str() {
             Some("authorized_user") => (
                 |file| user_account::Builder::new(file).build_access_token_credentials(),
@@ -150,6 +153,7 @@ impl Credentials {
             ),
             _ => return Err(invalid("missing or unsupported \"type\"".to_owned())),
         };
+
         let identity = match file["client_email"].as_str() {
             Some(email) => format!("the {kind} {}", shown_text::sanitize(email)),
             None => format!("the {kind} from {origin}"),
@@ -179,6 +183,7 @@ impl TokenSource for Credentials {
                 .to_string(),
             )
         })?;
+
         *current = Some(credentials);
         Ok(token)
     }
@@ -208,6 +213,7 @@ async fn fetch(
                 build(file.clone()).map_err(|error| explain(&error, &file))?
             }
         };
+
         attempts += 1;
         match credentials.access_token().await {
             Ok(token) => return Ok((credentials, token.token.into())),
@@ -235,28 +241,41 @@ fn prepare_tls() -> Result<()> {
 /// responses.
 fn explain(error: &(dyn std::error::Error + 'static), file: &Value) -> Error {
     let mut causes = causes(error);
-    let reason = causes.iter().find_map(|cause| service_reason(cause));
-    let reason = reason.or_else(|| causes.pop()).unwrap_or_default();
+    let reason = causes
+        .iter()
+        .find_map(|cause| service_reason(cause))
+        .or_else(|| causes.pop())
+        .unwrap_or_default();
+
     let mut secrets = Redactions::default();
     remember_secrets(file, &mut secrets);
+
     // `google-cloud-auth` obtains intermediate tokens that keyhost never sees, so any word that
     // looks like a token is redacted too.
-    let words = reason.split_whitespace().map(|word| {
-        let mut runs = word
-            .split(|character: char| !character.is_alphanumeric() && !"-_+%".contains(character));
-        if runs.any(|run| run.len() >= OPAQUE_LENGTH) || secrets.occur_in(word.as_bytes()) {
-            "[redacted]"
-        } else {
-            word
-        }
-    });
-    Error::Failed(secrets.sanitize(&words.collect::<Vec<_>>().join(" ")))
+    let words: Vec<_> = reason
+        .split_whitespace()
+        .map(|word| {
+            if looks_like_token(word) || secrets.occur_in(word.as_bytes()) {
+                "[redacted]"
+            } else {
+                word
+            }
+        })
+        .collect();
+    Error::Failed(secrets.sanitize(&words.join(" ")))
+}
+
+fn looks_like_token(word: &str) -> bool {
+    word.split(|character: char| !character.is_alphanumeric() && !"-_+%".contains(character))
+        .any(|run| run.len() >= OPAQUE_LENGTH)
 }
 
 /// The description in a quoted OAuth or Google API error.
 fn service_reason(message: &str) -> Option<String> {
-    let (body, _) = message.split_once("body=<")?.1.rsplit_once('>')?;
+    let (_, rest) = message.split_once("body=<")?;
+    let (body, _) = rest.rsplit_once('>')?;
     let body: Value = serde_json::from_str(body).ok()?;
+
     let parts = [
         &body["error"],
         &body["error_description"],
@@ -275,6 +294,7 @@ fn remember_secrets(file: &Value, secrets: &mut Redactions) {
     for secret in headers.chain(fields).filter_map(Value::as_str) {
         secrets.remember(&secret.trim_start_matches("Bearer ").as_bytes().into());
     }
+
     if let Some(source) = file.get("source_credentials") {
         remember_secrets(source, secrets);
     }

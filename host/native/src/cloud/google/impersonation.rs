@@ -47,19 +47,34 @@ pub(super) fn wrap(
     source: Box<dyn TokenSource>,
 ) -> Result<Box<dyn TokenSource>> {
     let attributes: Attributes = remote::attributes(settings)?;
+    let delegates = attributes.impersonate_service_account_delegates;
     let account = attributes
         .impersonate_service_account
         .or_else(|| variable("GOOGLE_BACKEND_IMPERSONATE_SERVICE_ACCOUNT"))
         .or_else(|| variable("GOOGLE_IMPERSONATE_SERVICE_ACCOUNT"));
     let Some(account) = account else {
-        return Ok(
-            if attributes.impersonate_service_account_delegates.is_empty() {
-                source
-            } else {
-                Box::new(UnusedDelegates(source))
-            },
-        );
+        if delegates.is_empty() {
+            return Ok(source);
+        }
+        return Ok(Box::new(UnusedDelegates(source)));
     };
+
+    let mut request = token_request(&account, &delegates)?;
+    for (name, value) in source.headers() {
+        request = request.header(&name, &value)?;
+    }
+
+    Ok(Box::new(Impersonation {
+        source,
+        account: shown_text::sanitize(&account),
+        client: Client::builder().timeout(REQUEST_TIMEOUT).build()?,
+        request,
+        cache: TokenCache::default(),
+    }))
+}
+
+/// The request for a token of `account`, without the caller's credentials.
+fn token_request(account: &str, delegates: &[String]) -> Result<Request> {
     let endpoint = variable("GOOGLE_IAM_CREDENTIALS_CUSTOM_ENDPOINT");
     let endpoint = endpoint
         .as_deref()
@@ -67,34 +82,31 @@ pub(super) fn wrap(
         .trim_end_matches('/');
     let url = format!(
         "{endpoint}/{ACCOUNTS}/{}:generateAccessToken",
-        path_segment(&account)?
+        path_segment(account)?
     );
-    let delegates = attributes.impersonate_service_account_delegates.iter();
+
+    let delegates: Vec<_> = delegates
+        .iter()
+        .map(|name| format!("{ACCOUNTS}/{name}"))
+        .collect();
     let body = json!({
-        "delegates": delegates.map(|name| format!("{ACCOUNTS}/{name}")).collect::<Vec<_>>(),
+        "delegates": delegates,
         "lifetime": format!("{}s", LIFETIME.as_secs()),
         "scope": ["https://www.googleapis.com/auth/cloudkms"],
     });
-    let mut request = Request::post(&url)?.header("Content-Type", "application/json")?;
-    for (name, value) in source.headers() {
-        request = request.header(&name, &value)?;
-    }
-    Ok(Box::new(Impersonation {
-        source,
-        account: shown_text::sanitize(&account),
-        client: Client::builder().timeout(REQUEST_TIMEOUT).build()?,
-        request: request.body(body.to_string()),
-        cache: TokenCache::default(),
-    }))
+
+    Ok(Request::post(&url)?
+        .header("Content-Type", "application/json")?
+        .body(body.to_string()))
 }
 
 impl TokenSource for Impersonation {
     fn token(&self) -> Result<Secret> {
         self.cache.get(|| {
             let expiry = SystemTime::now() + LIFETIME;
-            let response = self
-                .client
-                .send(&self.request.clone().bearer(&self.source.token()?)?)?;
+            let request = self.request.clone().bearer(&self.source.token()?)?;
+            let response = self.client.send(&request)?;
+
             match response.json::<Generated>() {
                 Some(token) if response.status.is_success() => {
                     Ok((token.access_token.into(), expiry))
