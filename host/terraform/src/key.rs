@@ -24,6 +24,7 @@ pub(crate) fn resource_type() -> ResourceType {
         sensitive: true,
         description: description.to_owned(),
     };
+
     ResourceType {
         name: TYPE.to_owned(),
         description: "The key of a key provider in keyhost's configuration. It is the same in every run that uses the same store, and has no lease.".to_owned(),
@@ -52,16 +53,18 @@ pub(crate) fn open(
     resources: &EphemeralResources<'_>,
     config: &Map<String, Value>,
 ) -> Result<Opened, Diagnostic> {
-    let missing = || Diagnostic::error("Missing key provider", "").about(PROVIDER);
-    let address = address(config)?.ok_or_else(missing)?;
+    let address = address(config)?
+        .ok_or_else(|| Diagnostic::error("Missing key provider", "").about(PROVIDER))?;
     let key = resources.key(&address).map_err(|error| {
         Diagnostic::error("Cannot get the key", error.to_string()).about(PROVIDER)
     })?;
-    let encodings = [("hex", Encoding::Hex), ("base64", Encoding::Base64)];
-    let values = encodings
-        .map(|(name, encoding)| (name.to_owned(), secret_to_json(&encode(&key, encoding))));
+
+    let values = [("hex", Encoding::Hex), ("base64", Encoding::Base64)]
+        .into_iter()
+        .map(|(name, encoding)| (name.to_owned(), secret_to_json(&encode(&key, encoding))))
+        .collect();
     Ok(Opened {
-        values: values.into_iter().collect(),
+        values,
         lease: Lease::default(),
     })
 }

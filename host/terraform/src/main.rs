@@ -34,17 +34,13 @@ keyhost_secrets::detect_closed_output!();
 
 fn main() -> ExitCode {
     keyhost_secrets::process::harden();
+
     let result = if is_plugin_start() {
-        let mut options = Options::new(PROVIDER);
-        options.log = Box::new(|line| log_line(&format!("warning: {line}")));
-        let config = config();
-        let components = config.iter().flat_map(Config::components);
-        let timeouts = components.map(|component| close_timeout(&component.limits));
-        options.close_time_limit = timeouts.fold(options.close_time_limit, Ord::max);
-        serve(Arc::new(Provider::new(config)), options).map_err(|error| error.to_string())
+        run_plugin()
     } else {
         run_command(env::args().nth(1).as_deref())
     };
+
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
@@ -52,6 +48,21 @@ fn main() -> ExitCode {
             ExitCode::FAILURE
         }
     }
+}
+
+fn run_plugin() -> Result<(), String> {
+    let mut options = Options::new(PROVIDER);
+    options.log = Box::new(|line| log_line(&format!("warning: {line}")));
+
+    let config = config();
+    if let Ok(config) = &config {
+        for component in config.components() {
+            let timeout = close_timeout(&component.limits);
+            options.close_time_limit = options.close_time_limit.max(timeout);
+        }
+    }
+
+    serve(Arc::new(Provider::new(config)), options).map_err(|error| error.to_string())
 }
 
 fn run_command(command: Option<&str>) -> Result<(), String> {
@@ -64,25 +75,31 @@ fn run_command(command: Option<&str>) -> Result<(), String> {
         Some("--help" | "-h" | "help") => format!("{USAGE}\n"),
         _ => return Err(format!("unknown command\n\n{USAGE}")),
     };
+
+    print(&text).map_err(|error| format!("cannot write to standard output: {error}"))
+}
+
+fn print(text: &str) -> io::Result<()> {
+    if is_output_closed() {
+        return Err(io::Error::other("the stream is closed"));
+    }
+
     let mut stdout = io::stdout();
-    let written = if is_output_closed() {
-        Err(io::Error::other("the stream is closed"))
-    } else {
-        stdout.write_all(text.as_bytes())
-    };
-    written
-        .and_then(|()| stdout.flush())
-        .map_err(|error| format!("cannot write to standard output: {error}"))
+    stdout.write_all(text.as_bytes())?;
+    stdout.flush()
 }
 
 fn config() -> keyhost::Result<Config> {
     let inputs = Inputs::from_environment(env::vars_os())?;
     let path = config_path()?;
     let is_discovered = defaults::named_config().is_none();
-    let module = match path.parent() {
-        _ if is_discovered => "".as_ref(),
-        _ if path.is_dir() => &*path,
-        parent => parent.unwrap_or(&path),
+
+    let module = if is_discovered {
+        "".as_ref()
+    } else if path.is_dir() {
+        path.as_path()
+    } else {
+        path.parent().unwrap_or(&path)
     };
     unit::load_config(&path, is_discovered, &inputs, &workspace::chosen(module))
 }
@@ -92,6 +109,7 @@ fn config_path() -> keyhost::Result<PathBuf> {
     if let Some(path) = defaults::named_config() {
         return Ok(path);
     }
+
     let found = unit::find_config("".as_ref())?.or_else(unit::enclosing_config);
     Ok(found.unwrap_or_else(|| defaults::CONFIG.into()))
 }
@@ -119,6 +137,7 @@ fn dev_overrides() -> io::Result<String> {
         );
         return Err(io::Error::other(message!("{directory} ", then = problem)));
     }
+
     let directory = quote_literal(&directory);
     Ok(format!(
         r#"# Into ~/.terraformrc:

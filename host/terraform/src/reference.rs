@@ -13,33 +13,22 @@ pub(crate) fn reference(types: &[ResourceType]) -> String {
 
 fn page(resource_type: &ResourceType) -> String {
     let name = format!("{PROVIDER}_{}", resource_type.name);
-    let mut text = format!(
-        "# {name}\n\n{}\n\n```hcl\nephemeral \"{name}\" \"example\" {{\n",
-        escape_markdown(&resource_type.description)
-    );
     let (values, arguments): (Vec<_>, Vec<_>) = resource_type
         .attributes
         .iter()
         .partition(|attribute| attribute.role == Role::Computed);
-    let required = || {
-        arguments
-            .iter()
-            .filter(|attribute| attribute.role == Role::Required)
-    };
-    let width = required()
-        .map(|attribute| attribute.name.len())
-        .max()
-        .unwrap_or(0);
-    for argument in required() {
-        // Writing to a `String` cannot fail.
-        let _ = writeln!(text, "  {:width$} = {}", argument.name, example(argument));
-    }
-    text.push_str("}\n```\n\n| argument | type | |\n|---|---|---|\n");
+
+    let description = escape_markdown(&resource_type.description);
+    let mut text = format!("# {name}\n\n{description}\n\n");
+    text.push_str(&example_block(&name, &arguments));
+
+    text.push_str("\n| argument | type | |\n|---|---|---|\n");
     for argument in &arguments {
         let is_required = argument.role == Role::Required;
         let remark = if is_required { "Required" } else { "Optional" };
         row(&mut text, argument, remark);
     }
+
     text.push_str("\n| value | type | |\n|---|---|---|\n");
     for value in values {
         let remark = if value.sensitive {
@@ -49,6 +38,28 @@ fn page(resource_type: &ResourceType) -> String {
         };
         row(&mut text, value, remark);
     }
+
+    text
+}
+
+/// A code block that sets the required arguments.
+fn example_block(name: &str, arguments: &[&Attribute]) -> String {
+    let required: Vec<_> = arguments
+        .iter()
+        .filter(|argument| argument.role == Role::Required)
+        .collect();
+    let width = required
+        .iter()
+        .map(|argument| argument.name.len())
+        .max()
+        .unwrap_or(0);
+
+    let mut text = format!("```hcl\nephemeral \"{name}\" \"example\" {{\n");
+    for argument in required {
+        // Writing to a `String` cannot fail.
+        let _ = writeln!(text, "  {:width$} = {}", argument.name, example(argument));
+    }
+    text.push_str("}\n```\n");
     text
 }
 

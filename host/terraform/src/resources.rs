@@ -88,22 +88,11 @@ impl Provider {
     /// Creates a provider. A configuration error is reported later, as a diagnostic in response to
     /// a request.
     pub(crate) fn new(config: keyhost::Result<Config>) -> Self {
-        let config_error = |error| match error {
-            Error::Config(error) if error.is_unreadable() => Diagnostic::error(
-                "Missing configuration",
-                error
-                    .explain()
-                    .help("set KEYHOST_CONFIG, or put keyhost.hcl in the module's directory")
-                    .to_string(),
-            ),
-            error => Diagnostic::error("Invalid configuration", error.to_string()),
-        };
         let log = Arc::new(PluginLog::default());
-        let components = config.map_err(config_error);
-        Self {
-            components: components.and_then(|config| self::components(config, Arc::clone(&log))),
-            log,
-        }
+        let components = config
+            .map_err(config_error)
+            .and_then(|config| components(config, Arc::clone(&log)));
+        Self { components, log }
     }
 
     /// The documentation of every type, in Markdown.
@@ -130,6 +119,7 @@ impl Provider {
 /// process, and later calls reuse loaded components and derived keys.
 fn components(config: Config, log: Arc<PluginLog>) -> Result<Components<'static>, Diagnostic> {
     let config: &'static Config = Box::leak(Box::new(config));
+
     let warn = |text: &str| log_line(&format!("warning: {text}"));
     let cache = defaults::cache().map_or_else(Cache::none, |directory| {
         Cache::new(directory, Box::new(warn))
@@ -138,9 +128,10 @@ fn components(config: Config, log: Arc<PluginLog>) -> Result<Components<'static>
         let line = format!("keyhost: compiling the component \"{name}\" for its first use\n");
         show_on_terminal(line.as_bytes());
     });
-    let storage = storage::configured(config);
-    let storage =
-        storage.map_err(|error| Diagnostic::error("Cannot open the store", error.to_string()))?;
+
+    let storage = storage::configured(config)
+        .map_err(|error| Diagnostic::error("Cannot open the store", error.to_string()))?;
+
     let agent = crate::config_path()
         .ok()
         .and_then(|path| Client::from_environment(&path));
@@ -150,16 +141,17 @@ fn components(config: Config, log: Arc<PluginLog>) -> Result<Components<'static>
 
 /// The address of the component that implements a resource type.
 fn address(components: &Components<'_>, type_name: &str) -> Result<Address, Diagnostic> {
-    let matching = components.components(|name| schema::type_name(name) == type_name);
-    let matching = matching.map_err(to_diagnostic)?;
+    let matching = components
+        .components(|name| schema::type_name(name) == type_name)
+        .map_err(to_diagnostic)?;
+
     // A configured component takes precedence over a bundled one of the same type.
-    let configured = matching
+    matching
         .iter()
-        .find(|component| component.official.is_none());
-    let address = configured
+        .find(|component| component.official.is_none())
         .or(matching.first())
-        .map(|component| Address::new(PluginKind::EphemeralResource, &component.name, NAME));
-    address.ok_or_else(|| Diagnostic::error("Unknown type", "keyhost has no such component."))
+        .map(|component| Address::new(PluginKind::EphemeralResource, &component.name, NAME))
+        .ok_or_else(|| Diagnostic::error("Unknown type", "keyhost has no such component."))
 }
 
 impl EphemeralResources for Provider {
@@ -167,6 +159,7 @@ impl EphemeralResources for Provider {
         self.with_components(|components| {
             let mut declared = components.types().map_err(to_diagnostic)?;
             declared.sort_by_key(|(component, _)| component.official.is_some());
+
             let mut types = vec![("", key::resource_type())];
             for (component, descriptor) in &declared {
                 let name = component.name.as_str();
@@ -176,17 +169,10 @@ impl EphemeralResources for Provider {
                     Some((other, _)) => return Err(duplicate_type_error(name, other, &new.name)),
                     None => {}
                 }
-                let mut attributes = new.attributes.iter();
-                let reserved = attributes.find(|attribute| RESERVED.contains(&attribute.name.as_str()));
-                if let Some(reserved) = reserved {
-                    let detail = format!(
-                        "The component \"{name}\" has an attribute or output named {}, which Terraform reserves.",
-                        reserved.name
-                    );
-                    return Err(Diagnostic::error("Reserved name", detail));
-                }
+                check_reserved_names(name, &new)?;
                 types.push((name, new));
             }
+
             Ok(types.into_iter().map(|(_, served)| served).collect())
         })
     }
@@ -195,6 +181,7 @@ impl EphemeralResources for Provider {
         if type_name == key::TYPE {
             return key::address(config).err().into_iter().collect();
         }
+
         // `config` omits values that are not known yet, so the other resource types are validated
         // when they are opened.
         Vec::new()
@@ -205,15 +192,19 @@ impl EphemeralResources for Provider {
             if type_name == key::TYPE {
                 return key::open(components, config);
             }
-            let resource = components.load_given(&address(components, type_name)?, config);
-            let now = WallClock::system().seconds();
-            let open = resource.and_then(|resource| resource.open(now));
-            let open = open.map_err(to_diagnostic)?;
+
+            let address = address(components, type_name)?;
+            let open = components
+                .load_given(&address, config)
+                .and_then(|resource| resource.open(WallClock::system().seconds()))
+                .map_err(to_diagnostic)?;
+
             let outputs = open.outputs();
             let mut values = outputs.values.clone();
             for (name, secret) in &outputs.secrets {
                 values.insert(name.clone(), key::secret_to_json(secret));
             }
+
             Ok(Opened {
                 values,
                 lease: lease(open.lease()),
@@ -224,8 +215,10 @@ impl EphemeralResources for Provider {
     fn renew(&self, type_name: &str, private: &[u8]) -> ProviderResult<Lease> {
         self.with_components(|components| {
             let address = address(components, type_name)?;
-            let open = components.resume(&address, host_lease(private));
-            let mut open = open.map_err(to_diagnostic)?;
+            let mut open = components
+                .resume(&address, host_lease(private))
+                .map_err(to_diagnostic)?;
+
             open.renew(WallClock::system().seconds())
                 .map_err(to_diagnostic)?;
             Ok(lease(open.lease()))
@@ -236,26 +229,60 @@ impl EphemeralResources for Provider {
         if type_name == key::TYPE {
             return Ok(());
         }
+
         self.with_components(|components| {
             let address = address(components, type_name)?;
-            let open = components.resume(&address, host_lease(private));
-            open.and_then(|open| open.close()).map_err(to_diagnostic)
+            components
+                .resume(&address, host_lease(private))
+                .and_then(|open| open.close())
+                .map_err(to_diagnostic)
         })
     }
 
     fn report_unclosed(&self, error: &Diagnostic) {
-        let agent = Client::from_environment("".as_ref());
-        if !agent.is_some_and(|agent| agent.warn(&error.detail))
-            && let Ok(mut terminal) = File::options().write(true).open("/dev/tty")
+        if let Some(agent) = Client::from_environment("".as_ref())
+            && agent.warn(&error.detail)
         {
+            return;
+        }
+
+        if let Ok(mut terminal) = File::options().write(true).open("/dev/tty") {
             // The log has the error too.
             let _ = writeln!(terminal, "warning: {}", error.detail);
         }
     }
 
     fn take_warnings(&self) -> Vec<Diagnostic> {
-        let warning = |text| Diagnostic::warning("Message from keyhost", text);
-        self.log.take().into_iter().map(warning).collect()
+        self.log
+            .take()
+            .into_iter()
+            .map(|text| Diagnostic::warning("Message from keyhost", text))
+            .collect()
+    }
+}
+
+fn check_reserved_names(component: &str, resource_type: &ResourceType) -> Result<(), Diagnostic> {
+    for attribute in &resource_type.attributes {
+        if RESERVED.contains(&attribute.name.as_str()) {
+            let detail = format!(
+                "The component \"{component}\" has an attribute or output named {}, which Terraform reserves.",
+                attribute.name
+            );
+            return Err(Diagnostic::error("Reserved name", detail));
+        }
+    }
+    Ok(())
+}
+
+fn config_error(error: Error) -> Diagnostic {
+    match error {
+        Error::Config(error) if error.is_unreadable() => {
+            let message = error
+                .explain()
+                .help("set KEYHOST_CONFIG, or put keyhost.hcl in the module's directory");
+            Diagnostic::error("Missing configuration", message.to_string())
+        }
+        error => Diagnostic::error("Invalid configuration", error.to_string()),
     }
 }
 
@@ -284,6 +311,7 @@ fn lease(lease: &HostLease) -> Lease {
     // the lease expires then.
     let now = WallClock::system().seconds();
     let renew_at = lease.renew_at.map(|at| with_margin(at, now));
+
     let time = |seconds| UNIX_EPOCH.checked_add(Duration::from_secs(seconds));
     Lease {
         private: lease.private.clone().into_bytes(),

@@ -14,7 +14,9 @@ pub(crate) fn type_name(component: &str) -> String {
 }
 
 pub(crate) fn resource_type(component: &str, descriptor: &Descriptor) -> ResourceType {
-    let attributes = descriptor.attributes.iter().map(argument);
+    let arguments = descriptor.attributes.iter().map(argument);
+    let results = descriptor.outputs.iter().map(result);
+
     ResourceType {
         name: type_name(component),
         description: format!(
@@ -23,9 +25,7 @@ pub(crate) fn resource_type(component: &str, descriptor: &Descriptor) -> Resourc
             descriptor.version,
             after_closing(&descriptor.id)
         ),
-        attributes: attributes
-            .chain(descriptor.outputs.iter().map(result))
-            .collect(),
+        attributes: arguments.chain(results).collect(),
     }
 }
 
@@ -50,6 +50,7 @@ fn argument(declared: &Declared) -> Attribute {
         Some(default) => format!(" Default: {default}."),
         None => String::new(),
     };
+
     Attribute {
         name: declared.name.clone(),
         kind: kind(declared.kind),

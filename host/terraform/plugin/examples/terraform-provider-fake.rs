@@ -29,12 +29,15 @@ fn main() -> ExitCode {
         return fail("This program is a plugin: terraform starts it.");
     }
     record(&format!("start {}", process::id()));
-    let seconds = env::var("FAKE_CLOSE_SECONDS").map_or(120, |it| it.parse().expect("a number"));
+
+    let seconds =
+        env::var("FAKE_CLOSE_SECONDS").map_or(120, |text| text.parse().expect("a number"));
     let options = Options {
         close_time_limit: Duration::from_secs(seconds),
         log: Box::new(|line| record(&format!("log {line}"))),
         ..Options::new("fake")
     };
+
     match serve(Arc::new(Fake::default()), options) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => fail(&error.to_string()),
@@ -48,8 +51,11 @@ fn fail(message: &str) -> ExitCode {
 
 fn record(line: &str) {
     let path = env::var_os("FAKE_CALLS").expect("FAKE_CALLS");
-    let file = OpenOptions::new().append(true).create(true).open(path);
-    let mut file = file.expect("call log");
+    let mut file = OpenOptions::new()
+        .append(true)
+        .create(true)
+        .open(path)
+        .expect("call log");
     file.write_all(format!("{line}\n").as_bytes())
         .expect("call log");
 }
@@ -83,6 +89,7 @@ impl EphemeralResources for Fake {
         let number = self.opened.fetch_add(1, Ordering::Relaxed);
         let lease = format!("{}:{}:{number}", text(config, "name"), process::id());
         record(&format!("open {lease}"));
+
         if let Some(file) = config.get("open_waits_on").and_then(Value::as_str) {
             while Path::new(file).exists() {
                 sleep(Duration::from_millis(20));
@@ -93,6 +100,7 @@ impl EphemeralResources for Fake {
             return Err(vec![Diagnostic::error(SUMMARY, "In open.").about("fail")]);
         }
         record(&format!("opened {lease}"));
+
         let has_wrong_type = fails(config, "values");
         let token = if has_wrong_type {
             json!(1)
@@ -113,6 +121,7 @@ impl EphemeralResources for Fake {
         if fails(config(&private), "renew") {
             return Err(vec![Diagnostic::error(SUMMARY, "In renew.")]);
         }
+
         let generation = private["generation"].as_u64().expect("generation");
         private["generation"] = json!(generation + 1);
         Ok(lease_of(&private))
@@ -122,10 +131,12 @@ impl EphemeralResources for Fake {
         let private = parse_private(private);
         let lease = private["lease"].as_str().expect("lease");
         record(&format!("close {lease} {}", private["generation"]));
+
         sleep(milliseconds(config(&private), "close_takes"));
         if fails(config(&private), "close") {
             return Err(vec![Diagnostic::error(SUMMARY, "In close.")]);
         }
+
         record(&format!("closed {lease}"));
         Ok(())
     }
@@ -133,6 +144,7 @@ impl EphemeralResources for Fake {
 
 fn attributes() -> Vec<Attribute> {
     use AttributeType::{Bool, ListOfString, MapOfString, Number, String};
+
     let optional = |name: &str, kind| Attribute {
         name: name.to_owned(),
         kind,
@@ -140,6 +152,7 @@ fn attributes() -> Vec<Attribute> {
         sensitive: false,
         description: std::string::String::new(),
     };
+
     vec![
         Attribute {
             role: Role::Required,
@@ -169,14 +182,17 @@ fn attributes() -> Vec<Attribute> {
 }
 
 fn lease_of(private: &Value) -> Lease {
-    let after = config(private).get("renew_after").is_some();
-    let after = after.then(|| milliseconds(config(private), "renew_after"));
+    let config = config(private);
+    let from_now = |name: &str| {
+        config
+            .contains_key(name)
+            .then(|| SystemTime::now() + milliseconds(config, name))
+    };
+
     Lease {
         private: private.to_string().into_bytes(),
-        renew_at: after.map(|after| SystemTime::now() + after),
-        ends_at: config(private)
-            .contains_key("ends_after")
-            .then(|| SystemTime::now() + milliseconds(config(private), "ends_after")),
+        renew_at: from_now("renew_after"),
+        ends_at: from_now("ends_after"),
     }
 }
 

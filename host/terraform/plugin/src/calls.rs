@@ -12,8 +12,7 @@ use crate::diagnostic::Diagnostic;
 pub(crate) async fn blocking<T: Send + 'static>(
     call: impl FnOnce() -> Result<T, Vec<Diagnostic>> + Send + 'static,
 ) -> Result<T, Vec<Diagnostic>> {
-    let result = tokio::task::spawn_blocking(call).await;
-    result.unwrap_or_else(|_| {
+    tokio::task::spawn_blocking(call).await.unwrap_or_else(|_| {
         Err(vec![Diagnostic::error(
             "The provider failed unexpectedly",
             "This is a bug in the provider, not in the configuration.",

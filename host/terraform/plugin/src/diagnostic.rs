@@ -66,10 +66,12 @@ impl std::fmt::Display for Diagnostic {
 impl From<Diagnostic> for tfplugin6::Diagnostic {
     fn from(diagnostic: Diagnostic) -> Self {
         use tfplugin6::diagnostic::Severity as Wire;
+
         let severity = match diagnostic.severity {
             Severity::Error => Wire::Error,
             Severity::Warning => Wire::Warning,
         };
+
         Self {
             severity: severity.into(),
             summary: diagnostic.summary,
@@ -90,8 +92,10 @@ pub(crate) fn to_wire(diagnostics: Vec<Diagnostic>) -> Vec<tfplugin6::Diagnostic
 /// Adds an error to a failed call's diagnostics if they have none. The client would otherwise treat
 /// the call as successful.
 pub(crate) fn ensure_error(mut diagnostics: Vec<Diagnostic>, summary: &str) -> Vec<Diagnostic> {
-    let has_error = |d: &Diagnostic| d.severity == Severity::Error;
-    if !diagnostics.iter().any(has_error) {
+    let has_error = diagnostics
+        .iter()
+        .any(|diagnostic| diagnostic.severity == Severity::Error);
+    if !has_error {
         diagnostics.push(Diagnostic::error(summary, "The provider gave no reason."));
     }
     diagnostics

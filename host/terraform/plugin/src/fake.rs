@@ -64,6 +64,7 @@ impl Fake {
 impl EphemeralResources for Fake {
     fn types(&self) -> Result<Vec<ResourceType>, Vec<Diagnostic>> {
         self.call("types".to_owned(), self.types)?;
+
         let attribute = |name: &str, role| Attribute {
             name: name.to_owned(),
             kind: AttributeType::String,
@@ -89,6 +90,7 @@ impl EphemeralResources for Fake {
     fn open(&self, _: &str, config: &Map<String, Value>) -> Result<Opened, Vec<Diagnostic>> {
         let name = config.get("name").and_then(Value::as_str).unwrap_or("none");
         self.call(format!("open {name}"), self.open)?;
+
         Ok(Opened {
             values: Map::from_iter([("token".to_owned(), self.token.clone())]),
             lease: Lease {

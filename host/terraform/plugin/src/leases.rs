@@ -16,7 +16,7 @@ use tokio::time::timeout;
 use crate::calls::blocking;
 use crate::diagnostic::{Diagnostic, Severity, ensure_error};
 use crate::options::Options;
-use crate::resources::EphemeralResources;
+use crate::resources::{self, EphemeralResources};
 
 /// The shortest delay before a renewal. The client enforces no minimum, so a renewal time in the
 /// past would make it renew thousands of times a second.
@@ -86,17 +86,20 @@ impl Leases {
         if self.stopping.load(Ordering::SeqCst) {
             return Err(vec![stopping_error()]);
         }
+
         // Generate the ID first, because a failure after the open would leak the lease.
         let mut id = LeaseId::default();
         getrandom::fill(&mut id).map_err(|_| {
             let detail = "the system's random number generator failed";
             vec![Diagnostic::error("Cannot open the resource", detail)]
         })?;
+
         let resources = Arc::clone(&self.resources);
         let name = type_name.to_owned();
         let opened = blocking(move || resources.open(&name, &config))
             .await
             .map_err(|diagnostics| ensure_error(diagnostics, "The resource was not opened"))?;
+
         let issued = opened.lease;
         let token = token(&id, &issued.private);
         let state = LeaseState {
@@ -105,10 +108,12 @@ impl Leases {
             ..LeaseState::default()
         };
         let lease = self.get_or_add(id, type_name, state);
+
         if self.stopping.load(Ordering::SeqCst) {
             self.log_all(type_name, &self.close_once(&lease).await);
             return Err(vec![stopping_error()]);
         }
+
         Ok(Opened {
             values: opened.values,
             token,
@@ -128,36 +133,35 @@ impl Leases {
             response.diagnostics.push(unknown_lease_error());
             return response;
         };
+
         let _operation = lease.operation.lock().await;
         let Some(private) = lease.update(|state| state.private.clone()) else {
             return response;
         };
-        let resources = Arc::clone(&self.resources);
-        let name = type_name.to_owned();
-        let renewed = blocking(move || resources.renew(&name, &private)).await;
-        let renewed = renewed.map_err(|diagnostics| {
-            response.diagnostics = ensure_error(diagnostics, "The lease was not renewed");
-            self.log_all(type_name, &response.diagnostics);
-        });
-        // Downgrade errors to warnings, because an error would make OpenTofu fail an operation that
-        // has otherwise succeeded.
-        for diagnostic in &mut response.diagnostics {
-            diagnostic.severity = Severity::Warning;
-        }
+
+        let renewed = match self.call_renew(type_name, private).await {
+            Ok(renewed) => Some(renewed),
+            Err(warnings) => {
+                response.diagnostics = warnings;
+                None
+            }
+        };
+
         let is_open = lease.update(|state| {
             match renewed {
-                Ok(renewed) => {
+                Some(renewed) => {
                     state.has_expired |= state.is_past_end();
                     state.private = renewed.private;
                     state.ends_at = renewed.ends_at;
                     response.renew_at = next_renewal(renewed.renew_at);
                 }
-                Err(()) => response.renew_at = next_renewal(retry_time(state.ends_at)),
+                None => response.renew_at = next_renewal(retry_time(state.ends_at)),
             }
+
             // Terraform discards the diagnostics of a renewal, so keep them for the close response.
             response
                 .diagnostics
-                .retain(|it| !state.warnings.contains(it));
+                .retain(|warning| !state.warnings.contains(warning));
             state.warnings.extend_from_slice(&response.diagnostics);
             response.token = token(&lease.id, &state.private);
         });
@@ -165,7 +169,30 @@ impl Leases {
             let late = "A renewal finished after its lease was closed";
             self.log_all(type_name, &[Diagnostic::warning(late, "")]);
         }
+
         response
+    }
+
+    /// Asks the resource to renew its lease. A failure is logged, and returned as warnings.
+    async fn call_renew(
+        &self,
+        type_name: &str,
+        private: Vec<u8>,
+    ) -> Result<resources::Lease, Vec<Diagnostic>> {
+        let resources = Arc::clone(&self.resources);
+        let name = type_name.to_owned();
+        let mut diagnostics = match blocking(move || resources.renew(&name, &private)).await {
+            Ok(renewed) => return Ok(renewed),
+            Err(diagnostics) => ensure_error(diagnostics, "The lease was not renewed"),
+        };
+        self.log_all(type_name, &diagnostics);
+
+        // Downgrade errors to warnings, because an error would make OpenTofu fail an operation that
+        // has otherwise succeeded.
+        for diagnostic in &mut diagnostics {
+            diagnostic.severity = Severity::Warning;
+        }
+        Err(diagnostics)
     }
 
     /// Closes the token's lease, unless it is already closed.
@@ -180,6 +207,7 @@ impl Leases {
     pub(crate) async fn close_all(&self) {
         let _closing_all = self.closing_all.lock().await;
         let is_first = !self.stopping.swap(true, Ordering::SeqCst);
+
         // Leases that are still being opened are the newest, and `open` closes them itself, so wait
         // for those calls first. Only the first `close_all` waits: the last one runs after the
         // response to the shutdown request, when the process has just 2 s left.
@@ -187,13 +215,15 @@ impl Leases {
         if is_first && timeout(limit, self.opening.write()).await.is_err() {
             (self.options.log)("Shutting down while a resource is still being opened");
         }
+
         let all = self.lock().clone();
         for lease in all.iter().rev() {
             let diagnostics = self.close_once(lease).await;
             self.log_all(&lease.type_name, &diagnostics);
-            let errors = diagnostics.iter();
-            for error in errors.filter(|it| it.severity == Severity::Error) {
-                self.resources.report_unclosed(error);
+            for diagnostic in &diagnostics {
+                if diagnostic.severity == Severity::Error {
+                    self.resources.report_unclosed(diagnostic);
+                }
             }
         }
     }
@@ -216,10 +246,12 @@ impl Leases {
         let Some(state) = lease.take() else {
             return Vec::new();
         };
+
         let resources = Arc::clone(&self.resources);
         let name = lease.type_name.clone();
         let has_expired = state.has_expired || state.is_past_end();
         let close = blocking(move || resources.close(&name, &state.private));
+
         let mut diagnostics = state.warnings;
         diagnostics.extend(self.resources.take_warnings());
         if has_expired {
@@ -228,6 +260,7 @@ impl Leases {
                 "Give the resource a longer lifetime.",
             ));
         }
+
         match timeout(limit, close).await {
             Ok(Ok(())) => {}
             Ok(Err(failure)) => {
@@ -257,6 +290,7 @@ impl Leases {
         if let Some(lease) = all.iter().find(|lease| lease.id == id) {
             return Arc::clone(lease);
         }
+
         let lease = Arc::new(Lease::new(id, type_name, state));
         all.push(Arc::clone(&lease));
         lease

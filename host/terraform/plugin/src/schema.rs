@@ -27,10 +27,12 @@ impl Types {
 
     /// The schemas by full name.
     pub(crate) fn schemas(&self) -> HashMap<String, Schema> {
-        let full_name = |found: &ResourceType| format!("{}{}", self.prefix, found.name);
-        let types = self.types.iter();
-        types
-            .map(|found| (full_name(found), resource_schema(found)))
+        self.types
+            .iter()
+            .map(|resource_type| {
+                let full_name = format!("{}{}", self.prefix, resource_type.name);
+                (full_name, resource_schema(resource_type))
+            })
             .collect()
     }
 }
@@ -62,6 +64,7 @@ fn attribute(attribute: &Attribute) -> schema::Attribute {
         AttributeType::ListOfString => r#"["list","string"]"#,
         AttributeType::MapOfString => r#"["map","string"]"#,
     };
+
     schema::Attribute {
         name: attribute.name.clone(),
         r#type: wire_type.into(),

@@ -30,11 +30,9 @@ use crate::tls;
 /// kills the process that long after the response to its shutdown request.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The name and value of the magic cookie that Terraform and OpenTofu set.
-const COOKIE: (&str, &str) = (
-    "TF_PLUGIN_MAGIC_COOKIE",
-    "d602bf8f470bc67ca7faa0386276bbdd4330efaf76d1a219cb4d6991ca9872b2",
-);
+/// The environment variable in which Terraform and OpenTofu set the magic cookie.
+const COOKIE_NAME: &str = "TF_PLUGIN_MAGIC_COOKIE";
+const COOKIE_VALUE: &str = "d602bf8f470bc67ca7faa0386276bbdd4330efaf76d1a219cb4d6991ca9872b2";
 
 /// The environment variable in which go-plugin passes the client's PEM certificate.
 const CLIENT_CERTIFICATE: &str = "PLUGIN_CLIENT_CERT";
@@ -79,10 +77,12 @@ pub fn serve(resources: Arc<dyn EphemeralResources>, options: Options) -> Result
         return Err(ServeError::NotStartedByTerraform);
     }
     let client = client_certificate().ok_or(ServeError::NoClientCertificate)?;
+
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
     let result = runtime.block_on(run(resources, Arc::new(options), client));
+
     // Do not simply drop the runtime, because that would wait for calls that hang.
     runtime.shutdown_background();
     result
@@ -106,6 +106,7 @@ async fn run(
     let connected = Arc::clone(&lifetime.connected);
     let incoming = accept(listener, tls, Arc::clone(&options), connected);
     let provider = Provider::new(resources, options, Arc::clone(&leases));
+
     let (stop, stopped) = oneshot::channel::<()>();
     let server = tokio::spawn(Server::builder().serve_with_incoming_shutdown(
         Router::new(provider, controller),
@@ -125,7 +126,7 @@ async fn run(
 /// Whether Terraform started this program as a plugin. If not, a user ran it directly, and should
 /// be told that it is a plugin.
 pub fn is_plugin_start() -> bool {
-    env::var_os(COOKIE.0).is_some_and(|value| value == COOKIE.1)
+    env::var_os(COOKIE_NAME).is_some_and(|value| value == COOKIE_VALUE)
 }
 
 /// The only client certificate to accept, or `None` if it is missing or invalid.
@@ -187,6 +188,7 @@ impl Lifetime {
             }
         };
         tokio::pin!(never_connected);
+
         loop {
             tokio::select! {
                 () = self.shutdown.notified() => return,

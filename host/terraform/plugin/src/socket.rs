@@ -43,6 +43,7 @@ pub(crate) fn bind() -> io::Result<(TempDir, PathBuf, UnixListener)> {
         directory = private_directory(Path::new("/tmp"))?;
         path = directory.path().join("socket");
     }
+
     let listener = UnixListener::bind(&path)?;
     Ok((directory, path, listener))
 }
@@ -66,12 +67,14 @@ pub(crate) fn accept(
 ) -> ReceiverStream<Connection> {
     let (accepted, incoming) = channel(QUEUE_CAPACITY);
     let acceptor = TlsAcceptor::from(Arc::new(tls));
+
     tokio::spawn(async move {
         while !accepted.is_closed() {
             let Ok((stream, _)) = listener.accept().await else {
                 sleep(ACCEPT_BACKOFF).await;
                 continue;
             };
+
             let handshake = timeout(HANDSHAKE_TIMEOUT, acceptor.accept(stream));
             let options = Arc::clone(&options);
             let connected = Arc::clone(&connected);
@@ -89,5 +92,6 @@ pub(crate) fn accept(
             });
         }
     });
+
     ReceiverStream::new(incoming)
 }

@@ -41,6 +41,7 @@ pub(crate) fn configure(
     let certificate = CertificateParams::new(vec![SERVER_NAME.to_owned()])?.self_signed(&key)?;
     let certificate = certificate.der().clone();
     let key = PrivatePkcs8KeyDer::from(key.serialize_der());
+
     // Select the cryptography provider explicitly instead of relying on the process default.
     let crypto = Arc::new(ring::default_provider());
     let verifier = PinnedClient {
@@ -52,6 +53,7 @@ pub(crate) fn configure(
         .with_client_cert_verifier(Arc::new(verifier))
         .with_single_cert(vec![certificate.clone()], key.into())?;
     config.alpn_protocols = vec![b"h2".to_vec()];
+
     Ok((certificate, config))
 }
 
@@ -157,6 +159,7 @@ mod tests {
     fn verifies_an_openssl_signature() {
         let key = decode(PUBLIC_KEY);
         let signature = decode(SIGNATURE);
+
         assert!(
             EcdsaP521
                 .verify_signature(&key, b"keyhost", &signature)

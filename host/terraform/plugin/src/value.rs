@@ -19,9 +19,10 @@ use crate::resources::{Attribute, AttributeType, Role};
 #[doc(hidden)]
 pub fn read_message(message: &[u8], attributes: &[Attribute]) -> bool {
     use prost::Message;
+
     let message = DynamicValue::decode(message).ok();
-    let config = Config::decode(message.as_ref(), attributes);
-    config.is_ok_and(|config| encode_opened(attributes, &config, &Map::new()).is_ok())
+    Config::decode(message.as_ref(), attributes)
+        .is_ok_and(|config| encode_opened(attributes, &config, &Map::new()).is_ok())
 }
 
 /// A configuration cannot be decoded.
@@ -65,6 +66,7 @@ impl Config {
             Some(value) if !value.json.is_empty() => from_json_text(&value.json, attributes)?,
             _ => return Err(DecodeError::Malformed),
         };
+
         let mut json = Map::new();
         let mut unknown = Vec::new();
         for attribute in attributes {
@@ -78,6 +80,7 @@ impl Config {
                 json.insert(name.clone(), known);
             }
         }
+
         Ok(Self {
             values,
             json,
@@ -110,18 +113,24 @@ fn from_msgpack(
     if !bytes.is_empty() {
         return Err(DecodeError::Malformed);
     }
+
     if matches!(value, rmpv::Value::Ext(..)) {
-        let all = attributes.iter();
-        return Ok(all.map(|a| (a.name.clone(), value.clone())).collect());
+        return Ok(attributes
+            .iter()
+            .map(|attribute| (attribute.name.clone(), value.clone()))
+            .collect());
     }
+
     let rmpv::Value::Map(entries) = value else {
         return Err(DecodeError::NotAnObject);
     };
-    let entry = |(name, value): (rmpv::Value, rmpv::Value)| {
-        let name = name.as_str().ok_or(DecodeError::NotAnObject)?;
-        Ok((name.to_owned(), value))
-    };
-    entries.into_iter().map(entry).collect()
+    entries
+        .into_iter()
+        .map(|(name, value)| {
+            let name = name.as_str().ok_or(DecodeError::NotAnObject)?;
+            Ok((name.to_owned(), value))
+        })
+        .collect()
 }
 
 fn from_json_text(
@@ -132,14 +141,17 @@ fn from_json_text(
     else {
         return Err(DecodeError::NotAnObject);
     };
-    let given = attributes.iter().filter_map(|attribute| {
-        let name = attribute.name.clone();
-        Some(match from_json(object.get(&name)?, attribute.kind) {
-            Some(value) => Ok((name, value)),
-            None => Err(DecodeError::WrongType(name)),
-        })
-    });
-    given.collect()
+
+    let mut values = HashMap::new();
+    for attribute in attributes {
+        let name = &attribute.name;
+        if let Some(given) = object.get(name) {
+            let value = from_json(given, attribute.kind)
+                .ok_or_else(|| DecodeError::WrongType(name.clone()))?;
+            values.insert(name.clone(), value);
+        }
+    }
+    Ok(values)
 }
 
 /// Whether `value` is or contains an unknown value. Terraform encodes unknown values, with or
@@ -168,12 +180,12 @@ fn invalid_values(detail: &str) -> Vec<Diagnostic> {
 /// Encodes every attribute. Configured ones are repeated as sent, computed ones come from `values`,
 /// and the rest are null.
 ///
+/// The result uses MessagePack rather than JSON, so that configured numbers round-trip exactly and
+/// unknown values can be represented.
+///
 /// # Errors
 ///
 /// If `values` does not match the schema.
-///
-/// The result uses MessagePack rather than JSON, so that configured numbers round-trip exactly and
-/// unknown values can be represented.
 pub(crate) fn encode_opened(
     attributes: &[Attribute],
     config: &Config,
@@ -182,13 +194,14 @@ pub(crate) fn encode_opened(
     let is_computed = |name: &str| {
         attributes
             .iter()
-            .any(|a| a.role == Role::Computed && a.name == name)
+            .any(|attribute| attribute.role == Role::Computed && attribute.name == name)
     };
     if let Some(name) = values.keys().find(|name| !is_computed(name)) {
         return Err(invalid_values(&format!(
             "`{name}` is not a computed attribute of its schema"
         )));
     }
+
     object(attributes, |attribute| {
         let name = &attribute.name;
         match values.get(name) {
@@ -221,8 +234,11 @@ fn object(
     attributes: &[Attribute],
     value: impl Fn(&Attribute) -> Result<rmpv::Value, Vec<Diagnostic>>,
 ) -> Result<DynamicValue, Vec<Diagnostic>> {
-    let entry = |a: &Attribute| value(a).map(|value| (a.name.as_str().into(), value));
-    let entries: Vec<_> = attributes.iter().map(entry).collect::<Result<_, _>>()?;
+    let mut entries = Vec::new();
+    for attribute in attributes {
+        entries.push((attribute.name.as_str().into(), value(attribute)?));
+    }
+
     let mut msgpack = Vec::new();
     rmpv::encode::write_value(&mut msgpack, &rmpv::Value::Map(entries))
         .map_err(|_| invalid_values("the values exceed the message size limit"))?;
@@ -264,10 +280,10 @@ fn number(value: &rmpv::Value) -> Option<Number> {
         // `f64`, because a JSON `Number` does not have arbitrary precision.
         rmpv::Value::String(decimal) => {
             let decimal = decimal.as_str()?;
-            let integer = decimal.parse::<i64>().map(Number::from);
-            integer
-                .ok()
-                .or_else(|| decimal.parse().ok().and_then(Number::from_f64))
+            match decimal.parse::<i64>() {
+                Ok(integer) => Some(integer.into()),
+                Err(_) => Number::from_f64(decimal.parse().ok()?),
+            }
         }
         _ => None,
     }
@@ -281,21 +297,21 @@ fn from_json(value: &Json, kind: AttributeType) -> Option<rmpv::Value> {
         (_, Json::Null) => Some(rmpv::Value::Nil),
         (AttributeType::String, Json::String(value)) => Some(value.as_str().into()),
         (AttributeType::Bool, Json::Bool(value)) => Some((*value).into()),
-        (AttributeType::Number, Json::Number(number)) => {
-            let integer = number.as_u64().map(rmpv::Value::from);
-            integer
-                .or_else(|| number.as_i64().map(rmpv::Value::from))
-                .or_else(|| number.as_f64().map(rmpv::Value::from))
-        }
-        (AttributeType::ListOfString, Json::Array(elements)) => {
-            let elements = elements.iter().map(element).collect::<Option<_>>();
-            elements.map(rmpv::Value::Array)
-        }
-        (AttributeType::MapOfString, Json::Object(entries)) => {
-            let entries = entries.iter();
-            let entries = entries.map(|(key, value)| Some((key.as_str().into(), element(value)?)));
-            entries.collect::<Option<_>>().map(rmpv::Value::Map)
-        }
+        (AttributeType::Number, Json::Number(number)) => number
+            .as_u64()
+            .map(rmpv::Value::from)
+            .or_else(|| number.as_i64().map(rmpv::Value::from))
+            .or_else(|| number.as_f64().map(rmpv::Value::from)),
+        (AttributeType::ListOfString, Json::Array(elements)) => elements
+            .iter()
+            .map(element)
+            .collect::<Option<_>>()
+            .map(rmpv::Value::Array),
+        (AttributeType::MapOfString, Json::Object(entries)) => entries
+            .iter()
+            .map(|(key, value)| Some((key.as_str().into(), element(value)?)))
+            .collect::<Option<_>>()
+            .map(rmpv::Value::Map),
         _ => None,
     }
 }

@@ -47,12 +47,13 @@ impl Provider {
     }
 
     async fn types(&self) -> Result<&Types, Vec<Diagnostic>> {
-        let load = || async {
-            let resources = Arc::clone(&self.resources);
-            let types = blocking(move || resources.types()).await?;
-            Ok(Types::new(&self.options.provider_name, types))
-        };
-        self.types.get_or_try_init(load).await
+        self.types
+            .get_or_try_init(|| async {
+                let resources = Arc::clone(&self.resources);
+                let types = blocking(move || resources.types()).await?;
+                Ok(Types::new(&self.options.provider_name, types))
+            })
+            .await
     }
 
     /// Finds a type by its full name, which includes the provider's prefix.
@@ -69,6 +70,7 @@ impl Provider {
     ) -> Result<Vec<Diagnostic>, Vec<Diagnostic>> {
         let resource_type = self.resource_type(&request.type_name).await?;
         let config = Config::decode(request.config.as_ref(), &resource_type.attributes)?;
+
         let resources = Arc::clone(&self.resources);
         let name = resource_type.name.clone();
         blocking(move || Ok(resources.validate(&name, config.known()))).await
@@ -82,6 +84,7 @@ impl Provider {
         let name = &resource_type.name;
         let attributes = &resource_type.attributes;
         let config = Config::decode(request.config.as_ref(), attributes)?;
+
         if !config.unknown().is_empty() {
             let client = request.client_capabilities;
             if !client.is_some_and(|client| client.deferral_allowed) {
@@ -95,6 +98,7 @@ impl Provider {
                 ..Default::default()
             });
         }
+
         let lease = self.leases.open(name, config.known().clone()).await?;
         match encode_opened(attributes, &config, &lease.values) {
             Ok(object) => Ok(open_resource::Response {
@@ -123,6 +127,7 @@ impl Provider {
                 diagnostics,
             },
         };
+
         renew::Response {
             diagnostics: to_wire(renewed.diagnostics),
             renew_at: renewed.renew_at.map(Into::into),
@@ -185,11 +190,13 @@ impl provider_server::Provider for Provider {
     ) -> RpcResult<open_resource::Response> {
         let provider = self.clone();
         run_to_completion(async move {
-            let result = provider.open(request.into_inner()).await;
-            result.unwrap_or_else(|diagnostics| open_resource::Response {
-                diagnostics: to_wire(diagnostics),
-                ..Default::default()
-            })
+            provider
+                .open(request.into_inner())
+                .await
+                .unwrap_or_else(|diagnostics| open_resource::Response {
+                    diagnostics: to_wire(diagnostics),
+                    ..Default::default()
+                })
         })
         .await
     }
@@ -234,8 +241,8 @@ impl provider_server::Provider for Provider {
 pub(super) async fn run_to_completion<T: Send + 'static>(
     call: impl Future<Output = T> + Send + 'static,
 ) -> RpcResult<T> {
-    let result = tokio::spawn(call).await;
-    result
+    tokio::spawn(call)
+        .await
         .map(Response::new)
         .map_err(|_| Status::internal("the call failed unexpectedly"))
 }
