@@ -85,6 +85,7 @@ fn decode(bencher: Bencher<'_, '_>) {
         ],
         outputs: Vec::new(),
     };
+
     bencher.bench(|| config.decode(&address, &descriptor).expect("settings"));
 }
 
@@ -97,5 +98,6 @@ fn check_metadata(bencher: Bencher<'_, '_>, size: &str) {
         }
         _ => format!(r#"{{"padding":[{}0]}}"#, "0,".repeat(32_000)),
     };
+
     bencher.bench(|| metadata::check("key_provider.pbkdf2.main", &text, &limits).expect("valid"));
 }

@@ -47,6 +47,7 @@ fn load_warm(bencher: Bencher<'_, '_>, name: &str) {
     let directory = tempfile::tempdir().expect("directory");
     let cache = Cache::new(directory.path().join("cache"), Box::new(|_| {}));
     guests::load(name, &engine, &cache);
+
     bencher.bench(|| guests::load(name, &engine, &cache));
 }
 

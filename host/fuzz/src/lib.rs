@@ -46,6 +46,7 @@ pub fn team_file(data: &[u8]) {
 fn indent(data: &[u8]) {
     let mut indented = Vec::new();
     keyhost::state::indent::write_indented(data, &mut indented).expect("written");
+
     let is_visible = |byte: &&u8| !byte.is_ascii_whitespace();
     assert!(
         data.iter()
@@ -70,6 +71,7 @@ pub fn http(data: &[u8]) {
     let url = keyhost_http::Url::parse("https://a.example").expect("valid");
     let mut proxies = keyhost_http::Proxies::default();
     proxies.https = proxy.to_owned();
+
     // A configured proxy must be used or cause an error, and never be silently bypassed.
     assert_eq!(proxies.for_url(&url) == Ok(None), proxy.is_empty());
     proxies.no_proxy = format!("{no_proxy},a.example");
@@ -91,23 +93,33 @@ pub fn kms_description(data: &[u8]) {
     let Some((service, wrap, unwrap)) = kms::requests(description, unwrap, &key) else {
         return;
     };
+
     let fields = |body: &[u8], object: &Option<String>| {
         let body: serde_json::Value = serde_json::from_slice(body).expect("JSON");
         object.as_ref().map_or(&body, |name| &body[name]).clone()
     };
+
     let mut described = service.wrap_values();
     described.push((service.key_field.clone(), "KEY".into()));
     let wrap = fields(wrap.expose(), &service.wrap_object);
     assert_eq!(wrap.as_object().expect("object").len(), described.len());
     assert_eq!(wrap, serde_json::Value::from_iter(described));
+
     let unwrap = fields(unwrap.as_bytes(), &service.unwrap_object);
     for (name, value) in &service.fixed_unwrap_fields {
         assert_eq!(unwrap[name], *value);
     }
     for (name, value) in unwrap.as_object().expect("object") {
-        let mut fixed = service.fixed_unwrap_fields.iter();
-        assert!(service.unwrap_field_names.contains(name) || fixed.any(|it| it.0 == *name));
-        assert!(value.is_string() || value.as_u64().is_some_and(|it| it <= u32::MAX.into()));
+        let is_fixed = service
+            .fixed_unwrap_fields
+            .iter()
+            .any(|(fixed, _)| fixed == name);
+        assert!(service.unwrap_field_names.contains(name) || is_fixed);
+
+        let is_u32 = value
+            .as_u64()
+            .is_some_and(|number| number <= u32::MAX.into());
+        assert!(value.is_string() || is_u32);
     }
 }
 
@@ -118,22 +130,24 @@ pub fn kms_login(data: &[u8]) {
     let text = String::from_utf8_lossy(data);
     let (login, response) = text.split_once('\n').unwrap_or((&text, ""));
     let mut login: serde_json::Value = serde_json::from_str(login).unwrap_or_default();
+
     // Skip input that contains the secret itself. The fuzzer learns it from comparisons and may use
     // it as a field name, which errors are allowed to show.
     if login.to_string().contains(secret) {
         return;
     }
+
     for pointer in [
         "/json/secret_id",
         "/form/apikey",
         "/password",
         "/jwt/private_key",
     ] {
-        login
-            .pointer_mut(pointer)
-            .into_iter()
-            .for_each(|value| *value = secret.into());
+        if let Some(value) = login.pointer_mut(pointer) {
+            *value = secret.into();
+        }
     }
+
     let error = kms::login(
         &login.to_string(),
         response.replace("$SECRET", secret).as_bytes(),
@@ -144,13 +158,14 @@ pub fn kms_login(data: &[u8]) {
 /// Parses a KMS response, in which `$KEY` and `$TOKEN` are placeholders for the data key and the
 /// credential. Neither may be visible in the result.
 pub fn kms_response(data: &[u8]) {
-    let key = "example key of 24 bytes.";
+    let key = Secret::from("example key of 24 bytes.".as_bytes());
     let encoded_key = "ZXhhbXBsZSBrZXkgb2YgMjQgYnl0ZXMu";
     let token = "s.Zq81vLmW0pXe47TbKd92";
+    let credential = Secret::from(token.as_bytes());
     let body = String::from_utf8_lossy(data)
         .replace("$KEY", encoded_key)
         .replace("$TOKEN", token);
-    let [key, credential] = [key, token].map(|text| Secret::from(text.as_bytes()));
+
     let visible = kms::response(body.as_bytes(), &key, &credential);
     assert!(!visible.contains(encoded_key) && !visible.contains(token));
 }
@@ -231,9 +246,11 @@ pub fn backend(data: &[u8]) {
     } else {
         Syntax::Hcl
     };
+
     if tofu::has_data_source(file.as_bytes(), value) {
         assert!(file.contains("terraform_remote_state"));
     }
+
     let source = Source::new("fuzz".to_owned(), file.to_owned());
     if let Ok(Some(block)) = BackendBlock::parse(source, syntax)
         && !may_have_effects(&text)
@@ -255,11 +272,13 @@ fn read(text: &str, syntax: Syntax, encryption: Option<&str>) {
     if may_have_effects(text) || encryption.is_some_and(may_have_effects) {
         return;
     }
+
     let inputs = Inputs {
         encryption: encryption.map(|text| Secret::from(text.to_owned())),
         ..Inputs::default()
     };
     let source = Source::new("fuzz".to_owned(), text.to_owned());
+
     if let Ok(config) = Config::parse(source, syntax, ".".as_ref(), &inputs) {
         for name in config.targets() {
             let _ = config.target(&name);
@@ -285,11 +304,13 @@ pub fn description(data: &[u8]) {
         descriptor::AttributeType::Key,
         descriptor::AttributeType::KeyProvider,
     ];
+
     let text = String::from_utf8_lossy(data);
     let mut lines = text.split('\n');
     let mut next = || lines.next().map(str::to_owned);
     let id = next().unwrap_or_default();
     let version = next().unwrap_or_default();
+
     let mut attributes = Vec::new();
     while let Some(name) = next() {
         let default = next();
@@ -297,10 +318,15 @@ pub fn description(data: &[u8]) {
         let kind = TYPES[description.len() % TYPES.len()];
         let default = default.as_deref().filter(|default| !default.is_empty());
         let required = default.is_none();
-        let described =
-            descriptor::Attribute::described(name, kind, required, default, description);
-        attributes.push(described);
+        attributes.push(descriptor::Attribute::described(
+            name,
+            kind,
+            required,
+            default,
+            description,
+        ));
     }
+
     if let Ok(descriptor) = Descriptor::described(id, version, attributes.into_iter()) {
         let _ = descriptor.check();
     }
@@ -332,15 +358,18 @@ encryption {{
 pub fn envelope(data: &[u8]) {
     indent(data);
     assert!(!tofu::loses_own_fields(data));
+
     let Ok(contents) = Contents::of(data.to_vec().into()) else {
         return;
     };
     if let Ok(inspection) = Inspection::of(&contents) {
         assert!(format!("{inspection:?}").len() < 1_000_000);
     }
+
     let providers = KeyProviders::new(&CONFIG, Cache::none(), Arc::new(NoLog));
     let target = CONFIG.target(&TargetName::State).expect("target");
     let states = StateEncryption::new(target, &providers);
+
     if let Ok(opened) = states.open(contents, Kind::State)
         && let Ok(sealed) = states.seal(opened.plaintext.clone(), Kind::State)
     {
@@ -369,12 +398,13 @@ pub fn command_line(data: &[u8]) {
     let mut parts = text.split('\0');
     let inherited = parts.next().unwrap_or_default();
     let words = tofu::command_words(parts.map(str::to_owned).collect(), inherited);
+
     // An option that was taken for an operand could be taken for the workspace.
     assert!(
         words
             .iter()
             .flatten()
-            .all(|it| it == "-" || !it.starts_with('-'))
+            .all(|word| word == "-" || !word.starts_with('-'))
     );
 }
 
@@ -396,6 +426,7 @@ pub fn storage_entry(data: &[u8]) {
     storage.set("bucket", "key", data).expect("set");
     let sealed = SealedStorage::new(storage, Secret::new(vec![7; KEY_LENGTH])).bucket("bucket");
     assert!(sealed.get("key").is_err());
+
     sealed.set("key", data).expect("set");
     let decrypted = sealed.get("key").expect("decrypts").expect("exists");
     assert_eq!(decrypted.expose(), data);
@@ -416,7 +447,8 @@ pub fn terraform_message(data: &[u8]) {
         terraform::AttributeType::ListOfString,
         terraform::AttributeType::MapOfString,
     ];
-    let attributes = TYPES
+
+    let attributes: Vec<_> = TYPES
         .iter()
         .zip('a'..)
         .map(|(kind, name)| terraform::Attribute {
@@ -425,6 +457,7 @@ pub fn terraform_message(data: &[u8]) {
             role: terraform::Role::Optional,
             sensitive: false,
             description: String::new(),
-        });
-    terraform::read_message(data, &attributes.collect::<Vec<_>>());
+        })
+        .collect();
+    terraform::read_message(data, &attributes);
 }

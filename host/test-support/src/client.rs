@@ -35,11 +35,13 @@ impl Client {
             home: tempfile::tempdir().expect("home"),
             environment: Vec::new(),
         };
+
         let home = client.home().to_owned();
         for directory in ["tmp", "work"] {
             fs::create_dir(home.join(directory)).expect(directory);
         }
         client.set_cli_config("");
+
         client.set("AWS_EC2_METADATA_DISABLED", "true");
         client.set("CHECKPOINT_DISABLE", "1");
         client.set("PATH", "/usr/bin:/bin");

@@ -7,8 +7,10 @@ use sha2::{Digest, Sha256};
 
 /// The root of the checkout.
 pub fn repository() -> &'static Path {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2);
-    root.expect("the crate is in host/")
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .ancestors()
+        .nth(2)
+        .expect("the crate is in host/")
 }
 
 /// The directory into which `make` installs tools.

@@ -70,6 +70,7 @@ impl Running {
             .process_group(0)
             .spawn()
             .unwrap_or_else(|error| panic!("{}: {error}", command.get_program().display()));
+
         let group = Pid::from_child(&child);
         let (_timeout, cancelled) = channel();
         thread::spawn(move || {
@@ -78,6 +79,7 @@ impl Running {
                 kill_process_group(group, Signal::KILL).ok();
             }
         });
+
         Self { child, _timeout }
     }
 
@@ -139,6 +141,7 @@ pub fn converse(command: &mut Command, answers: &[&str]) -> Run {
     let mut running = Running::spawn(command.stdin(Stdio::piped()));
     let mut stdin = running.child.stdin.take().expect("stdin");
     let stdout = running.child.stdout.as_mut().expect("stdout");
+
     let mut seen = Vec::new();
     let mut buffer = [0; 1024];
     'answers: for (answered, answer) in answers.iter().enumerate() {
@@ -151,6 +154,7 @@ pub fn converse(command: &mut Command, answers: &[&str]) -> Run {
         // Ignore a write error: if the program has exited, its standard error shows why.
         writeln!(stdin, "{answer}").ok();
     }
+
     drop(stdin);
     running.finish_after(seen)
 }

@@ -38,11 +38,13 @@ impl Server {
                 process,
                 directory,
             };
+
             let is_listening = || TcpStream::connect(("127.0.0.1", port)).is_ok();
             if eventually(|| server.has_exited() || is_listening()) && !server.has_exited() {
                 return server;
             }
         }
+
         panic!("{program} did not start listening");
     }
 
@@ -50,8 +52,11 @@ impl Server {
     pub fn redis(port_option: &str, options: &[&str]) -> Self {
         Self::start("redis-server", |port, _| {
             let common = [port_option, port, "--bind", "127.0.0.1", "--save", ""];
-            let arguments = common.iter().chain(options);
-            arguments.map(ToString::to_string).collect()
+            common
+                .iter()
+                .chain(options)
+                .map(ToString::to_string)
+                .collect()
         })
     }
 
@@ -84,6 +89,7 @@ pub fn free_port() -> u16 {
     let socket = net::socket(AddressFamily::INET, SocketType::STREAM, None).expect("socket");
     net::sockopt::set_socket_reuseaddr(&socket, true).expect("SO_REUSEADDR");
     net::bind(&socket, &SocketAddrV4::new(Ipv4Addr::LOCALHOST, 0)).expect("free port");
+
     let address = net::getsockname(&socket).expect("address");
     SocketAddrV4::try_from(address).expect("IPv4").port()
 }

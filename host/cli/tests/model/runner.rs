@@ -139,7 +139,8 @@ impl<Case: Debug, Stage: PartialEq, Action> Suite<Case, Stage, Action> {
                 runs -= 1;
                 match (self.perform)(&stages) {
                     Err(example) if self.kind(&example) == self.kind(&smallest) => {
-                        (smallest, fails) = (example, true);
+                        smallest = example;
+                        fails = true;
                     }
                     _ => rejected.push(stages),
                 }

@@ -49,10 +49,12 @@ impl World {
             .entry(file.current)
             .or_insert(new.to_owned());
         let generation = |generation: &Generation| {
-            let status = match file.retired.contains(generation) {
-                true => "retired",
-                false if *generation == file.current => "current",
-                false => "accepted",
+            let status = if file.retired.contains(generation) {
+                "retired"
+            } else if *generation == file.current {
+                "current"
+            } else {
+                "accepted"
             };
             (self.generation_ids[generation].clone(), status.to_owned())
         };
