@@ -18,5 +18,5 @@ pub(crate) use budget::Budget;
 pub(crate) use exploration::{Exploration, Trial};
 pub(crate) use keyhost::key_provider::kms::unquoted;
 pub(crate) use probe::{KeySource, Probe, Recipe, Refusal, Response, Salt, Written};
-pub(crate) use request::Request;
+pub(crate) use request::{PartName, Request};
 pub(crate) use words::mentions;

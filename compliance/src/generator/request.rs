@@ -1,9 +1,9 @@
 //! A request for a key, reduced to the parts that decide which key a service returns.
 
 use std::collections::BTreeSet;
+use std::fmt;
 
-use keyhost::key_provider::kms::unquoted;
-use keyhost::key_provider::kms::{Service, StoredParts};
+use keyhost::key_provider::kms::{Service, StoredParts, unquoted};
 use keyhost_secrets::sha256::Digest;
 use serde_json::Value;
 
@@ -13,25 +13,41 @@ const LONGEST_PART: usize = 1 << 10;
 /// The number of parts after which further HTTP requests are ignored.
 const MAXIMUM_PARTS: usize = 128;
 
-/// The start of the name of a part that is a field of an unwrap request.
-const FIELD: &str = "the field ";
+/// Where a request has a value, other than in its URL.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum PartName {
+    /// A field of an unwrap request.
+    Field(String),
+    /// A header, in lower case.
+    Header(String),
+    /// The body of a network component's request.
+    Body,
+    /// The only part that is not sent.
+    ExpectedKeyId,
+}
 
-/// The name of the only part that is not sent.
-const KEY_ID: &str = "the expected key ID";
-
-const BODY: &str = "the body";
+impl fmt::Display for PartName {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Field(name) => write!(formatter, "the field `{name}`"),
+            Self::Header(name) => write!(formatter, "the header `{name}`"),
+            Self::Body => formatter.write_str("the body"),
+            Self::ExpectedKeyId => formatter.write_str("the expected key ID"),
+        }
+    }
+}
 
 /// An unwrap request to a KMS, or the requests that a network component tried to send.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Request {
     /// The URLs, separated by spaces.
     pub(crate) url: String,
-    /// The other values, each with a name such as "the field `context`".
-    pub(crate) parts: Vec<(String, String)>,
+    /// The other values.
+    pub(crate) parts: Vec<(PartName, String)>,
     /// The values that a KMS component took from the metadata.
     pub(crate) stored: Vec<String>,
     /// The names of the parts that are integers from the metadata.
-    pub(crate) integers: BTreeSet<String>,
+    pub(crate) integers: BTreeSet<PartName>,
     /// The fields of the same block's wrap request, by name.
     pub(crate) wrap_fields: Vec<(String, String)>,
     /// The encoding and the field in which a KMS returns the key, in words.
@@ -52,7 +68,7 @@ impl Request {
             .as_ref()
             .map_or(&body, |name| &body[name]);
 
-        let field = |name: &String| format!("{FIELD}`{name}`");
+        let field = |name: &String| PartName::Field(name.clone());
         let mut parts: Vec<_> = body
             .as_object()
             .into_iter()
@@ -60,9 +76,9 @@ impl Request {
             .map(|(name, value)| (field(name), unquoted(value)))
             .chain(service.headers.iter().map(header))
             .collect();
-        parts.sort();
+        parts.sort_by_cached_key(|(name, value)| (name.to_string(), value.clone()));
         if let Some((_, id)) = &service.key_id {
-            parts.push((KEY_ID.to_owned(), id.clone()));
+            parts.push((PartName::ExpectedKeyId, id.clone()));
         }
 
         let integers = stored
@@ -110,14 +126,14 @@ impl Request {
         for (name, value) in headers.iter().map(header) {
             self.parts.push((name, bounded(value.as_bytes())));
         }
-        self.parts.push((BODY.to_owned(), bounded(body)));
+        self.parts.push((PartName::Body, bounded(body)));
     }
 
     /// The bodies of a network component's requests.
     pub(crate) fn bodies(&self) -> impl Iterator<Item = &str> {
         self.parts
             .iter()
-            .filter(|(name, _)| name == BODY)
+            .filter(|(name, _)| *name == PartName::Body)
             .map(|(_, body)| body.as_str())
     }
 
@@ -152,11 +168,11 @@ impl Request {
 
     /// A field that only `other` has, unless its value moved there from elsewhere in this request. A
     /// header counts only if it repeats a new value of the wrap request.
-    pub(crate) fn field_added_by<'a>(&self, other: &'a Self) -> Option<&'a str> {
+    pub(crate) fn field_added_by<'a>(&self, other: &'a Self) -> Option<&'a PartName> {
         let wraps =
             |request: &Self, value| request.wrap_fields.iter().any(|(_, sent)| sent == value);
         let (name, _) = other.parts.iter().find(|(name, value)| {
-            (name.starts_with(FIELD) || wraps(other, value) && !wraps(self, value))
+            (matches!(name, PartName::Field(_)) || wraps(other, value) && !wraps(self, value))
                 && !value.is_empty()
                 && self.parts.iter().all(|(own, _)| own != name)
                 && other.times_sent(value) > self.times_sent(value)
@@ -175,7 +191,7 @@ impl Request {
         let in_parts = self
             .parts
             .iter()
-            .filter(|(name, sent)| name != KEY_ID && sent == value)
+            .filter(|(name, sent)| *name != PartName::ExpectedKeyId && sent == value)
             .count();
 
         in_url + in_parts
@@ -191,15 +207,15 @@ impl Request {
             one.parts
                 .iter()
                 .find(|part| !two.parts.contains(part))
-                .map(|(name, _)| name.clone())
+                .map(|(name, _)| name.to_string())
         };
         let name = only_in(self, other)
             .or_else(|| only_in(other, self))
             .or_else(|| {
                 self.integers
                     .symmetric_difference(&other.integers)
-                    .next()
-                    .cloned()
+                    .map(ToString::to_string)
+                    .min()
             });
 
         format!(
@@ -223,9 +239,6 @@ fn key_in_response(service: &Service) -> String {
     format!("{} in `{}`", service.encoding, path.join("."))
 }
 
-fn header((name, value): &(String, String)) -> (String, String) {
-    (
-        format!("the header `{}`", name.to_lowercase()),
-        value.clone(),
-    )
+fn header((name, value): &(String, String)) -> (PartName, String) {
+    (PartName::Header(name.to_lowercase()), value.clone())
 }

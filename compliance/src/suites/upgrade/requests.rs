@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::generator::{KeySource, Request};
+use crate::generator::{KeySource, PartName, Request};
 use crate::suites::properties::Generated;
 
 /// The parts of a request that may change between releases.
@@ -14,7 +14,7 @@ pub(super) struct Tolerance {
     /// The segments that the old release's URL has for every block.
     constants: BTreeSet<String>,
     /// The names of the parts whose change a mock has accepted.
-    accepted: BTreeSet<String>,
+    accepted: BTreeSet<PartName>,
 }
 
 impl Tolerance {
@@ -114,11 +114,12 @@ impl Tolerance {
 
 #[cfg(test)]
 mod tests {
-    use super::{Request, Tolerance};
+    use super::{PartName, Request, Tolerance};
 
     fn request(url: &str, parts: &[(&str, &str)]) -> Request {
-        let owned =
-            |(name, value): &(&str, &str)| (format!("the field `{name}`"), (*value).to_owned());
+        let owned = |(name, value): &(&str, &str)| {
+            (PartName::Field((*name).to_owned()), (*value).to_owned())
+        };
         let parts: Vec<_> = parts.iter().map(owned).collect();
         Request {
             url: url.to_owned(),
@@ -164,9 +165,10 @@ mod tests {
     fn a_new_header_is_a_loss_only_if_keys_are_wrapped_with_its_value() {
         let old = request("a/decrypt", &[]);
         let mut new = request("a/decrypt", &[]);
-        new.parts.push(("a header".to_owned(), "prod".to_owned()));
+        new.parts
+            .push((PartName::Header("a".to_owned()), "prod".to_owned()));
         assert!(Tolerance::default().loss(&old, &new).is_none());
-        new.wrap_fields.clone_from(&new.parts);
+        new.wrap_fields.push(("a".to_owned(), "prod".to_owned()));
         assert!(Tolerance::default().loss(&old, &new).is_some());
     }
 
@@ -174,7 +176,9 @@ mod tests {
     fn a_stored_integer_may_not_become_a_string() {
         let string = request("a/decrypt", &[("version", "3")]);
         let mut integer = string.clone();
-        integer.integers.insert("the field `version`".to_owned());
+        integer
+            .integers
+            .insert(PartName::Field("version".to_owned()));
         assert_ne!(integer, string);
         let loss = |old, new| Tolerance::default().loss(old, new);
         assert!(loss(&integer, &string).is_some() && loss(&string, &integer).is_some());
