@@ -1,10 +1,9 @@
 //! Checks and their results.
 
-use serde::Serialize;
-
 use crate::context::Context;
 use crate::subject::{Failure, FailureKind, Kind};
-use crate::untrusted::{MAXIMUM_TEXT_LENGTH, shown, truncate};
+
+pub use crate::finding::Finding;
 
 /// One check. Its identifier is stable.
 #[derive(Clone, Copy, Debug)]
@@ -115,40 +114,6 @@ impl Check {
     /// The suite that the check belongs to, as `--suite` names it.
     pub fn suite(&self) -> &'static str {
         self.id.split('/').next().unwrap_or(self.id)
-    }
-}
-
-/// A problem that a check found.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Finding {
-    /// The name of the case, the input, or a generated block as HCL on several lines.
-    pub case: String,
-    /// The expected result.
-    pub expected: String,
-    /// The actual result.
-    pub actual: String,
-}
-
-impl Finding {
-    /// The strings come from an untrusted component or case file, and are made safe to print.
-    pub(crate) fn new(
-        case: impl Into<String>,
-        expected: impl Into<String>,
-        actual: impl Into<String>,
-    ) -> Self {
-        Self {
-            case: shown(&case.into()),
-            expected: shown(&expected.into()),
-            actual: shown(&actual.into()),
-        }
-    }
-
-    /// A finding about a block. `hcl` has several lines, and must already be safe to print.
-    pub(crate) fn of_block(hcl: &str, expected: &str, actual: impl Into<String>) -> Self {
-        Self {
-            case: truncate(hcl, 4 * MAXIMUM_TEXT_LENGTH),
-            ..Self::new("", expected, actual)
-        }
     }
 }
 

@@ -1,9 +1,8 @@
 //! The state that all checks of a component share. If a check's prerequisite is missing, a method
 //! returns a `String` error, which becomes the reason for skipping the check.
 
-use std::any::Any;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
@@ -12,6 +11,7 @@ use crate::case::example::Example;
 use crate::case::{CaseFile, Cases, Declaration, Declared, EphemeralCase, HelperCase, ProvideCase};
 use crate::generator::{Block, Probe};
 use crate::hosted::HostedComponent;
+use crate::recorded::Recorded;
 use crate::service::Service;
 use crate::subject::{Descriptor, Failure, FailureKind, Kind, Provided, Settings, Subject, Syntax};
 use crate::untrusted::shown;
@@ -43,7 +43,7 @@ pub(crate) struct Context<'a> {
     pub(crate) service: Arc<Service>,
     /// `None` if the component is not hosted, or has no valid descriptor.
     probe: Option<Probe<'a>>,
-    shared: Shared,
+    pub(crate) recorded: Recorded,
     /// The notes of the running check.
     notes: Mutex<Vec<String>>,
     started: Instant,
@@ -54,19 +54,6 @@ pub(crate) struct Previous<'a> {
     pub(crate) context: Context<'a>,
     /// The operator's blocks by address, or why one cannot be evaluated.
     pub(crate) blocks: Vec<(String, Result<Block, String>)>,
-}
-
-/// A list with one cell for each type.
-#[derive(Default)]
-struct Shared(OnceLock<(Box<dyn Any + Send + Sync>, Box<Shared>)>);
-
-impl Shared {
-    fn cell<T: Any + Send + Sync>(&self) -> &OnceLock<T> {
-        let (first, rest) = self
-            .0
-            .get_or_init(|| (Box::new(OnceLock::<T>::new()), Box::default()));
-        first.downcast_ref().unwrap_or_else(|| rest.cell())
-    }
 }
 
 /// The options of a run.
@@ -113,7 +100,7 @@ impl<'a> Context<'a> {
             hosted: None,
             service: Arc::default(),
             probe: None,
-            shared: Shared::default(),
+            recorded: Recorded::default(),
             notes: Mutex::default(),
             started: Instant::now(),
         }
@@ -135,11 +122,6 @@ impl<'a> Context<'a> {
             probe: Probe::new(component, cases, options.seed, options.time),
             ..Self::new(component, cases, options)
         }
-    }
-
-    /// Where a suite keeps results that several checks need. Their type identifies them.
-    pub(crate) fn shared<T: Any + Send + Sync>(&self) -> &OnceLock<T> {
-        self.shared.cell()
     }
 
     /// Adds a note to the running check.

@@ -11,9 +11,9 @@ use keyhost_sandbox::plugins::ephemeral_resource::own_state;
 
 use crate::check::{Check, CheckResult, Finding, completed, is_refusal, not_applicable};
 use crate::context::{Context, describe_result};
+use crate::recorded::{Cycle, Leases, Sequence};
 use crate::service::{MAXIMUM_CUTS, OUTAGES, Variation};
 use crate::subject::{Ephemeral, Failure, FailureKind, Opened, Settings};
-use cycle::{Cycle, Leases, Sequence};
 
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
@@ -523,7 +523,10 @@ fn works(context: &Context<'_>) -> Result<bool, String> {
 
 /// The first block is the main one.
 fn leases<'a>(context: &'a Context<'_>) -> Result<&'a [Leases], String> {
-    let all = context.shared().get_or_init(|| cycle::run_all(context));
+    let all = context
+        .recorded
+        .leases
+        .get_or_init(|| cycle::run_all(context));
     Ok(all.as_ref()?)
 }
 

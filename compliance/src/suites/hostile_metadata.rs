@@ -9,6 +9,7 @@ use super::properties::Generated;
 use crate::check::{Check, CheckResult, Finding, completed, not_applicable};
 use crate::context::{Context, with_decryption};
 use crate::mutate::{Mutator, inner_variants, shape};
+use crate::recorded::HostileResult;
 use crate::subject::{Failure, FailureKind, Settings};
 
 /// How many inputs are held in memory at once.
@@ -44,25 +45,28 @@ pub(super) const CHECKS: &[Check] = &[
     ),
 ];
 
-/// The first characters of a hostile input, escaped for display, and the result of the call.
-type HostileResult = (String, Result<(), Failure>);
-
 /// Checks every failure. `violation` returns the actual result if a failure is unacceptable.
 fn check(
     context: &Context<'_>,
     expected: &str,
     violation: impl Fn(&Failure) -> Option<String>,
 ) -> CheckResult {
-    let results = context.shared().get_or_init(|| run_inputs(context));
-    let results = results.as_ref().map_err(Clone::clone)?;
+    let results = context
+        .recorded
+        .hostile_inputs
+        .get_or_init(|| run_inputs(context))
+        .as_ref()
+        .map_err(Clone::clone)?;
     if results.is_empty() {
         return not_applicable("the provider stores no metadata");
     }
 
-    let wrong = results.iter().filter_map(|(input, result)| {
-        let actual = violation(result.as_ref().err()?)?;
-        Some(Finding::new(input, expected, actual))
-    });
+    let wrong = results
+        .iter()
+        .filter_map(|HostileResult { input, result }| {
+            let actual = violation(result.as_ref().err()?)?;
+            Some(Finding::new(input, expected, actual))
+        });
     let seed = context.options.seed;
     completed(wrong, format!("{} inputs, seed {seed}", results.len()))
 }
@@ -134,7 +138,10 @@ fn feed(
                 message: "the host panicked".to_owned(),
             })
         });
-        (preview(&text), result)
+        HostileResult {
+            input: preview(&text),
+            result,
+        }
     };
 
     let mut results = Vec::new();

@@ -132,7 +132,8 @@ impl<'a> Generated<'a> {
     pub(crate) fn of(context: &'a Context<'a>) -> Option<Self> {
         let probe = context.probe()?;
         let blocks = context
-            .shared()
+            .recorded
+            .exploration
             .get_or_init(|| Exploration::new(probe, context.valid_blocks(), &context.text()));
         blocks.bases().next()?;
 

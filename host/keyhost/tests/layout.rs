@@ -59,6 +59,7 @@ fn each_module_of_the_config_crate_uses_only_those_before_it() {
 fn each_module_of_the_compliance_crate_uses_only_those_before_it() {
     let layers = [
         "untrusted",
+        "finding",
         "compare",
         "mutate",
         "mock",
@@ -70,6 +71,7 @@ fn each_module_of_the_compliance_crate_uses_only_those_before_it() {
         "service",
         "hosted",
         "generator",
+        "recorded",
         "context",
         "check",
         "suites",

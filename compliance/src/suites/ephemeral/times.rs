@@ -5,13 +5,13 @@ use std::time::Instant;
 use chrono::{DateTime, FixedOffset};
 use serde_json::Value;
 
-use super::cycle::Term;
 use super::{
     NEVER_RENEWED, each_cycle, first_cycle, is_renewed, main_resource, not_refused, opened,
 };
 use crate::case::{GrantedDuration, TimeUnit};
 use crate::check::{CheckResult, Finding, completed, not_applicable};
 use crate::context::Context;
+use crate::recorded::Term;
 use crate::service::{Field, Variation};
 
 /// The time zone of a shortened time, in seconds east of UTC. Ignoring it gives a later time.

@@ -1,6 +1,6 @@
 //! Encrypts under one block and decrypts under another, as a user does who edits an attribute.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use keyhost_policy::descriptor::Attribute;
 
@@ -10,6 +10,7 @@ use crate::check::{CheckResult, Finding, completed, not_applicable};
 use crate::context::Context;
 use crate::generator::{Block, Budget, KeySource, Refusal, Trial};
 use crate::mutate::shape;
+use crate::recorded::Changes;
 use crate::subject::Kind;
 
 const BUDGET: u64 = 1_500;
@@ -21,31 +22,6 @@ const MAXIMUM_VALUES: usize = 8;
 const MAXIMUM_FORMATS: usize = 4;
 
 const EXPECTED: &str = "the key that encrypted the data";
-
-/// What happens to existing data when attributes change.
-#[derive(Default)]
-pub(super) struct Changes {
-    /// The attributes whose cost, hash or length is not taken from the metadata, with an example.
-    lost: BTreeMap<String, Finding>,
-    /// The other attributes that make data unreadable, with an example.
-    selecting: BTreeMap<String, Finding>,
-    /// The attributes that were changed in every planned way.
-    tested: BTreeSet<String>,
-    /// The attributes for which the budget left out some changes.
-    unfinished: BTreeSet<String>,
-    count: usize,
-}
-
-impl Changes {
-    pub(super) fn affects_reading(&self, name: &str) -> bool {
-        self.lost.contains_key(name) || self.selecting.contains_key(name)
-    }
-
-    /// The attributes whose change was seen to make existing data unreadable.
-    fn unreadable_after(&self) -> impl Iterator<Item = &String> {
-        self.selecting.keys().chain(self.lost.keys())
-    }
-}
 
 /// Metadata of the case file, with its block and key.
 struct Stored {
@@ -135,7 +111,8 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
 pub(super) fn changes_of_blocks<'a>(generated: &'a Generated<'_>) -> &'a Changes {
     generated
         .context
-        .shared()
+        .recorded
+        .changes
         .get_or_init(|| match generated.context.subject.kind() {
             Kind::KeyProvider => run(generated),
             _ => Changes::default(),
@@ -145,7 +122,8 @@ pub(super) fn changes_of_blocks<'a>(generated: &'a Generated<'_>) -> &'a Changes
 /// The attributes that the checks saw select the key, and those that the case file declares.
 pub(crate) fn attributes_that_select_the_key(context: &Context<'_>) -> Vec<String> {
     let seen = context
-        .shared::<Changes>()
+        .recorded
+        .changes
         .get()
         .into_iter()
         .flat_map(|changes| changes.unreadable_after());

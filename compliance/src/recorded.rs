@@ -1,0 +1,108 @@
+//! The results that several checks of a component share, because they are costly to get.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::OnceLock;
+
+use crate::finding::Finding;
+use crate::generator::Exploration;
+use crate::service::Traffic;
+use crate::subject::{Ephemeral, Failure, Lease, Opened, Settings};
+
+/// The first check that needs a field fills it in. An error is the reason for skipping those checks.
+#[derive(Default)]
+pub(crate) struct Recorded {
+    pub(crate) exploration: OnceLock<Exploration>,
+    pub(crate) changes: OnceLock<Changes>,
+    pub(crate) hostile_inputs: OnceLock<Result<Vec<HostileResult>, String>>,
+    /// The first are those of the main block.
+    pub(crate) leases: OnceLock<Result<Vec<Leases>, String>>,
+}
+
+/// What happens to existing data when attributes change.
+#[derive(Default)]
+pub(crate) struct Changes {
+    /// The attributes whose cost, hash or length is not taken from the metadata, with an example.
+    pub(crate) lost: BTreeMap<String, Finding>,
+    /// The other attributes that make data unreadable, with an example.
+    pub(crate) selecting: BTreeMap<String, Finding>,
+    /// The attributes that were changed in every planned way.
+    pub(crate) tested: BTreeSet<String>,
+    /// The attributes for which the budget left out some changes.
+    pub(crate) unfinished: BTreeSet<String>,
+    pub(crate) count: usize,
+}
+
+impl Changes {
+    pub(crate) fn affects_reading(&self, name: &str) -> bool {
+        self.lost.contains_key(name) || self.selecting.contains_key(name)
+    }
+
+    /// The attributes whose change was seen to make existing data unreadable.
+    pub(crate) fn unreadable_after(&self) -> impl Iterator<Item = &String> {
+        self.selecting.keys().chain(self.lost.keys())
+    }
+}
+
+/// What the component made of hostile metadata.
+pub(crate) struct HostileResult {
+    /// The first characters of the metadata, escaped for display.
+    pub(crate) input: String,
+    pub(crate) result: Result<(), Failure>,
+}
+
+/// The leases of one block.
+pub(crate) struct Leases {
+    /// Tells the block from the main one in findings, and is empty for that one.
+    pub(crate) suffix: String,
+    pub(crate) settings: Settings,
+    /// The first has no renewal.
+    pub(crate) cycles: Vec<Cycle>,
+    /// Why a lease could not be opened.
+    pub(crate) failure: Option<Failure>,
+}
+
+/// The life of one lease.
+pub(crate) struct Cycle {
+    pub(crate) sequence: Sequence,
+    pub(crate) opened: Opened,
+    pub(crate) opening: Traffic,
+    pub(crate) is_remote: bool,
+    /// The results of `open` and of each renewal.
+    pub(crate) terms: Vec<Term>,
+    pub(crate) renewed: Result<(), Failure>,
+    pub(crate) closed: Result<(), Failure>,
+    /// The requests of `close`, if it started any.
+    pub(crate) revocation: Option<String>,
+    pub(crate) records_left: usize,
+    /// The result of a renewal after `close`, unless it was refused.
+    pub(crate) revived: Option<Result<Lease, Failure>>,
+    pub(crate) closed_again: Result<(), Failure>,
+}
+
+/// What happens between `open` and `close`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Sequence {
+    NoRenewal,
+    TwoRenewals,
+    /// The result of a renewal is lost, so `close` gets the private state from `open`.
+    LostRenewal,
+}
+
+/// The times that a call returned.
+#[derive(Clone, Copy)]
+pub(crate) struct Term {
+    pub(crate) now: u64,
+    pub(crate) renew_at: Option<u64>,
+    pub(crate) ends_at: Option<u64>,
+}
+
+impl Term {
+    /// `lease` is the result of the resource's last call.
+    pub(crate) fn of(resource: &dyn Ephemeral, lease: &Lease) -> Self {
+        Self {
+            now: resource.now(),
+            renew_at: lease.renew_at,
+            ends_at: resource.ends_at(),
+        }
+    }
+}
