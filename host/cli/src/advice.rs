@@ -24,7 +24,7 @@ use serde::{Deserialize, Serialize};
 use crate::cli::help::affects;
 use crate::cli::team::{PROVIDER, TeamCommand};
 use crate::cli::values::{method_name, variable};
-use crate::cli::{Cli, Command, Exec, Modules, Rekey, Status};
+use crate::cli::{Cli, Command, Exec, Global, Modules, Rekey, Status};
 use crate::operands::{in_shell, is_standard_stream, parent};
 
 /// The environment variable in which `exec` passes on its [`Advice`], as JSON.
@@ -86,40 +86,23 @@ pub(crate) fn start(Cli { global, command }: &Cli) {
     let enclosing = inherited();
     // The user did not type these commands, so they speak for the `exec` that is above them.
     match command {
-        Command::External(it) if it.keyhost_call.is_some() || enclosing.is_some() => return,
+        Command::External(external) if external.keyhost_call.is_some() || enclosing.is_some() => {
+            return;
+        }
         Command::Exec(exec) if exec.keep => return,
         _ => {}
     }
+
     let mut advice = Advice {
         config: global.named_config(),
         is_config_from_environment: global.named_config() != global.config,
         ..Advice::plain()
     };
     if let Some(outer) = enclosing {
-        let rebase = |file: &PathBuf| outer.path_from(&advice.base, file);
-        let files = outer
-            .var_files
-            .iter()
-            .filter(|_| global.var_file.is_empty());
-        advice.var_files = files.map(|it| it.as_ref().map(rebase)).collect();
-        advice.variables.clone_from(&outer.variables);
-        advice.required.clone_from(&outer.required);
-        advice.environment.clone_from(&outer.environment);
-        advice
-            .environment
-            .retain(|name, _| name.starts_with(OWN_PREFIX));
-        advice.enclosing = Some(Box::new(outer));
+        advice.inherit(outer, global);
     }
-    for name in ["TF_DATA_DIR", WORKSPACE] {
-        let value = env::var(name).ok().filter(|it| !it.is_empty());
-        advice.environment.extend(value.map(|it| (name.into(), it)));
-    }
-    let given = global.var.iter().flat_map(|text| variable(text));
-    advice.variables.extend(given.map(|(name, _)| (name, None)));
-    let files = global.var_file.iter();
-    advice
-        .var_files
-        .extend(files.map(|it| (!is_pipe(it)).then(|| it.clone())));
+    advice.add_inputs(global);
+
     match command {
         Command::Team(team) => {
             advice.key = team.key.as_ref().map(ToString::to_string);
@@ -134,6 +117,7 @@ pub(crate) fn start(Cli { global, command }: &Cli) {
         Command::Exec(exec) => advice.add_exec(exec, global.allow_retired),
         _ => {}
     }
+
     *lock() = advice;
 }
 
@@ -141,11 +125,14 @@ pub(crate) fn start(Cli { global, command }: &Cli) {
 /// `options` are the arguments of `--var`.
 pub(crate) fn add_config(config: &Config, options: &[String]) {
     let mut advice = lock();
-    for (name, value) in BTreeMap::from_iter(options.iter().flat_map(|it| variable(it))) {
+
+    let given: BTreeMap<_, _> = options.iter().flat_map(|text| variable(text)).collect();
+    for (name, value) in given {
         if config.is_public(&name, &value) {
             advice.variables.insert(name, Some(value));
         }
     }
+
     for (key, value) in env::vars_os() {
         if let Some((key, value)) = key.to_str().zip(value.to_str())
             && let Some(name) = key.strip_prefix(OWN_PREFIX).or(key.strip_prefix("TF_VAR_"))
@@ -157,9 +144,14 @@ pub(crate) fn add_config(config: &Config, options: &[String]) {
             }
         }
     }
+
     if !advice.variables.is_empty() {
-        let names = advice.variables.keys().filter(|it| config.has_variable(it));
-        let names = names.cloned().collect();
+        let names = advice
+            .variables
+            .keys()
+            .filter(|name| config.has_variable(name))
+            .cloned()
+            .collect();
         advice.declared.insert(canonical(config.directory()), names);
     }
 }
@@ -171,9 +163,12 @@ pub(crate) fn add_guesses(names: Vec<String>) {
 
 /// Lets the keyhost processes below a command repeat this one's options.
 pub(crate) fn pass_on(command: &mut std::process::Command) {
-    let advice = Some(current()).filter(|it| *it != Advice::plain());
-    let text = advice.and_then(|it| serde_json::to_string(&it).ok());
-    command.envs(text.map(|text| (VARIABLE, text)));
+    let advice = current();
+    if advice != Advice::plain()
+        && let Ok(text) = serde_json::to_string(&advice)
+    {
+        command.env(VARIABLE, text);
+    }
 }
 
 impl Advice {
@@ -187,12 +182,15 @@ impl Advice {
 
     /// For a team key file, which may belong to another configuration.
     pub(crate) fn select(mut self, key: &Selector) -> Self {
-        let found = unit::find_state_config(Path::new(""), Some(PROVIDER));
-        let found = found.ok().flatten().map(|path| canonical(&path));
+        let found = unit::find_state_config(Path::new(""), Some(PROVIDER))
+            .ok()
+            .flatten()
+            .map(|path| canonical(&path));
         // `--config` would apply the configuration to the modules of every other one too.
         if self.config.is_none() && found != Some(canonical(&key.config)) {
             self = self.enter(parent(&key.config));
         }
+
         self.key = key.key.as_ref().map(ToString::to_string);
         if let Some(name) = &key.workspace {
             self.environment.insert(WORKSPACE.into(), name.clone());
@@ -200,12 +198,14 @@ impl Advice {
             let here = self.here().to_owned();
             self = self.in_workspace(&here, workspace::DEFAULT);
         }
+
         // A location's files override `--var`, but would not do so as `--var-file`.
         self.variables
             .retain(|name, _| !key.overridden.contains(name));
-        let files = key.var_files.iter();
-        let files = files.map(|it| Some(relative_to(&self.base, &canonical(it))));
-        self.var_files.extend(files);
+        for file in &key.var_files {
+            self.var_files
+                .push(Some(relative_to(&self.base, &canonical(file))));
+        }
         self
     }
 
@@ -215,16 +215,21 @@ impl Advice {
         let is_found = self.config.is_none();
         if is_found {
             let top = canonical(directory);
-            let users = key.into_iter().flat_map(TeamKey::other_users).map(parent);
-            let outside = users.filter(|it| !it.starts_with(&top));
+            let outside = key
+                .into_iter()
+                .flat_map(TeamKey::other_users)
+                .map(parent)
+                .filter(|user| !user.starts_with(&top))
+                .map(|user| relative_to(&self.base, user));
             self.directories = vec![directory.to_owned()];
-            self.directories
-                .extend(outside.map(|it| relative_to(&self.base, it)));
+            self.directories.extend(outside);
         }
+
         // This user may not be able to decrypt the states that have other keys.
         let has_others = || self.directories.len() > 1 || unit::has_nested_config(directory);
-        let key = key.filter(|it| it.varies() || is_found && has_others());
-        self.key_file = key.map(|it| it.path().to_owned());
+        self.key_file = key
+            .filter(|key| key.varies() || is_found && has_others())
+            .map(|key| key.path().to_owned());
         self
     }
 
@@ -236,14 +241,16 @@ impl Advice {
 
     /// For the module beside `config`, where `tofu` has to run.
     pub(crate) fn beside(mut self, config: &Path) -> Self {
-        self.config = self.config.and(Some(config.to_owned()));
+        if self.config.is_some() {
+            self.config = Some(config.to_owned());
+        }
         self.enter(parent(config))
     }
 
     /// For a message about one of several modules, or about its state in `workspace`.
     pub(crate) fn about(mut self, module: &Path, workspace: Option<&str>) -> Self {
         self.module = Some(module.to_owned());
-        self.chdir = self.module.clone().filter(|it| it != Path::new("."));
+        self.chdir = (module != Path::new(".")).then(|| module.to_owned());
         match workspace {
             Some(name) => self.in_workspace(module, name),
             None => self,
@@ -280,6 +287,7 @@ impl Advice {
             }
             _ => {}
         }
+
         self.complete_help(&finding.plain_message(self.entered.is_some(), in_shell))
     }
 
@@ -290,6 +298,42 @@ impl Advice {
         }
     }
 
+    /// Takes over the variables of the enclosing `exec`.
+    fn inherit(&mut self, outer: Self, global: &Global) {
+        if global.var_file.is_empty() {
+            self.var_files = outer
+                .var_files
+                .iter()
+                .map(|file| file.as_ref().map(|path| outer.path_from(&self.base, path)))
+                .collect();
+        }
+
+        self.variables.clone_from(&outer.variables);
+        self.required.clone_from(&outer.required);
+        self.environment.clone_from(&outer.environment);
+        self.environment
+            .retain(|name, _| name.starts_with(OWN_PREFIX));
+        self.enclosing = Some(Box::new(outer));
+    }
+
+    /// Records the environment variables and global options that select a state or its key.
+    fn add_inputs(&mut self, global: &Global) {
+        for name in ["TF_DATA_DIR", WORKSPACE] {
+            if let Ok(value) = env::var(name)
+                && !value.is_empty()
+            {
+                self.environment.insert(name.into(), value);
+            }
+        }
+
+        for (name, _) in global.var.iter().flat_map(|text| variable(text)) {
+            self.variables.insert(name, None);
+        }
+        for file in &global.var_file {
+            self.var_files.push((!is_pipe(file)).then(|| file.clone()));
+        }
+    }
+
     fn add_modules(&mut self, modules: &Modules) {
         self.directories.clone_from(&modules.directories);
         self.key_file.clone_from(&modules.key_file);
@@ -297,43 +341,49 @@ impl Advice {
         self.migrate_from = modules
             .migrate_from
             .as_ref()
-            .map(|it| method_name(it).into());
+            .map(|method| method_name(method).into());
     }
 
     fn add_exec(&mut self, exec: &Exec, allows_retired: bool) {
         let invocation = Invocation::new(&exec.command);
-        let program = exec
+        self.tofu = exec
             .command
             .first()
-            .filter(|it| invocation.is_tofu() && *it != "tofu");
-        // The shim names the program that `tofu` leads to anyway.
-        let program = program.filter(|it| program::real("tofu".as_ref()).as_ref() != Some(it));
-        self.tofu = program.map(PathBuf::from);
-        self.chdir = Some(invocation.directory).filter(|it| !it.as_os_str().is_empty());
-        self.module.clone_from(&self.chdir);
-        self.directories.extend(self.chdir.clone());
-        self.migrate_from = exec.migrate_from.as_ref().map(|it| method_name(it).into());
-        let options = [
-            exec.migrate_to
-                .as_ref()
-                .map(|it| format!("--migrate-to {}", method_name(it))),
-            allows_retired.then(|| "--allow-retired".into()),
-            exec.keep_env.then(|| "--keep-env".into()),
-        ];
-        self.exec_options.extend(options.into_iter().flatten());
-        let mut words = Vec::from_iter(exec.addresses.iter().map(ToString::to_string));
-        for (name, output) in &exec.env {
-            words.extend([
-                "--env".into(),
-                in_shell(format!("{name}={output}").as_ref()),
-            ]);
+            .filter(|name| invocation.is_tofu() && *name != "tofu")
+            // The shim names the program that `tofu` leads to anyway.
+            .filter(|name| program::real("tofu".as_ref()).as_ref() != Some(name))
+            .map(PathBuf::from);
+
+        let directory = invocation.directory;
+        if !directory.as_os_str().is_empty() {
+            self.chdir = Some(directory.clone());
+            self.module = Some(directory.clone());
+            self.directories.push(directory);
         }
-        words.extend(exec.file_descriptor.then(|| "--file-descriptor".into()));
-        self.leases = (!exec.addresses.is_empty()).then(|| words.join(" "));
+
+        self.migrate_from = exec
+            .migrate_from
+            .as_ref()
+            .map(|method| method_name(method).into());
+        if let Some(method) = &exec.migrate_to {
+            self.exec_options
+                .push(format!("--migrate-to {}", method_name(method)));
+        }
+        if allows_retired {
+            self.exec_options.push("--allow-retired".into());
+        }
+        if exec.keep_env {
+            self.exec_options.push("--keep-env".into());
+        }
+
+        if !exec.addresses.is_empty() {
+            self.leases = Some(lease_arguments(exec));
+        }
     }
 
     fn enter(mut self, directory: &Path) -> Self {
-        self.entered = Some(canonical(&self.base.join(directory))).filter(|it| *it != self.base);
+        let directory = canonical(&self.base.join(directory));
+        self.entered = (directory != self.base).then_some(directory);
         self
     }
 
@@ -348,44 +398,53 @@ impl Advice {
 
     /// Completes each command that is in backquotes, or indented on a line of its own.
     pub(crate) fn complete(&self, text: &str) -> String {
-        let complete = |line: &str| match line.strip_prefix("  ") {
-            Some(rest) if rest.starts_with(PROGRAM) => format!("  {}", self.command(rest)),
-            _ => self.complete_quoted(line),
-        };
-        Vec::from_iter(text.split('\n').map(complete)).join("\n")
+        text.split('\n')
+            .map(|line| match line.strip_prefix("  ") {
+                Some(rest) if rest.starts_with(PROGRAM) => format!("  {}", self.command(rest)),
+                _ => self.complete_quoted(line),
+            })
+            .collect::<Vec<_>>()
+            .join("\n")
     }
 
     /// Completes the commands in a message's advice. Its other lines only mention commands.
     pub(crate) fn complete_help(&self, text: &str) -> String {
-        let complete = |line: &str| {
-            if line.trim_start().starts_with(&help_line("")) {
-                self.complete_quoted(line)
-            } else {
-                line.to_owned()
-            }
-        };
-        Vec::from_iter(text.split('\n').map(complete)).join("\n")
+        text.split('\n')
+            .map(|line| {
+                if line.trim_start().starts_with(&help_line("")) {
+                    self.complete_quoted(line)
+                } else {
+                    line.to_owned()
+                }
+            })
+            .collect::<Vec<_>>()
+            .join("\n")
     }
 
     fn complete_quoted(&self, line: &str) -> String {
-        let parts = line
-            .split('`')
+        line.split('`')
             .enumerate()
             .map(|(index, part)| match index % 2 {
                 1 => self.command(part),
                 _ => part.to_owned(),
-            });
-        Vec::from_iter(parts).join("`")
+            })
+            .collect::<Vec<_>>()
+            .join("`")
     }
 
     /// Completes a command or a pipeline. One that is complete already stays as it is.
     pub(crate) fn command(&self, plain: &str) -> String {
-        let Some(arguments) = plain.strip_prefix(PROGRAM).filter(|it| takes_options(it)) else {
+        let Some(arguments) = plain
+            .strip_prefix(PROGRAM)
+            .filter(|arguments| takes_options(arguments))
+        else {
             return plain.to_owned();
         };
+
         // These commands cannot be given a module.
         if let ("doctor" | "pin" | "pull" | "team", _) = split(arguments)
-            && let (Some(module), None) = (&self.module, &self.entered)
+            && let Some(module) = &self.module
+            && self.entered.is_none()
             && self.base.join(module).is_dir()
             && self.has_other_config(module)
         {
@@ -401,10 +460,13 @@ impl Advice {
         } else {
             1
         };
-        let commands = arguments
+
+        let line = arguments
             .splitn(count, " | keyhost ")
-            .map(|it| self.words(it).join(" "));
-        let line = Vec::from_iter(commands).join(" | ");
+            .map(|command| self.words(command).join(" "))
+            .collect::<Vec<_>>()
+            .join(" | ");
+
         match &self.entered {
             Some(path) => format!("cd {} && {line}", operand(&relative_to(&self.base, path))),
             None => line,
@@ -417,132 +479,150 @@ impl Advice {
         let searches = matches!(name, "rekey" | "status");
         let opens_leases = name == "exec" && !self.has_other_config(self.here());
 
-        let environment = self.environment.iter();
-        let mut words = Vec::from_iter(
-            environment.map(|(name, it)| format!("{name}={}", in_shell(it.as_ref()))),
-        );
-        let required = self
-            .required
-            .iter()
-            .filter(|name| !self.environment.contains_key(*name));
-        words.extend(required.map(|name| format!("{name}={}", placeholder(name))));
+        let mut words = self.environment_words();
+        if is_retire && let Some(tofu) = self.tofu_word() {
+            words.push(format!("{}={tofu}", program::VARIABLE));
+        }
+
+        // The backend may need a leased password.
+        if opens_leases {
+            words.extend(self.enclosing_lease_words(self.here()));
+        } else if searches || is_retire || name == "exec" {
+            words.extend(self.lease_words(self.here()));
+        }
+
+        // `rekey` and `status` also take the variables of the modules that they find.
+        words.extend(self.program_words(|variable| {
+            let is_for_module = !self.declared.values().any(|names| names.contains(variable));
+            self.declares(variable) || searches && (self.entered.is_none() || is_for_module)
+        }));
+        if name == "rekey" {
+            for variable in &self.guessed {
+                let value = placeholder(&format!("VALUE_OF_{variable}"));
+                words.push(format!("--var {variable}={value}"));
+            }
+        }
+
+        let arguments = match name {
+            "credentials" => {
+                let helper = self.helper.as_ref().map(|helper| in_shell(helper.as_ref()));
+                with_option(rest, "--helper", helper)
+            }
+            "team" => with_option(rest, "--key", self.key.clone()),
+            "exec" => self.exec_arguments(rest, opens_leases),
+            "rekey" | "status" => self.search_arguments(name, rest),
+            _ => vec![rest.to_owned()],
+        };
+        words.push(name.to_owned());
+        words.extend(arguments.into_iter().filter(|word| !word.is_empty()));
+        words
+    }
+
+    /// The assignments that precede a command.
+    fn environment_words(&self) -> Vec<String> {
+        let mut words = Vec::new();
+        for (name, value) in &self.environment {
+            words.push(format!("{name}={}", in_shell(value.as_ref())));
+        }
+        for name in &self.required {
+            if !self.environment.contains_key(name) {
+                words.push(format!("{name}={}", placeholder(name)));
+            }
+        }
+
         if self.is_workspace_unknown {
             words.push(format!("{WORKSPACE}={}", placeholder("FAILED_WORKSPACE")));
         }
-        let config = self
-            .config_word()
-            .filter(|_| self.is_config_from_environment);
-        words.extend(config.map(|it| format!("KEYHOST_CONFIG={it}")));
-        let tofu = self.tofu_word().filter(|_| is_retire);
-        words.extend(tofu.map(|it| format!("{}={it}", program::VARIABLE)));
-        // The backend may need a leased password.
-        if searches || is_retire || name == "exec" {
-            let holder = if opens_leases {
-                self.enclosing.as_deref()
-            } else {
-                Some(self)
-            };
-            words.extend(
-                holder
-                    .into_iter()
-                    .flat_map(|it| it.lease_words(self.here())),
-            );
+        if self.is_config_from_environment
+            && let Some(config) = self.config_word()
+        {
+            words.push(format!("KEYHOST_CONFIG={config}"));
         }
-        // `rekey` and `status` also take the variables of the modules that they find.
-        words.extend(self.program_words(|variable| {
-            let is_for_module = !self.declared.values().any(|it| it.contains(variable));
-            self.declares(variable) || searches && (self.entered.is_none() || is_for_module)
-        }));
-        let guessed = self.guessed.iter().filter(|_| name == "rekey");
-        words.extend(guessed.map(|variable| {
-            format!(
-                "--var {variable}={}",
-                placeholder(&format!("VALUE_OF_{variable}"))
-            )
-        }));
-        words.push(name.to_owned());
+        words
+    }
 
-        let option = |name: &str, value: Option<String>| Some(format!("{name} {}", value?));
-        let migration = option("--migrate-from", self.migrate_from.clone());
-        let mut before = Vec::new();
-        let mut rest = rest.to_owned();
-        let mut after = Vec::new();
-        match name {
-            "credentials" => after.extend(option(
-                "--helper",
-                self.helper.as_ref().map(|it| in_shell(it.as_ref())),
-            )),
-            "team" => after.extend(option("--key", self.key.clone())),
-            "exec" => {
-                before.extend(self.leases.clone().filter(|_| opens_leases));
-                before.extend(migration.into_iter().chain(self.exec_options.clone()));
-                rest = rest.replacen("-- tofu ", &format!("-- {} ", self.runner(&rest)), 1);
-            }
-            _ if searches => {
-                before.extend(option(
-                    "--key-file",
-                    self.key_file.as_ref().map(|it| self.path_word(it)),
-                ));
-                before.extend(
-                    option("--tofu", self.tofu_word())
-                        .into_iter()
-                        .chain(migration),
-                );
-                if self.directories != [Path::new(".")] && lacks_directory(name, &rest) {
-                    after.extend(self.directories.iter().map(|it| self.path_word(it)));
-                }
-            }
-            _ => {}
+    /// Completes the arguments of `exec`.
+    fn exec_arguments(&self, plain: &str, opens_leases: bool) -> Vec<String> {
+        let rest = plain.replacen("-- tofu ", &format!("-- {} ", self.runner(plain)), 1);
+
+        let mut words = Vec::new();
+        if opens_leases && let Some(leases) = &self.leases {
+            words.push(leases.clone());
         }
-        // The message's own options win, and there can be only one migration.
-        let is_new = |option: &String| match split(option).0 {
-            "--migrate-from" | "--migrate-to" => !rest.contains("--migrate-"),
-            name => !rest.split(' ').any(|word| word == name),
-        };
-        before.retain(is_new);
-        after.retain(|word| searches || is_new(word));
-        words.extend(
-            before
-                .into_iter()
-                .chain([rest])
-                .chain(after)
-                .filter(|it| !it.is_empty()),
-        );
+        if let Some(method) = &self.migrate_from {
+            words.push(format!("--migrate-from {method}"));
+        }
+        words.extend_from_slice(&self.exec_options);
+        words.retain(|option| lacks_option(&rest, option));
+
+        words.push(rest);
+        words
+    }
+
+    /// Completes the arguments of `rekey` or `status`.
+    fn search_arguments(&self, command: &str, plain: &str) -> Vec<String> {
+        let mut words = Vec::new();
+        if let Some(path) = &self.key_file {
+            words.push(format!("--key-file {}", self.path_word(path)));
+        }
+        if let Some(tofu) = self.tofu_word() {
+            words.push(format!("--tofu {tofu}"));
+        }
+        if let Some(method) = &self.migrate_from {
+            words.push(format!("--migrate-from {method}"));
+        }
+        words.retain(|option| lacks_option(plain, option));
+
+        words.push(plain.to_owned());
+        if self.directories != [Path::new(".")] && lacks_directory(command, plain) {
+            words.extend(self.directories.iter().map(|path| self.path_word(path)));
+        }
         words
     }
 
     /// The words that replace `tofu` in these arguments of `exec`.
     fn runner(&self, arguments: &str) -> String {
         let is_placed = self.entered.is_some() || arguments.contains("-chdir=");
-        let module = self.chdir.as_deref().filter(|_| !is_placed);
+        let module = if is_placed {
+            None
+        } else {
+            self.chdir.as_deref()
+        };
         let option =
             |name| module.map_or_else(String::new, |path| format!(" {name}={}", in_shell(path)));
+
         // In a unit, plain `tofu` may find the state but not the source, and destroy everything. An
         // unsaved state is the exception: it is pushed from where `tofu` itself ran.
         let directory = self.here().join(module.unwrap_or(Path::new("")));
         if unit::is_terragrunt_unit(&directory) && !arguments.ends_with("state push -") {
             return format!("terragrunt run{} --", option("--working-dir"));
         }
+
         self.tofu_word().unwrap_or_else(|| "tofu".into()) + &option("-chdir")
     }
 
     /// `keyhost` and its global options.
     fn program_words(&self, takes: impl Fn(&str) -> bool) -> Vec<String> {
         let mut words = vec!["keyhost".to_owned()];
-        let config = self
-            .config_word()
-            .filter(|_| !self.is_config_from_environment);
-        words.extend(config.map(|it| format!("--config {it}")));
-        for (name, value) in self.variables.iter().filter(|it| takes(it.0)) {
-            let hidden = || placeholder(&format!("VALUE_OF_{name}"));
-            let value = value
-                .as_ref()
-                .map_or_else(hidden, |it| in_shell(it.as_ref()));
+        if !self.is_config_from_environment
+            && let Some(config) = self.config_word()
+        {
+            words.push(format!("--config {config}"));
+        }
+
+        for (name, value) in self.variables.iter().filter(|(name, _)| takes(name)) {
+            let value = match value {
+                Some(value) => in_shell(value.as_ref()),
+                None => placeholder(&format!("VALUE_OF_{name}")),
+            };
             words.push(format!("--var {name}={value}"));
         }
+
         for (number, file) in (1..).zip(&self.var_files) {
-            let pipe = || placeholder(&format!("VAR_FILE_{number}"));
-            let file = file.as_ref().map_or_else(pipe, |it| self.path_word(it));
+            let file = match file {
+                Some(path) => self.path_word(path),
+                None => placeholder(&format!("VAR_FILE_{number}")),
+            };
             words.push(format!("--var-file {file}"));
         }
         words
@@ -550,12 +630,13 @@ impl Advice {
 
     /// The `exec` commands that open this command's leases again, for a keyhost that runs in `here`.
     fn lease_words(&self, here: &Path) -> Vec<String> {
-        let mut words = Vec::from_iter(self.enclosing.iter().flat_map(|it| it.lease_words(here)));
+        let mut words = self.enclosing_lease_words(here);
         if let Some(leases) = &self.leases {
             let mut moved = self.clone().enter(here);
             if self.has_other_config(here) {
                 moved.config = config_of(&self.base);
             }
+
             words.extend(moved.program_words(|_| true));
             // The inner keyhost needs the secrets, and hides them from `tofu` itself.
             words.push(format!("exec {leases} --keep-env --"));
@@ -563,27 +644,37 @@ impl Advice {
         words
     }
 
+    fn enclosing_lease_words(&self, here: &Path) -> Vec<String> {
+        match &self.enclosing {
+            Some(outer) => outer.lease_words(here),
+            None => Vec::new(),
+        }
+    }
+
     /// Whether the configuration that commands will load may declare a variable.
     fn declares(&self, variable: &str) -> bool {
-        let mut configs = self.declared.iter();
-        let nearest = configs.rfind(|it| self.config.is_some() || self.here().starts_with(it.0));
-        nearest.is_none_or(|(_, names)| names.contains(variable))
+        self.declared
+            .iter()
+            .rfind(|(directory, _)| self.config.is_some() || self.here().starts_with(directory))
+            .is_none_or(|(_, names)| names.contains(variable))
     }
 
     fn config_word(&self) -> Option<String> {
-        Some(match self.config.as_ref()? {
-            path if is_pipe(path) || is_standard_stream(path) => placeholder("CONFIG_FILE"),
-            path => self.path_word(path),
-        })
+        let path = self.config.as_ref()?;
+        if is_pipe(path) || is_standard_stream(path) {
+            return Some(placeholder("CONFIG_FILE"));
+        }
+        Some(self.path_word(path))
     }
 
     fn tofu_word(&self) -> Option<String> {
-        Some(match self.tofu.as_ref()? {
-            path if path.is_absolute() || path.iter().count() == 1 || self.entered.is_none() => {
-                in_shell(path)
-            }
-            path => in_shell(&Path::new(".").join(self.path_from(self.here(), path))),
-        })
+        let path = self.tofu.as_ref()?;
+        if path.is_absolute() || path.iter().count() == 1 || self.entered.is_none() {
+            return Some(in_shell(path));
+        }
+
+        let relative = Path::new(".").join(self.path_from(self.here(), path));
+        Some(in_shell(&relative))
     }
 
     fn path_word(&self, path: &Path) -> String {
@@ -615,23 +706,60 @@ fn config_of(directory: &Path) -> Option<PathBuf> {
 /// Whether another command could not read the same contents from `path`.
 fn is_pipe(path: &Path) -> bool {
     let streams = ["/dev/fd", "/dev/stdin", "/proc/self"];
-    streams.iter().any(|it| path.starts_with(it))
+    streams.iter().any(|stream| path.starts_with(stream))
         || path
             .metadata()
-            .is_ok_and(|it| !it.is_file() && !it.is_dir())
+            .is_ok_and(|metadata| !metadata.is_file() && !metadata.is_dir())
+}
+
+/// The ephemeral resources of `exec` and the options that pass their values, as shell text.
+fn lease_arguments(exec: &Exec) -> String {
+    let mut words: Vec<_> = exec.addresses.iter().map(ToString::to_string).collect();
+    for (name, output) in &exec.env {
+        words.push("--env".into());
+        words.push(in_shell(format!("{name}={output}").as_ref()));
+    }
+    if exec.file_descriptor {
+        words.push("--file-descriptor".into());
+    }
+    words.join(" ")
 }
 
 /// Whether the arguments are a plain command that loads the configuration. Some messages only name
 /// a command, as in "start `keyhost exec` again".
 fn takes_options(arguments: &str) -> bool {
+    if arguments.contains(" -- keyhost ") {
+        return false;
+    }
+
     match split(arguments) {
-        _ if arguments.contains(" -- keyhost ") => false,
         ("exec", rest) => rest.contains("-- tofu ") || rest == "-- COMMAND",
         ("external" | "", _) => false,
         (group @ ("credentials" | "state" | "team"), rest) => {
-            affects("config", &format!("{group} {}", split(rest).0))
+            let (subcommand, _) = split(rest);
+            affects("config", &format!("{group} {subcommand}"))
         }
         (name, _) => affects("config", name),
+    }
+}
+
+/// The arguments, followed by an option if it has a value and is not among them.
+fn with_option(arguments: &str, option: &str, value: Option<String>) -> Vec<String> {
+    let mut words = vec![arguments.to_owned()];
+    if let Some(value) = value
+        && lacks_option(arguments, option)
+    {
+        words.push(format!("{option} {value}"));
+    }
+    words
+}
+
+/// Whether an option may be added. A message's own options win, and there can be only one
+/// migration.
+fn lacks_option(arguments: &str, option: &str) -> bool {
+    match split(option) {
+        ("--migrate-from" | "--migrate-to", _) => !arguments.contains("--migrate-"),
+        (name, _) => !arguments.split(' ').any(|word| word == name),
     }
 }
 
@@ -640,16 +768,16 @@ fn lacks_directory(command: &str, arguments: &str) -> bool {
     let words = shell_words::split(arguments).unwrap_or_default();
     let program = Cli::command();
     let takes_value = |word: &String| {
-        let commands = program
+        program
             .find_subcommand(command)
             .into_iter()
-            .chain([&program]);
-        let options = commands.flat_map(clap::Command::get_arguments);
-        let mut names = options
-            .filter(|it| it.get_action().takes_values())
-            .filter_map(clap::Arg::get_long);
-        names.any(|name| word.strip_prefix("--") == Some(name))
+            .chain([&program])
+            .flat_map(clap::Command::get_arguments)
+            .filter(|option| option.get_action().takes_values())
+            .filter_map(clap::Arg::get_long)
+            .any(|name| word.strip_prefix("--") == Some(name))
     };
+
     match &words[..] {
         [] => true,
         [.., option, _] if takes_value(option) => true,
@@ -673,6 +801,6 @@ fn operand(path: &Path) -> String {
 /// Stands for a value that cannot be repeated. The shell refuses the command until the user supplies
 /// the value, so that no default selects another key.
 fn placeholder(name: &str) -> String {
-    let name = name.replace(|it: char| !it.is_ascii_alphanumeric(), "_");
+    let name = name.replace(|character: char| !character.is_ascii_alphanumeric(), "_");
     format!("\"${{{name}:?}}\"")
 }

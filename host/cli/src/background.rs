@@ -8,7 +8,8 @@ use anyhow::Context;
 pub(crate) fn start<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> anyhow::Result<()> {
-    let started = thread::Builder::new().spawn(work);
-    started.context("failed to start a thread")?;
+    thread::Builder::new()
+        .spawn(work)
+        .context("failed to start a thread")?;
     Ok(())
 }

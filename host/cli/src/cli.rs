@@ -347,8 +347,8 @@ pub(crate) struct Exec {
 }
 
 fn parse_resource(text: &str) -> Result<Address, String> {
-    let address = Address::parse(PluginKind::EphemeralResource, text);
-    address.map_err(|error| format!("{error}; put the command after --"))
+    Address::parse(PluginKind::EphemeralResource, text)
+        .map_err(|error| format!("{error}; put the command after --"))
 }
 
 fn parse_variable(text: &str) -> Result<(String, String), &'static str> {

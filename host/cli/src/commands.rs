@@ -34,6 +34,7 @@ pub(crate) fn run(cli: Cli) -> anyhow::Result<()> {
     let global = &cli.global;
     stderr::set_color(global.color);
     advice::start(&cli);
+
     match &cli.command {
         Command::Init(command) => init::run(global, command),
         Command::Team(command) => team::run(global, command),

@@ -44,6 +44,7 @@ pub(crate) fn componentize(
 ) -> anyhow::Result<Vec<u8>> {
     let module = Module::read(bytes)?;
     module.check_imports()?;
+
     let with_world = if module.has_world {
         bytes.to_vec()
     } else {
@@ -53,6 +54,7 @@ pub(crate) fn componentize(
         let reason = shown_text::sanitize(&format!("{error:#}"));
         anyhow::anyhow!("the module does not match its WIT world\n  {reason}")
     })?;
+
     check_kind(&component, kind)?;
     Ok(component)
 }
@@ -78,6 +80,7 @@ fn check_kind(component: &[u8], expected: Option<Kind>) -> anyhow::Result<()> {
         .kind(None)
         .ok()
         .and(Kind::detect(&interface.exports));
+
     match (found, expected) {
         (Some(found), Some(expected)) => check_same(expected, found),
         (Some(_), None) => Ok(()),
@@ -94,10 +97,17 @@ fn check_kind(component: &[u8], expected: Option<Kind>) -> anyhow::Result<()> {
 struct Module {
     /// Whether the module embeds its world in a `component-type` section.
     has_world: bool,
-    /// The module name, item name and, for a function, type of each import.
-    imports: Vec<(String, String, Option<FuncType>)>,
+    imports: Vec<Import>,
     /// The names of the module's exports.
     exports: Vec<String>,
+}
+
+#[derive(Debug)]
+struct Import {
+    module: String,
+    name: String,
+    /// The type, if the import is a function.
+    function: Option<FuncType>,
 }
 
 impl Module {
@@ -109,6 +119,7 @@ impl Module {
         if !bytes.starts_with(imports::MAGIC) {
             bail!("the file is not a WebAssembly module");
         }
+
         let mut module = Self::default();
         let mut types: Vec<Option<FuncType>> = Vec::new();
         for payload in Parser::new(0).parse_all(bytes) {
@@ -137,9 +148,11 @@ impl Module {
                             TypeRef::Func(index) => types.get(index as usize).cloned().flatten(),
                             _ => None,
                         };
-                        let from = import.module.to_owned();
-                        let name = import.name.to_owned();
-                        module.imports.push((from, name, function));
+                        module.imports.push(Import {
+                            module: import.module.to_owned(),
+                            name: import.name.to_owned(),
+                            function,
+                        });
                     }
                 }
                 Payload::ExportSection(section) => {
@@ -162,9 +175,10 @@ impl Module {
 
     /// The functions that the module imports from WASI preview 1.
     fn wasi_functions(&self) -> impl Iterator<Item = (&str, &FuncType)> {
-        let wasi = |from: &str| from == WASI_SNAPSHOT_PREVIEW1_ADAPTER_NAME;
-        let imports = self.imports.iter().filter(move |(from, ..)| wasi(from));
-        imports.filter_map(|(_, name, function)| Some((name.as_str(), function.as_ref()?)))
+        self.imports
+            .iter()
+            .filter(|import| import.module == WASI_SNAPSHOT_PREVIEW1_ADAPTER_NAME)
+            .filter_map(|import| Some((import.name.as_str(), import.function.as_ref()?)))
     }
 
     /// Refuses imports that no component can have. A valid import is from WASI preview 1, from an
@@ -176,17 +190,22 @@ impl Module {
                 || from.starts_with("cm32p2")
                 || from == WASI_SNAPSHOT_PREVIEW1_ADAPTER_NAME
         };
-        let Some((from, _, _)) = self.imports.iter().find(|(from, _, _)| !known(from)) else {
+        let Some(unknown) = self.imports.iter().find(|import| !known(&import.module)) else {
             return Ok(());
         };
-        let names = self.imports.iter().filter(|(other, _, _)| other == from);
-        let names = names.map(|(_, name, _)| shown_text::sanitize(name));
-        let names: Vec<_> = names.take(20).collect();
+
+        let names: Vec<_> = self
+            .imports
+            .iter()
+            .filter(|import| import.module == unknown.module)
+            .map(|import| shown_text::sanitize(&import.name))
+            .take(20)
+            .collect();
         let them = if names.len() == 1 { "it" } else { "them" };
         bail!(message!(
             "the module imports {} from \"{}\", but only WASI and keyhost's interfaces are available",
             names.join(", "),
-            shown_text::sanitize(from),
+            shown_text::sanitize(&unknown.module),
             help = "link the library that defines {them}"
         ))
     }
@@ -196,6 +215,7 @@ impl Module {
 fn embed_world(bytes: &[u8], module: &Module, expected: Option<Kind>) -> anyhow::Result<Vec<u8>> {
     let kind = detect_kind(module, expected)?;
     let (resolve, world) = contract::world(kind)?;
+
     let missing = missing(module, &resolve, world);
     ensure!(
         missing.is_empty(),
@@ -205,6 +225,7 @@ fn embed_world(bytes: &[u8], module: &Module, expected: Option<Kind>) -> anyhow:
             help = "implement every function of the interface in wit/"
         )
     );
+
     let mut with_world = bytes.to_vec();
     embed_component_metadata(&mut with_world, &resolve, world, StringEncoding::UTF8)
         .context("the module does not match its WIT world")?;
@@ -217,6 +238,7 @@ fn detect_kind(module: &Module, expected: Option<Kind>) -> anyhow::Result<Kind> 
         check_same(expected.unwrap_or(found), found)?;
         return Ok(found);
     }
+
     ensure!(
         !module.exports.iter().any(|name| name == "_start"),
         message!(
@@ -238,6 +260,7 @@ fn check_same(expected: Kind, found: Kind) -> anyhow::Result<()> {
             found.name()
         ));
     }
+
     if expected != found {
         bail!(message!(
             "the module is {} {found}, not {} {expected}",
@@ -251,9 +274,10 @@ fn check_same(expected: Kind, found: Kind) -> anyhow::Result<()> {
 
 /// The error for a module whose kind cannot be detected.
 fn no_kind() -> anyhow::Error {
-    let names = contract::world(Kind::KeyProvider).map(|(resolve, world)| names(&resolve, world));
-    let example = names.ok().and_then(|names| names.into_iter().next());
-    let example = example.unwrap_or_default();
+    let example = contract::world(Kind::KeyProvider)
+        .ok()
+        .and_then(|(resolve, world)| names(&resolve, world).into_iter().next())
+        .unwrap_or_default();
     anyhow::anyhow!(message!(
         "the module exports no plugin function, such as {example}",
         help = "generate bindings for wit/, and implement their exports"
@@ -285,9 +309,10 @@ fn missing(module: &Module, resolve: &Resolve, world: WorldId) -> Vec<String> {
     if module.exports.iter().any(|name| name.starts_with("cm32p2")) {
         return Vec::new();
     }
-    let abi_exports = ABI_EXPORTS.map(str::to_owned);
-    let required = names(resolve, world).into_iter().chain(abi_exports);
-    required
+
+    names(resolve, world)
+        .into_iter()
+        .chain(ABI_EXPORTS.map(str::to_owned))
         .filter(|name| !module.exports.contains(name))
         .collect()
 }

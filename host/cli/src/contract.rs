@@ -37,9 +37,10 @@ pub(crate) fn files() -> Vec<(String, &'static str)> {
 /// files are embedded, so an error is a bug in keyhost.
 pub(crate) fn world(kind: Kind) -> anyhow::Result<(Resolve, WorldId)> {
     let (mut resolve, package) = parse()?;
-    let select = |name| resolve.select_world(&[package], Some(name));
+    let select = |name: &str| resolve.select_world(&[package], Some(name));
     let world = select(&kind.world())?;
     let granted = select(GRANTED)?;
+
     if kind.has_handles() {
         resolve.merge_worlds(granted, world, &mut CloneMaps::default())?;
         let network = network_world(&mut resolve)?;
@@ -52,6 +53,7 @@ fn network_world(resolve: &mut Resolve) -> anyhow::Result<WorldId> {
     for (path, text) in HTTP_PACKAGES.into_iter().flat_map(embedded::template_layer) {
         resolve.push_str(&path, text)?;
     }
+
     let package = resolve.push_str("network.wit", NETWORK)?;
     resolve.select_world(&[package], None)
 }
@@ -68,6 +70,7 @@ fn parse() -> anyhow::Result<(Resolve, PackageId)> {
         let group = sources.parse().map_err(|(_, error)| error)?;
         anyhow::Ok(resolve.push_group(group)?)
     };
+
     push(true)?;
     let package = push(false)?;
     Ok((resolve, package))

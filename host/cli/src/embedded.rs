@@ -14,10 +14,12 @@ pub(crate) fn files(directory: &Dir<'static>) -> Vec<(String, &'static str)> {
 
 fn collect(root: &Dir<'static>, directory: &Dir<'static>, files: &mut Vec<(String, &'static str)>) {
     for file in directory.files() {
-        let path = file.path().strip_prefix(root.path());
-        let path = path.unwrap_or(file.path()).to_string_lossy().into_owned();
-        files.extend(file.contents_utf8().map(|text| (path, text)));
+        if let Some(text) = file.contents_utf8() {
+            let path = file.path().strip_prefix(root.path()).unwrap_or(file.path());
+            files.push((path.to_string_lossy().into_owned(), text));
+        }
     }
+
     for subdirectory in directory.dirs() {
         collect(root, subdirectory, files);
     }

@@ -74,6 +74,7 @@ impl SeveralFailed {
     pub(crate) fn of(errors: &[anyhow::Error], all: usize) -> Self {
         let mut codes = errors.iter().map(exit_code);
         let first = codes.next().unwrap_or(FAILED);
+
         Self {
             failed: errors.len(),
             all,
@@ -88,10 +89,10 @@ impl SeveralFailed {
 
 /// Ends a command with the exit code of errors that it has already printed.
 pub(crate) fn fail_if_any(errors: &[anyhow::Error]) -> anyhow::Result<()> {
-    match errors {
-        [] => Ok(()),
-        _ => Err(CommandEnded(SeveralFailed::of(errors, errors.len()).exit_code).into()),
+    if errors.is_empty() {
+        return Ok(());
     }
+    Err(CommandEnded(SeveralFailed::of(errors, errors.len()).exit_code).into())
 }
 
 /// The list of exit codes at the end of the help.
@@ -118,6 +119,7 @@ pub(crate) fn exit_code(error: &anyhow::Error) -> u8 {
             _ => FAILED,
         };
     }
+
     if let Some(CommandEnded(code)) = error.downcast_ref() {
         *code
     } else if let Some(SeveralFailed { exit_code, .. }) = error.downcast_ref() {
@@ -171,6 +173,7 @@ fn explain_one(error: &(dyn Error + 'static)) -> Message {
             })*
         };
     }
+
     try_types!(
         Message,
         UsageError,

@@ -11,8 +11,13 @@ use crate::commands::{self, exec, external};
 
 /// Returns `None` for other commands, help and errors, which the full parser handles.
 pub(crate) fn run(arguments: &[OsString]) -> Option<anyhow::Result<()>> {
-    let words = arguments.iter().skip(1).map(|word| word.to_str());
-    match words.collect::<Option<Vec<_>>>()?[..] {
+    let words = arguments
+        .iter()
+        .skip(1)
+        .map(|word| word.to_str())
+        .collect::<Option<Vec<_>>>()?;
+
+    match words[..] {
         ["exec", "--witness", "--", socket] => Some(exec::run_signal_probe(Some(socket.into()))),
         // The agent answers almost every call, so parse the global options only if it does not.
         ["external", "--keyhost-call", call] => {

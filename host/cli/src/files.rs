@@ -47,11 +47,12 @@ pub(crate) fn publish(path: &Path, bytes: &[u8]) -> anyhow::Result<()> {
 /// Creates a file with the given mode. Fails if the file exists.
 pub(crate) fn create(path: &Path, bytes: &[u8], mode: u32) -> anyhow::Result<()> {
     let create = || {
-        let mut file = tempfile::Builder::new();
-        file.permissions(Permissions::from_mode(mode));
-        let mut file = file.tempfile_in(parent(path))?;
+        let mut file = tempfile::Builder::new()
+            .permissions(Permissions::from_mode(mode))
+            .tempfile_in(parent(path))?;
         file.write_all(bytes)?;
         file.as_file().sync_all()?;
+
         file.persist_noclobber(path)?;
         File::open(parent(path))?.sync_all()
     };
@@ -86,6 +87,7 @@ fn write(path: &Path, content: Content<'_>, access: Access) -> io::Result<()> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {}
         Err(error) => return Err(error),
     }
+
     warn(path, &keyhost::file::replace(path, content, access)?);
     Ok(())
 }
@@ -101,11 +103,11 @@ pub(crate) fn warn(path: &Path, warnings: &[Warning]) {
 /// otherwise find the input empty and report that instead.
 pub(crate) fn standard_input() -> Result<StdinLock<'static>, UsageError> {
     static IS_TAKEN: AtomicBool = AtomicBool::new(false);
+
     if IS_TAKEN.swap(true, Ordering::Relaxed) {
-        Err(UsageError::new("standard input (-) can be used only once"))
-    } else {
-        Ok(io::stdin().lock())
+        return Err(UsageError::new("standard input (-) can be used only once"));
     }
+    Ok(io::stdin().lock())
 }
 
 /// Reads a file, or standard input for `-`.
@@ -136,6 +138,7 @@ pub(crate) fn print_with(content: Content<'_>) -> anyhow::Result<()> {
     } else {
         content(&mut output).and_then(|()| output.flush())
     };
+
     match written {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
             Err(error).context("standard output cannot be written")
@@ -147,6 +150,7 @@ pub(crate) fn print_with(content: Content<'_>) -> anyhow::Result<()> {
 /// Prints JSON, with `\u` escapes for characters that a terminal or CI log could interpret.
 pub(crate) fn print_json(value: &impl Serialize) -> anyhow::Result<()> {
     let text = Zeroizing::new(serde_json::to_string_pretty(value)?);
+
     let mut shown = Zeroizing::new(String::with_capacity(2 * text.len()));
     for character in text.chars() {
         let is_command = shown_text::begins_command(&shown, character);
@@ -161,6 +165,7 @@ pub(crate) fn print_json(value: &impl Serialize) -> anyhow::Result<()> {
         }
     }
     shown.push('\n');
+
     print(&*shown)
 }
 
@@ -179,6 +184,7 @@ pub(crate) fn is_same_file(path: &Path, other: &Path) -> bool {
         let metadata = fs::metadata(path).ok().filter(Metadata::is_file)?;
         Some((metadata.dev(), metadata.ino()))
     };
+
     !is_standard_stream(path)
         && !is_standard_stream(other)
         && identity(path).is_some_and(|known| identity(other) == Some(known))

@@ -58,23 +58,24 @@ impl Global {
         if let Some(path) = self.named_config().or(self.found_config.clone()) {
             return Ok(path);
         }
+
         let found = match &self.search {
             Search::Nearest => unit::find_config(directory),
             Search::States => unit::find_state_config(directory, None),
             Search::Provider(address) => unit::find_state_config(directory, Some(address)),
         }?;
-        if found.is_none() {
-            unit::refuse_unsearched_config(directory)?;
+        if let Some(path) = found {
+            return Ok(path);
         }
-        found.ok_or_else(|| {
-            let json = directory.join(defaults::CONFIG).with_extension("json");
-            let help = if json.exists() {
-                format!("pass --config {} or set KEYHOST_CONFIG", json.display())
-            } else {
-                "pass --config PATH or, to encrypt new states, run `keyhost team init` with the members' public keys".to_owned()
-            };
-            ConfigError::from(message!("cannot find {}", defaults::CONFIG).help(help)).into()
-        })
+
+        unit::refuse_unsearched_config(directory)?;
+        let json = directory.join(defaults::CONFIG).with_extension("json");
+        let help = if json.exists() {
+            format!("pass --config {} or set KEYHOST_CONFIG", json.display())
+        } else {
+            "pass --config PATH or, to encrypt new states, run `keyhost team init` with the members' public keys".to_owned()
+        };
+        Err(ConfigError::from(message!("cannot find {}", defaults::CONFIG).help(help)).into())
     }
 
     /// These options, with the configuration in which `tofu`'s request for `address` is looked up.
@@ -82,8 +83,8 @@ impl Global {
         let mut global = self.clone();
         let exported = self.exported_from.as_deref();
         if self.config.is_none() && (exported.is_some() || self.named_config().is_none()) {
-            let found = unit::find_config_for_tofu(exported, address, &self.inputs()?);
-            global.found_config = found.map_err(unwrap_config_error)?;
+            global.found_config = unit::find_config_for_tofu(exported, address, &self.inputs()?)
+                .map_err(unwrap_config_error)?;
         }
         Ok(global)
     }
@@ -110,10 +111,14 @@ impl Global {
         if let Some(directory) = &self.cache_dir {
             command.arg("--cache-dir").arg(directory);
         }
-        let level = self.log.to_possible_value();
-        let level = level.map_or_else(String::new, |level| level.get_name().to_owned());
+
+        let level = self
+            .log
+            .to_possible_value()
+            .map_or_else(String::new, |level| level.get_name().to_owned());
         command.arg("--log").arg(level);
         command.arg("--color").arg(self.color.to_string());
+
         advice::pass_on(command);
     }
 
@@ -181,6 +186,7 @@ impl Global {
         } else {
             load(&path, self.named_config().is_none()).map_err(unwrap_config_error)?
         };
+
         advice::add_config(&config, &self.var);
         for warning in config.warnings() {
             stderr::warning(warning);
@@ -192,6 +198,7 @@ impl Global {
         let text = files::read(path)?;
         let text = std::str::from_utf8(&text).context("the configuration is not UTF-8")?;
         let text = text.strip_prefix('\u{feff}').unwrap_or(text);
+
         let syntax = if text.trim_start().starts_with('{') {
             Syntax::Json
         } else {
@@ -223,6 +230,7 @@ impl Global {
         {
             return Ok(response);
         }
+
         let config = self.load_config()?;
         local(&config, self.key_providers(&config))
     }
@@ -230,13 +238,11 @@ impl Global {
     /// A client for the agent of the enclosing `keyhost exec`. `None` if there is no agent, or if
     /// this command's options could select different keys.
     pub(crate) fn agent_client(&self) -> Option<Client> {
-        let client = Client::from_environment(&self.config_path());
-        Some(
-            client
-                .filter(|_| self.can_use_enclosing_agent())?
-                .workspace(&self.workspace())
-                .comparing_inputs(true),
-        )
+        let client = Client::from_environment(&self.config_path())?;
+        if !self.can_use_enclosing_agent() {
+            return None;
+        }
+        Some(client.workspace(&self.workspace()).comparing_inputs(true))
     }
 
     /// Whether this command may use the keys of an enclosing `keyhost exec`, because none of its
@@ -267,7 +273,9 @@ impl Global {
         if let Some(identity) = &self.recovery_identity {
             identity.load()?;
         }
-        Ok(self.with_providers(Options::new(path, inputs).lookup(self.named_config().is_none())))
+
+        let options = Options::new(path, inputs).lookup(self.named_config().is_none());
+        Ok(self.with_providers(options))
     }
 
     /// Sets up an agent's key providers with this command's cache, log, terminal and decryption
@@ -275,17 +283,19 @@ impl Global {
     pub(crate) fn with_providers(&self, options: Options) -> Options {
         let directory = self.cache_dir.clone();
         let log = self.log_sink();
-        let options = options.callbacks(Arc::new(Terminal));
         let identity = self.recovery_identity.clone();
         let allows_retired = self.allow_retired;
         let variables = self.var.clone();
-        options.providers(move |config| {
-            advice::add_config(config, &variables);
-            KeyProviders::new(config, cache(directory.clone()), log.clone())
-                .with_recovery_identity(identity.clone())
-                .allow_retired(allows_retired)
-                .with_unlocked(UNLOCKED.clone())
-        })
+
+        options
+            .callbacks(Arc::new(Terminal))
+            .providers(move |config| {
+                advice::add_config(config, &variables);
+                KeyProviders::new(config, cache(directory.clone()), log.clone())
+                    .with_recovery_identity(identity.clone())
+                    .allow_retired(allows_retired)
+                    .with_unlocked(UNLOCKED.clone())
+            })
     }
 
     /// A `TF_ENCRYPTION` generator whose output makes `tofu` call this executable.
@@ -366,6 +376,7 @@ impl Callbacks for Terminal {
 
 /// Converts a path to a string for use in HCL. Fails if the path is not UTF-8.
 pub(crate) fn utf8(path: &Path) -> anyhow::Result<String> {
-    let text = path.to_str().map(str::to_owned);
-    text.with_context(|| format!("the path {} is not UTF-8", files::shown(path)))
+    path.to_str()
+        .map(str::to_owned)
+        .with_context(|| format!("the path {} is not UTF-8", files::shown(path)))
 }

@@ -31,8 +31,13 @@ pub(crate) enum Invocation {
 impl Invocation {
     pub(crate) fn of(arguments: impl Iterator<Item = OsString>) -> Self {
         let arguments: Vec<_> = arguments.collect();
-        let program = arguments.first().map(Path::new).and_then(Path::file_name);
-        let name = program.and_then(|name| name.to_str()).unwrap_or_default();
+        let name = arguments
+            .first()
+            .map(Path::new)
+            .and_then(Path::file_name)
+            .and_then(|name| name.to_str())
+            .unwrap_or_default();
+
         match name.strip_prefix(HELPER_PROGRAM) {
             Some(version) if version.is_empty() || version.starts_with("_v") => {
                 Self::Helper(helper_arguments(arguments).map(normalize_options))
@@ -55,6 +60,7 @@ fn helper_arguments(mut arguments: Vec<OsString>) -> Result<Vec<OsString>, Usage
     if !VERBS.iter().any(|known| arguments[verb] == *known) {
         return Err(UsageError::new(message));
     }
+
     // Insert `--`, so that the host name is not parsed as an option.
     arguments.insert(verb + 1, "--".into());
     arguments.insert(1, "credentials".into());

@@ -10,13 +10,19 @@ use crate::stderr;
 
 /// The versions that the states' key files need, each once, with the advice for its file.
 #[derive(Default)]
-pub(crate) struct KeyVersions(BTreeMap<(String, String), (MemberVersion, Advice)>);
+pub(crate) struct KeyVersions {
+    /// By key file and subject.
+    versions: BTreeMap<(String, String), (MemberVersion, Advice)>,
+}
 
 impl KeyVersions {
     pub(crate) fn add(&mut self, versions: &[MemberVersion], advice: &Advice) {
         for version in versions {
-            let known = self.0.entry((version.file.clone(), version.subject()));
-            let (known, _) = known.or_insert_with(|| (version.clone(), advice.clone()));
+            let (known, _) = self
+                .versions
+                .entry((version.file.clone(), version.subject()))
+                .or_insert_with(|| (version.clone(), advice.clone()));
+
             // Only some of a file's configurations may be able to ask the KMS.
             if known.current.is_none() && version.current.is_some() {
                 known.clone_from(version);
@@ -26,7 +32,7 @@ impl KeyVersions {
 
     /// Prints a note for each entry that may need an earlier version.
     pub(crate) fn note_unchecked(&self) {
-        for ((file, subject), (version, advice)) in &self.0 {
+        for ((file, subject), (version, advice)) in &self.versions {
             if let Some(reason) = &version.unchecked {
                 stderr::note(&format!(
                     "note: before you retire a version of its KMS key, renew the entry for {subject} in {file} with `{}`; it was not checked: {reason}",
@@ -38,16 +44,29 @@ impl KeyVersions {
 
     /// A message with advice, if an entry is known to need an earlier version.
     pub(crate) fn outdated(&self) -> Option<Message> {
-        let causes = self.0.values().filter_map(|(version, advice)| {
-            let steps = [
+        let mut causes = Vec::new();
+        for (version, advice) in self.versions.values() {
+            let Some(problem) = version.problem() else {
+                continue;
+            };
+
+            let rotate = advice.complete(
                 "run `keyhost team rotate` for that file and commit it, then `keyhost rekey` and `keyhost team retire`",
+            );
+            let add = advice.complete(
                 "if that version is retired already, run `keyhost team add` with the member's address instead of `team rotate`",
-            ];
-            let message = message!("{}: {}", version.file, version.problem()?);
-            Some(steps.iter().map(|it| advice.complete(it)).fold(message, Message::help))
-        });
-        let causes = Vec::from_iter(causes);
+            );
+            causes.push(
+                message!("{}: {problem}", version.file)
+                    .help(rotate)
+                    .help(add),
+            );
+        }
+        if causes.is_empty() {
+            return None;
+        }
+
         let summary = "retiring an earlier KMS key version would lock out a member";
-        (!causes.is_empty()).then(|| Message::new(summary).causes(&causes))
+        Some(Message::new(summary).causes(&causes))
     }
 }

@@ -42,15 +42,18 @@ fn main() -> ExitCode {
     // Catch SIGXFSZ, so that exceeding the file size limit fails the write instead of killing the
     // process.
     let _ = signal_hook::flag::register(signal_hook::consts::SIGXFSZ, Arc::default());
+
     clap_complete::CompleteEnv::with_factory(cli::Cli::command)
         .var(cli::COMPLETION_VARIABLE)
         .complete();
+
     let result = match invocation::Invocation::of(std::env::args_os()) {
         invocation::Invocation::Program(arguments) => as_program(arguments),
         invocation::Invocation::Helper(arguments) => as_helper(arguments),
         invocation::Invocation::Shim(arguments) => shim::run(arguments),
         invocation::Invocation::Terraform(arguments) => shim::run_terraform(&arguments),
     };
+
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
@@ -67,7 +70,10 @@ fn as_program(arguments: Vec<std::ffi::OsString>) -> anyhow::Result<()> {
     if let Some(result) = fast_path::run(&arguments) {
         return result;
     }
-    match cli::Cli::try_parse_from(&arguments).map_err(|it| cli::help::complete(it, &arguments)) {
+
+    let parsed = cli::Cli::try_parse_from(&arguments)
+        .map_err(|error| cli::help::complete(error, &arguments));
+    match parsed {
         Ok(cli) => commands::run(cli),
         Err(error) if quotes_key(&error) => Err(error::UsageError::new(message!(
             "{}; it looks like a key or token, so it is not shown",
@@ -81,7 +87,10 @@ fn as_program(arguments: Vec<std::ffi::OsString>) -> anyhow::Result<()> {
 }
 
 fn quotes_key(error: &clap::Error) -> bool {
-    error.context().any(|(_, value)| matches!(value, ContextValue::String(text) if shown_text::is_key_material(text)))
+    error.context().any(|(_, value)| match value {
+        ContextValue::String(text) => shown_text::is_key_material(text),
+        _ => false,
+    })
 }
 
 /// Runs as a credentials helper.
@@ -99,6 +108,7 @@ fn as_helper(arguments: Result<Vec<std::ffi::OsString>, error::UsageError>) -> a
         }
         Err(error) => error.into(),
     };
+
     if !io::IsTerminal::is_terminal(&io::stdin()) {
         let _ = io::copy(&mut io::stdin().lock(), &mut io::sink());
     }

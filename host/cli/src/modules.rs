@@ -41,6 +41,7 @@ impl Place<'_> {
             None | Some(workspace::DEFAULT) => directory,
             Some(name) => format!("{directory} (workspace {})", sanitize(name)),
         };
+
         match self.location {
             Some(location) => format!("{name} in {location}"),
             None => name,
@@ -63,20 +64,26 @@ impl Label {
                 _ => None,
             }
         }
+
         let mut modules = BTreeMap::<_, Vec<_>>::new();
         for entry in entries {
             modules.entry(&entry.directory).or_default().push(entry);
         }
-        let label = |entry: &Entry| {
-            let siblings = &modules[&entry.directory];
-            let others = Vec::from_iter(siblings.iter().filter_map(|it| location(it)));
-            let own = location(entry).filter(|_| siblings.len() > 1);
-            Self {
-                directory: entry.directory.clone(),
-                location: own.map(|it| it.describe_among(&others)),
-            }
-        };
-        entries.iter().map(label).collect()
+
+        entries
+            .iter()
+            .map(|entry| {
+                let siblings = &modules[&entry.directory];
+                let others: Vec<_> = siblings.iter().copied().filter_map(location).collect();
+                Self {
+                    directory: entry.directory.clone(),
+                    location: match location(entry) {
+                        Some(own) if siblings.len() > 1 => Some(own.describe_among(&others)),
+                        _ => None,
+                    },
+                }
+            })
+            .collect()
     }
 }
 
@@ -109,6 +116,7 @@ pub(crate) fn visit<T: Send>(
 ) -> anyhow::Result<Gaps> {
     let (entries, mut gaps) = scan(global, inventory, arguments, purpose)?;
     defer_interrupts()?;
+
     let schedule = Schedule {
         jobs: arguments.jobs,
         lock_timeout: arguments.lock_timeout,
@@ -116,14 +124,19 @@ pub(crate) fn visit<T: Send>(
     };
     let labels = Label::of(&entries);
     let progress = Progress::new(labels.len());
+
     let mut previous = None;
     let mut outcome = Ok(());
     inventory.visit(entries, &schedule, work, |visited| {
-        let label = &labels[visited.entry];
-        if previous.replace(visited.entry) != Some(visited.entry) {
+        if previous != Some(visited.entry) {
+            previous = Some(visited.entry);
             progress.advance();
         }
-        visited.gap.into_iter().for_each(|gap| gaps.report(gap));
+        if let Some(gap) = visited.gap {
+            gaps.report(gap);
+        }
+
+        let label = &labels[visited.entry];
         let place = Place {
             directory: &label.directory,
             workspace: visited.workspace.as_deref(),
@@ -135,6 +148,7 @@ pub(crate) fn visit<T: Send>(
             Some(_) => error.into(),
             None => unwrap_config_error(error),
         });
+
         match report(&place, result) {
             Ok(()) => ControlFlow::Continue(()),
             Err(error) => {
@@ -143,8 +157,12 @@ pub(crate) fn visit<T: Send>(
             }
         }
     });
-    outcome.and_then(|()| check_interrupt())?;
-    if let (Some(path), None) = (&arguments.key_file, previous) {
+    outcome?;
+    check_interrupt()?;
+
+    if let Some(path) = &arguments.key_file
+        && previous.is_none()
+    {
         let file = files::shown(path);
         bail!(message!(
             "found no state that is configured for {file}",
@@ -187,6 +205,7 @@ pub(crate) fn inventory(
         return Err(UsageError::new("tofu needs the configuration in a file".to_owned()).into());
     }
     signals::clean_up_on_exit()?;
+
     let mut inputs = global.inputs()?;
     let keeps_environment = migration.uses_module_method();
     if keeps_environment {
@@ -194,6 +213,7 @@ pub(crate) fn inventory(
         // override keyhost's own configuration.
         inputs.encryption = None;
     }
+
     Ok(Inventory::new(
         encryption,
         migration,
@@ -212,6 +232,7 @@ pub(crate) fn note_skipped(entry: &Entry) -> bool {
     let Verdict::Skipped(reason) = &entry.verdict else {
         return false;
     };
+
     // The user asked to leave out other keys, and a gap has its own message.
     if *reason != Skipped::OtherKey && entry.gaps.is_empty() {
         let directory = files::shown(&entry.directory);
@@ -235,8 +256,10 @@ impl Gaps {
             Purpose::Prove => true,
         };
         if !is_error {
-            return stderr::warning(&gap);
+            stderr::warning(&gap);
+            return;
         }
+
         let error = gap.into();
         stderr::error(&error);
         self.errors.push(error);
@@ -261,16 +284,19 @@ fn scan(
     purpose: Purpose,
 ) -> anyhow::Result<(Vec<Entry>, Gaps)> {
     let mut entries = inventory.scan(&arguments.directories);
+    if purpose == Purpose::Rewrite && global.allow_retired {
+        keep_named(&mut entries, &arguments.directories)?;
+    }
+
     let mut gaps = Gaps {
         purpose,
         errors: Vec::new(),
     };
-    if purpose == Purpose::Rewrite && global.allow_retired {
-        keep_named(&mut entries, &arguments.directories)?;
-    }
     entries.retain_mut(|entry| {
         let is_skipped = note_skipped(entry);
-        entry.gaps.drain(..).for_each(|gap| gaps.report(gap));
+        for gap in entry.gaps.drain(..) {
+            gaps.report(gap);
+        }
         !is_skipped
     });
     Ok((entries, gaps))
@@ -280,25 +306,20 @@ fn scan(
 /// has named, and thereby reviewed.
 fn keep_named(entries: &mut Vec<Entry>, directories: &[PathBuf]) -> anyhow::Result<()> {
     let plain = |path: &Path| Path::new(".").join(path);
-    let is_named = |entry: &Entry| {
-        directories
+    let is_in = |entry: &Entry, directory: &Path| plain(&entry.directory) == plain(directory);
+    entries.retain(|entry| directories.iter().any(|directory| is_in(entry, directory)));
+
+    for directory in directories {
+        let has_module = entries
             .iter()
-            .any(|it| plain(it) == plain(&entry.directory))
-    };
-    entries.retain(is_named);
-    let has_module = |directory: &&PathBuf| {
-        let mut own = entries
-            .iter()
-            .filter(|it| plain(&it.directory) == plain(directory));
-        own.any(|entry| !matches!(entry.verdict, Verdict::Skipped(_)))
-    };
-    match directories.iter().find(|it| !has_module(it)) {
-        None => Ok(()),
-        Some(directory) => Err(UsageError::new(message!(
-            "`rekey --allow-retired` covers only the modules that are named, and {} has no state of its own",
-            files::shown(directory),
-            help = "review each retired state, then name its module"
-        ))
-        .into()),
+            .any(|entry| is_in(entry, directory) && !matches!(entry.verdict, Verdict::Skipped(_)));
+        if !has_module {
+            bail!(UsageError::new(message!(
+                "`rekey --allow-retired` covers only the modules that are named, and {} has no state of its own",
+                files::shown(directory),
+                help = "review each retired state, then name its module"
+            )));
+        }
     }
+    Ok(())
 }

@@ -12,9 +12,9 @@ pub(crate) fn is_standard_stream(path: &Path) -> bool {
 
 /// The directory that a path is in.
 pub(crate) fn parent(path: &Path) -> &Path {
-    let parent = path.parent();
-    let parent = parent.filter(|parent| !parent.as_os_str().is_empty());
-    parent.unwrap_or(Path::new("."))
+    path.parent()
+        .filter(|parent| !parent.as_os_str().is_empty())
+        .unwrap_or(Path::new("."))
 }
 
 /// Quotes a path for a shell, if necessary.

@@ -21,8 +21,11 @@ impl Progress {
         if items < 2 || !io::stderr().is_terminal() {
             return Self(ProgressBar::hidden());
         }
-        let style = ProgressStyle::with_template("{bar:30} {pos}/{len} {wide_msg}");
-        let bar = ProgressBar::new(items as u64).with_style(style.expect("the template is valid"));
+
+        let style = ProgressStyle::with_template("{bar:30} {pos}/{len} {wide_msg}")
+            .expect("the template is valid");
+        let bar = ProgressBar::new(items as u64).with_style(style);
+
         terminal::set_suspend(suspend);
         *visible() = Some(bar.clone());
         Self(bar)

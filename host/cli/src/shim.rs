@@ -26,8 +26,9 @@ const MAXIMUM_DEPTH: u32 = 8;
 
 /// Replaces this process with the real `tofu`, run through `keyhost exec` if necessary.
 pub(crate) fn run(mut arguments: Vec<OsString>) -> anyhow::Result<()> {
-    let keyhost = env::current_exe().and_then(|path| path.canonicalize());
-    let keyhost = keyhost.context("keyhost cannot find its own executable")?;
+    let keyhost = env::current_exe()
+        .and_then(|path| path.canonicalize())
+        .context("keyhost cannot find its own executable")?;
     ensure!(
         !is_named_tofu(&keyhost),
         message!(
@@ -36,10 +37,11 @@ pub(crate) fn run(mut arguments: Vec<OsString>) -> anyhow::Result<()> {
             help = "the shim must be a symbolic link to keyhost"
         )
     );
-    let depth = env::var(DEPTH_VARIABLE)
+
+    let depth: u32 = env::var(DEPTH_VARIABLE)
         .ok()
-        .and_then(|depth| depth.parse().ok());
-    let depth: u32 = depth.unwrap_or_default();
+        .and_then(|depth| depth.parse().ok())
+        .unwrap_or_default();
     ensure!(
         depth < MAXIMUM_DEPTH,
         message!(
@@ -48,6 +50,7 @@ pub(crate) fn run(mut arguments: Vec<OsString>) -> anyhow::Result<()> {
             program::VARIABLE
         )
     );
+
     let name = Path::new(&arguments[0]).file_name().unwrap_or_default();
     // `PATH` may have no real program with this name, because the shim can also be started by its
     // path.
@@ -62,6 +65,7 @@ pub(crate) fn run(mut arguments: Vec<OsString>) -> anyhow::Result<()> {
     if needs_exec(&arguments) {
         arguments.splice(..0, [keyhost.into(), "exec".into(), "--".into()]);
     }
+
     let cause = Command::new(&arguments[0])
         .args(&arguments[1..])
         .env(DEPTH_VARIABLE, (depth + 1).to_string())
@@ -78,6 +82,7 @@ pub(crate) fn run_terraform(arguments: &[OsString]) -> anyhow::Result<()> {
         command
     };
     terraform::refuse_in_wrapper(&Invocation::new(arguments), terraform())?;
+
     let program = terraform::NAME.to_owned();
     let cause = terraform().args(&arguments[1..]).exec();
     Err(StartFailed { program, cause }.into())
@@ -91,21 +96,22 @@ fn needs_exec(command: &[OsString]) -> bool {
     if is_set(SOCKET_VARIABLE) && is_set(TF_ENCRYPTION) {
         return false;
     }
+
     // With this variable, `tofu` only prints completions for a shell.
     if is_set("COMP_LINE") {
         return false;
     }
+
     // Version and help requests bypass keyhost, because tools ask for the version at startup, in
     // any directory.
-    let first = command.get(1).and_then(|first| first.to_str());
-    if first.is_some_and(|first| {
-        matches!(
-            first.trim_start_matches('-'),
-            "version" | "v" | "help" | "h"
-        )
-    }) {
+    let first = command
+        .get(1)
+        .and_then(|first| first.to_str())
+        .map(|first| first.trim_start_matches('-'));
+    if matches!(first, Some("version" | "v" | "help" | "h")) {
         return false;
     }
+
     let invocation = Invocation::new(command);
     invocation.mode != Mode::Stateless
         || is_set("KEYHOST_CONFIG")

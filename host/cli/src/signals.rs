@@ -23,7 +23,9 @@ pub(crate) fn clean_up_on_exit() -> anyhow::Result<()> {
     let mut signals = intercept()?;
     background::start(move || {
         for signal in signals.forever() {
-            if !(INTERRUPTS.contains(&signal) && DEFERS_INTERRUPT.swap(false, Ordering::SeqCst)) {
+            let is_deferred =
+                INTERRUPTS.contains(&signal) && DEFERS_INTERRUPT.swap(false, Ordering::SeqCst);
+            if !is_deferred {
                 keyhost::tofu::clean_up_before(|| drop(emulate_default_handler(signal)));
             }
         }

@@ -81,6 +81,7 @@ pub(crate) fn error_with(advice: &Advice, error: &anyhow::Error) {
 pub(crate) fn warning(message: &(impl Display + ?Sized)) {
     let text = advice::current().complete_help(&message.to_string());
     print_labelled("warning", "33", &text);
+
     copy_to_terminal(&format!("warning: {text}"));
     if IS_URGENT.load(Ordering::Relaxed) {
         let _ = copy_to_parent(&format!("warning: {text}"));
@@ -132,6 +133,7 @@ fn print_labelled(kind: &str, colour: &str, text: &str) {
     // File names can contain control characters.
     let text = shown_text::lines(text);
     append_to_log(&format!("{kind}: {text}"));
+
     if COLOURED.load(Ordering::Relaxed) {
         note(&format!("\u{1b}[1;{colour}m{kind}:\u{1b}[0m {text}"));
     } else {
@@ -198,8 +200,10 @@ impl LogSink for StderrLog {
         if log_level < self.minimum_level {
             return;
         }
+
         let text = format!("{level}: component \"{component}\": {message}");
         append_to_log(&text);
+
         if log_level == LogLevel::Error {
             let mut last = self.error.lock().unwrap_or_else(PoisonError::into_inner);
             if *last == text {
@@ -207,6 +211,7 @@ impl LogSink for StderrLog {
             }
             last.clone_from(&text);
         }
+
         note(&text);
         copy_to_terminal(&text);
     }

@@ -33,9 +33,12 @@ pub(crate) fn start_with_message(
 ) -> anyhow::Result<TimeoutGuard> {
     let (cancel, ended) = mpsc::channel();
     let terminal = Terminal::save();
+
     background::start(move || {
         if ended.recv_timeout(limit) == Err(RecvTimeoutError::Timeout) {
-            terminal.iter().for_each(Terminal::restore);
+            if let Some(terminal) = &terminal {
+                terminal.restore();
+            }
             stderr::error(&anyhow::Error::new(message));
             process::exit(1);
         }
@@ -66,6 +69,7 @@ impl Terminal {
         // changes the settings.
         let is_foreground =
             tcgetpgrp(&self.device).is_ok_and(|group| Some(group) == process_group::current());
+
         if is_changed && is_foreground {
             let _ = tcsetattr(&self.device, OptionalActions::Flush, &self.settings);
         }

@@ -95,9 +95,10 @@ const USED: &[(&str, &[Set])] = &[
 pub(crate) fn complete(error: clap::Error, arguments: &[OsString]) -> clap::Error {
     match error.kind() {
         ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
-            let mut program = list_in_help(documented());
-            let result = program.try_get_matches_from_mut(arguments);
-            result.err().unwrap_or(error)
+            list_in_help(documented())
+                .try_get_matches_from_mut(arguments)
+                .err()
+                .unwrap_or(error)
         }
         _ => error,
     }
@@ -121,14 +122,15 @@ fn document(command: Command, path: &str) -> Command {
             document(child, path.trim_start())
         }
     });
+
     let command = command.mut_args(|option| {
-        let name = option.get_long().filter(|_| option.is_global_set());
-        if name.is_some_and(|name| !affects(name, path)) {
+        if option.is_global_set() && option.get_long().is_some_and(|name| !affects(name, path)) {
             option.hide(true)
         } else {
             option
         }
     });
+
     let examples = examples_section(path, command.get_styles());
     let text = match command.get_after_help() {
         Some(notes) => format!("{}\n\n{}", notes.ansi(), examples.ansi()).into(),
@@ -141,6 +143,7 @@ fn examples_section(path: &str, styles: &Styles) -> StyledStr {
     let mut text = StyledStr::new();
     let header = styles.get_header();
     let literal = styles.get_literal();
+
     // Writing to a `StyledStr` cannot fail.
     let _ = write!(text, "{header}Examples:{header:#}");
     for (purpose, line) in examples::of(path) {
@@ -164,8 +167,12 @@ fn list_in_help(program: Command) -> Command {
     let styles = program.get_styles();
     let header = styles.get_header();
     let literal = styles.get_literal();
-    let names = program.get_subcommands().map(Command::get_name);
-    let width = names.map(str::len).max().unwrap_or(0);
+    let width = program
+        .get_subcommands()
+        .map(|command| command.get_name().len())
+        .max()
+        .unwrap_or(0);
+
     let mut list = StyledStr::new();
     let mut separator = "";
     for (heading, commands) in grouped(&program) {
@@ -173,12 +180,12 @@ fn list_in_help(program: Command) -> Command {
         let _ = write!(list, "{separator}{header}{heading}:{header:#}");
         for command in commands {
             let name = command.get_name();
-            let about = command.get_about();
-            let about = about.cloned().unwrap_or_default();
+            let about = command.get_about().cloned().unwrap_or_default();
             let _ = write!(list, "\n  {literal}{name:width$}{literal:#}  {about}");
         }
         separator = "\n\n";
     }
+
     let template = format!(
         "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{{before-help}}\
          {header}Global options:{header:#}\n{{options}}{{after-help}}"
@@ -195,7 +202,9 @@ pub(crate) fn affects(option: &str, path: &str) -> bool {
         let rest = command.strip_prefix(path);
         path.is_empty() || rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(' '))
     };
-    let commands = USED.iter().filter(|(command, _)| is_below(command));
-    let mut sets = commands.flat_map(|(_, sets)| *sets);
-    sets.any(|set| set.contains(&option))
+
+    USED.iter()
+        .filter(|(command, _)| is_below(command))
+        .flat_map(|(_, sets)| *sets)
+        .any(|set| set.contains(&option))
 }

@@ -95,13 +95,15 @@ pub(crate) struct Push {
 }
 
 fn parse_name(text: &str) -> Result<String, &'static str> {
-    is_name(text)
-        .then(|| text.to_owned())
-        .ok_or("expected only letters, digits, `_` and `-`")
+    if !is_name(text) {
+        return Err("expected only letters, digits, `_` and `-`");
+    }
+    Ok(text.to_owned())
 }
 
 fn parse_annotation(text: &str) -> Result<(String, String), &'static str> {
-    let pair = text.split_once('=').filter(|(key, _)| !key.is_empty());
-    pair.map(|(key, value)| (key.to_owned(), value.to_owned()))
+    text.split_once('=')
+        .filter(|(key, _)| !key.is_empty())
+        .map(|(key, value)| (key.to_owned(), value.to_owned()))
         .ok_or("expected KEY=VALUE")
 }

@@ -19,14 +19,18 @@ pub(crate) enum Format {
 
 /// Splits `NAME=VALUE`. The error does not quote the argument, which may be a secret.
 pub(crate) fn variable(text: &str) -> Result<(String, String), UsageError> {
-    let split = text.split_once('=').filter(|(name, _)| is_name(name));
-    let (name, value) = split.ok_or(UsageError::new("expected NAME=VALUE after -var"))?;
+    let (name, value) = text
+        .split_once('=')
+        .filter(|(name, _)| is_name(name))
+        .ok_or(UsageError::new("expected NAME=VALUE after -var"))?;
     Ok((name.to_owned(), value.to_owned()))
 }
 
 pub(super) fn parse_bytes(text: &str) -> Result<u64, String> {
-    let amount = Unit::Bytes.parse(text).filter(|amount| *amount > 0);
-    amount.ok_or_else(|| format!("expected {}", Unit::Bytes.form()))
+    Unit::Bytes
+        .parse(text)
+        .filter(|amount| *amount > 0)
+        .ok_or_else(|| format!("expected {}", Unit::Bytes.form()))
 }
 
 pub(super) fn parse_duration(text: &str) -> Result<Duration, String> {

@@ -22,6 +22,7 @@ pub(crate) fn run(global: &Global, command: &Compliance) -> anyhow::Result<()> {
     if command.schema {
         return files::print_json(&Cases::schema());
     }
+
     check_output_path(command)?;
     if command.format == ReportFormat::InToto
         && shard(&command.components, command.shard).len() != 1
@@ -31,11 +32,13 @@ pub(crate) fn run(global: &Global, command: &Compliance) -> anyhow::Result<()> {
     if command.against.is_some() && command.components.len() != 1 {
         return Err(UsageError::new("--against takes exactly one new component").into());
     }
+
     let results = test(global, command)?;
     write_report(command, &results)?;
     for crash in results.iter().filter_map(|tested| tested.crash.as_ref()) {
         stderr::note(&format!("\n{crash}\n"));
     }
+
     if results.iter().any(|tested| tested.verdict.result.is_err()) {
         return Err(NotCompliant::Refused.into());
     }
@@ -52,6 +55,7 @@ pub(crate) fn run(global: &Global, command: &Compliance) -> anyhow::Result<()> {
 pub(super) fn test(global: &Global, command: &Compliance) -> anyhow::Result<Vec<Report>> {
     let harness = harness(global, command)?;
     let components = shard(&command.components, command.shard);
+
     Ok(progress::map_files(&components, command.jobs, |path| {
         let report = harness.test(path);
         if report.needs_mock {
@@ -71,7 +75,10 @@ pub(super) fn harness(global: &Global, command: &Compliance) -> anyhow::Result<H
     // `--log info` or `--log debug`.
     let log = (global.log < LogLevel::Warn).then(|| global.log_sink() as Arc<dyn LogSink>);
     let mut harness = Harness::new()?.with_host(global.cache(), log);
-    harness = grants(command).fold(harness, Harness::with_grant);
+
+    for grant in grants(command) {
+        harness = harness.with_grant(grant);
+    }
     if let Some(mock) = &command.mock {
         harness = harness.with_mock(mock.clone());
     }
@@ -86,6 +93,7 @@ pub(super) fn harness(global: &Global, command: &Compliance) -> anyhow::Result<H
             )
         })?;
     }
+
     let options = Options {
         seed: command.seed,
         memory: command.memory,
@@ -107,18 +115,22 @@ fn check_output_path(command: &Compliance) -> Result<(), UsageError> {
     let Ok(report) = output.canonicalize() else {
         return Ok(());
     };
-    let components = command.components.iter().chain(&command.against);
-    let inputs = components.flat_map(|path| [path.clone(), path.with_extension("compliance.toml")]);
-    let mut inputs = inputs.chain(command.cases.clone());
-    if inputs.any(|path| path.canonicalize().is_ok_and(|path| path == report)) {
-        Err(UsageError::new(message!(
+
+    let is_input = command
+        .components
+        .iter()
+        .chain(&command.against)
+        .flat_map(|path| [path.clone(), path.with_extension("compliance.toml")])
+        .chain(command.cases.clone())
+        .any(|path| path.canonicalize().is_ok_and(|path| path == report));
+    if is_input {
+        return Err(UsageError::new(message!(
             "the report would overwrite the input file {}",
             files::shown(output),
             help = "choose another path for --output"
-        )))
-    } else {
-        Ok(())
+        )));
     }
+    Ok(())
 }
 
 /// Selects shard K of N: every N-th component, starting with the K-th. Sorting makes the shard
@@ -131,14 +143,20 @@ fn shard(components: &[PathBuf], shard: Option<(usize, usize)>) -> Vec<PathBuf> 
 }
 
 /// The grants that the flags select.
-fn grants(command: &Compliance) -> impl Iterator<Item = Grant> {
+fn grants(command: &Compliance) -> Vec<Grant> {
     let has = |grant: &str| command.grant.iter().any(|name| name == grant);
-    let grants = [
-        (has("secrets") || command.reveal).then_some(Grant::Secrets),
-        has("choose_keys").then_some(Grant::ChooseKeys),
-        has("network").then_some(Grant::Network),
-    ];
-    grants.into_iter().flatten()
+
+    let mut grants = Vec::new();
+    if has("secrets") || command.reveal {
+        grants.push(Grant::Secrets);
+    }
+    if has("choose_keys") {
+        grants.push(Grant::ChooseKeys);
+    }
+    if has("network") {
+        grants.push(Grant::Network);
+    }
+    grants
 }
 
 /// The flags needed to reproduce the results of this run.
@@ -146,6 +164,7 @@ fn rerun_flags(command: &Compliance) -> Vec<String> {
     let mut flags = Vec::new();
     let mut add =
         |name: &str, value: &dyn ToString| flags.extend([name.to_owned(), value.to_string()]);
+
     for grant in &command.grant {
         add("--grant", grant);
     }
@@ -158,6 +177,7 @@ fn rerun_flags(command: &Compliance) -> Vec<String> {
     if let Some(previous) = &command.against {
         add("--against", &files::shown(previous));
     }
+
     let defaults = Options::default();
     if command.seed != defaults.seed {
         add("--seed", &command.seed);
@@ -179,6 +199,7 @@ fn write_report(command: &Compliance, results: &[Report]) -> anyhow::Result<()> 
         .collect();
     let mut details = Details::of(results);
     details.flags = rerun_flags(command);
+
     let pretty = |value: Value| format!("{value:#}\n");
     let report = match command.format {
         ReportFormat::Text => text::render_with(&verdicts, strict, coloured, &details),
@@ -190,8 +211,10 @@ fn write_report(command: &Compliance, results: &[Report]) -> anyhow::Result<()> 
             .map(|tested| pretty(predicate(command, tested)))
             .collect(),
     };
+
     let path = command.output.as_deref().unwrap_or(Path::new("-"));
     files::publish(path, report.as_bytes())?;
+
     if command.format != ReportFormat::Text || !files::is_standard_stream(path) {
         // A CI job's log would otherwise not say what failed.
         for verdict in verdicts.iter().filter(|verdict| !verdict.passed(strict)) {
@@ -221,6 +244,7 @@ fn predicate(command: &Compliance, report: &Report) -> Value {
     .into_iter()
     .filter_map(|(name, digest)| Some((name.to_owned(), digest.clone()?)))
     .collect();
+
     let mut settings = json!({ "suites": command.suite, "flags": rerun_flags(command) });
     if let Some(responses) = report.responses {
         settings["responses"] = responses.name().into();

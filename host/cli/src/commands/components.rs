@@ -9,9 +9,13 @@ use crate::files;
 
 /// Lists the bundled components and the built-in key providers.
 pub(crate) fn run(global: &Global) -> anyhow::Result<()> {
+    let width = keyhost_components::BUNDLED
+        .iter()
+        .map(|bundled| bundled.name.len())
+        .max()
+        .unwrap_or_default();
+
     let mut text = String::new();
-    let names = keyhost_components::BUNDLED.iter().map(|it| it.name.len());
-    let width = names.max().unwrap_or_default();
     for bundled in keyhost_components::BUNDLED {
         let inspection = Inspection::of(global, Path::new(bundled.name), Some(bundled))?;
         let secrets = if inspection.interface.imports_secrets() {
@@ -29,6 +33,7 @@ pub(crate) fn run(global: &Global) -> anyhow::Result<()> {
             inspection.digest,
         );
     }
+
     for native in Registry::default().descriptors() {
         let version = &native.version;
         let _ = writeln!(

@@ -40,25 +40,7 @@ pub(crate) fn run(global: &Global, command: &cli::Credentials) -> anyhow::Result
             let limit = limit(command, "get", host)?;
             (CredentialsAction::Get(normalize_host(host)?), limit)
         }
-        CredentialsCommand::Store { host } => {
-            // For typed input, the timeout starts only after the input has been read.
-            let is_typed = io::stdin().is_terminal();
-            let early_limit = (!is_typed)
-                .then(|| limit(command, "store", host))
-                .transpose()?;
-            // Read the input before validating the host name, because the client writes all of it
-            // even if the name is invalid.
-            let object = read_object()?;
-            let limit = match early_limit {
-                Some(limit) => limit,
-                None => limit(command, "store", host)?,
-            };
-            let host = normalize_host(host)?;
-            CredentialsObject::parse(&object)
-                .with_context(|| format!("failed to store the credentials for {host}"))?;
-            let object = Zeroizing::new(std::str::from_utf8(&object)?.to_owned());
-            (CredentialsAction::Store(host, object), limit)
-        }
+        CredentialsCommand::Store { host } => store_action(command, host)?,
         CredentialsCommand::Forget { host } => {
             let limit = limit(command, "forget", host)?;
             (CredentialsAction::Forget(normalize_host(host)?), limit)
@@ -68,16 +50,43 @@ pub(crate) fn run(global: &Global, command: &cli::Credentials) -> anyhow::Result
             limit(command, "list", "all hosts")?,
         ),
     };
+
     let helper = command.helper.as_deref();
     let text = global.via_agent_or_locally(
         |agent| agent.credentials(helper, &action),
         |config, providers| perform_locally(global, config, providers, helper, &action),
     )?;
     if text.is_empty() {
-        Ok(())
-    } else {
-        files::print(text.as_bytes())
+        return Ok(());
     }
+    files::print(text.as_bytes())
+}
+
+/// Reads the credentials to store, and starts the timeout.
+fn store_action(
+    command: &cli::Credentials,
+    host: &str,
+) -> anyhow::Result<(CredentialsAction, time_limit::TimeoutGuard)> {
+    // For typed input, the timeout starts only after the input has been read.
+    let early_limit = if io::stdin().is_terminal() {
+        None
+    } else {
+        Some(limit(command, "store", host)?)
+    };
+
+    // Read the input before validating the host name, because the client writes all of it
+    // even if the name is invalid.
+    let object = read_object()?;
+    let limit = match early_limit {
+        Some(limit) => limit,
+        None => limit(command, "store", host)?,
+    };
+
+    let host = normalize_host(host)?;
+    CredentialsObject::parse(&object)
+        .with_context(|| format!("failed to store the credentials for {host}"))?;
+    let object = Zeroizing::new(std::str::from_utf8(&object)?.to_owned());
+    Ok((CredentialsAction::Store(host, object), limit))
 }
 
 /// Performs an action without an agent, and returns the output for the client.
@@ -113,6 +122,7 @@ fn read_object() -> anyhow::Result<Zeroizing<Vec<u8>>> {
     if input.is_terminal() {
         stderr::note("Type a credentials object, such as {\"token\":\"…\"}, and end with Ctrl-D:");
     }
+
     // One byte over the limit lets the parser report an oversized object.
     let limit = MAXIMUM_SIZE + 1;
     file::read_from((&mut input).take(limit as u64), limit)
@@ -134,6 +144,7 @@ fn migrate(credentials: &Credentials<'_>, from: &str, key: Option<&Address>) -> 
     if results.is_empty() {
         stderr::note("no tokens to migrate; if the old helper had another name, pass --from NAME");
     }
+
     let mut outcome = Ok(());
     for (host, result) in results {
         match result {

@@ -45,7 +45,10 @@ const VERSION_TIMEOUT: Duration = Duration::from_secs(5);
 /// The limit on the output of `version`, in bytes.
 const MAXIMUM_VERSION_SIZE: usize = 64 << 10;
 
+const PROVIDED_BY_AGENT: &str = "provided by the running keyhost exec";
+
 /// The results of the checks.
+#[derive(Default)]
 struct Report {
     text: String,
     /// The exit code of the first problem.
@@ -54,17 +57,14 @@ struct Report {
 
 impl Report {
     fn add(&mut self, subject: &str, result: anyhow::Result<String>) {
-        let (mark, message) = match result {
-            Ok(message) => ("ok", message),
+        match result {
+            Ok(message) => self.row("ok", subject, &message),
             Err(error) => {
                 self.exit_code.get_or_insert(exit_code(&error));
-                (
-                    "PROBLEM",
-                    error::explain(&error).without_subject(subject).to_string(),
-                )
+                let message = error::explain(&error).without_subject(subject);
+                self.row("PROBLEM", subject, &message.to_string());
             }
-        };
-        self.row(mark, subject, &message);
+        }
     }
 
     /// Adds a row that is neither a success nor a problem.
@@ -83,22 +83,25 @@ impl Report {
 /// Checks the configuration, keys, components, storage and clients, and reports each problem with
 /// its fix. Keys are derived and discarded, and nothing but keyhost's cache is modified.
 pub(crate) fn run(global: &Global) -> anyhow::Result<()> {
-    let mut report = Report {
-        text: String::new(),
-        exit_code: None,
-    };
+    let mut report = Report::default();
+
     let for_states = global.searching(Search::States);
-    let nearer = Some(global).filter(|it| it.config_path() != for_states.config_path());
-    for global in nearer.into_iter().chain([&for_states]) {
-        match global.load_config() {
-            Ok(config) => {
-                let path = files::shown(&global.config_path());
-                report.add("configuration", Ok(path));
-                check(global, &config, &mut report);
-            }
-            Err(error) => report.add("configuration", Err(error)),
-        }
+    if global.config_path() != for_states.config_path() {
+        check_config(global, &mut report);
     }
+    check_config(&for_states, &mut report);
+    check_clients(&mut report);
+
+    files::print(report.text)?;
+    match report.exit_code {
+        // The report has already described the problems.
+        Some(code) => Err(CommandEnded(code).into()),
+        None => Ok(()),
+    }
+}
+
+/// Checks the links to the credentials helper, and the versions of the [`CLIENTS`].
+fn check_clients(report: &mut Report) {
     for link in super::credentials::broken_links() {
         let problem = anyhow::anyhow!(message!(
             "{} links to a program that no longer exists, so tofu ignores the helper",
@@ -107,6 +110,7 @@ pub(crate) fn run(global: &Global) -> anyhow::Result<()> {
         ));
         report.add("credentials helper", Err(problem));
     }
+
     for client in CLIENTS {
         let real = match client {
             "tofu" => keyhost::tofu::program::real(client.as_ref())
@@ -118,21 +122,50 @@ pub(crate) fn run(global: &Global) -> anyhow::Result<()> {
             None => report.note(client, "not installed"),
         }
     }
-    files::print(report.text)?;
-    // The report has already described the problems.
-    report
-        .exit_code
-        .map_or(Ok(()), |code| Err(CommandEnded(code).into()))
 }
 
-fn check(global: &Global, config: &Config, report: &mut Report) {
+fn check_config(global: &Global, report: &mut Report) {
+    let config = match global.load_config() {
+        Ok(config) => config,
+        Err(error) => return report.add("configuration", Err(error)),
+    };
+    report.add("configuration", Ok(files::shown(&global.config_path())));
+
     // Under `keyhost exec`, only the agent has the secrets, so this process cannot test the key
     // providers and plugins itself.
     let has_agent = global
         .agent_client()
         .is_some_and(|agent| agent.is_available());
-    let provided_by_agent = || Ok("provided by the running keyhost exec".to_owned());
-    let providers = global.key_providers(config);
+    let providers = global.key_providers(&config);
+    check_key_providers(&config, &providers, has_agent, report);
+    check_secrets(global, &config, report);
+    check_components(global, &config, report);
+
+    // Test the methods only if nothing has failed so far, because they would repeat the error of a
+    // failed key provider.
+    if report.exit_code.is_none() {
+        check_methods(global, &config, report);
+    }
+
+    check_team(&providers, report);
+    for advice in providers.selection_advice() {
+        report.note("key", &advice);
+    }
+
+    if matches!(global.search, Search::States)
+        && let Err(error) = check_module(global, &config, report)
+    {
+        report.add("module", Err(error));
+    }
+    check_plugins(global, &config, has_agent, report);
+}
+
+fn check_key_providers(
+    config: &Config,
+    providers: &KeyProviders<'_>,
+    has_agent: bool,
+    report: &mut Report,
+) {
     for address in config.addresses(PluginKind::KeyProvider) {
         // Skip a provider that serves only as a member of the team key, because its passphrase or
         // credentials may belong to someone else.
@@ -143,52 +176,45 @@ fn check(global: &Global, config: &Config, report: &mut Report) {
             );
             continue;
         }
+
         let result = if has_agent {
-            provided_by_agent()
+            Ok(PROVIDED_BY_AGENT.to_owned())
         } else {
-            let keys = providers.explain(address, &Purpose::Encrypt);
-            keys.map(|(derivation, _)| derivation).map_err(Into::into)
+            providers
+                .explain(address, &Purpose::Encrypt)
+                .map(|(derivation, _)| derivation)
+                .map_err(Into::into)
         };
         report.add(&address.to_string(), result);
     }
-    check_secrets_and_components(global, config, report);
-    // Test the methods only if nothing has failed so far, because they would repeat the error of a
-    // failed key provider.
-    if report.exit_code.is_none() {
-        check_methods(global, config, report);
-    }
-    check_team(&providers, report);
-    for advice in providers.selection_advice() {
-        report.note("key", &advice);
-    }
-    if matches!(global.search, Search::States)
-        && let Err(error) = check_module(global, config, report)
-    {
-        report.add("module", Err(error));
-    }
+}
+
+/// Checks the storage, the credentials helpers and the ephemeral resources.
+fn check_plugins(global: &Global, config: &Config, has_agent: bool, report: &mut Report) {
     let storage = match storage_for_checks(global, config) {
         Ok(storage) => storage,
         Err(error) => return report.add("storage", Err(error)),
     };
+
     for plugin in [PluginKind::CredentialsHelper, PluginKind::EphemeralResource] {
         for address in config.addresses(plugin) {
-            let storage = Arc::clone(&storage);
             let checked = if has_agent {
-                provided_by_agent()
+                Ok(PROVIDED_BY_AGENT.to_owned())
             } else {
-                check_plugin(global, config, address, storage)
+                check_plugin(global, config, address, Arc::clone(&storage))
             };
             report.add(&address.to_string(), checked);
         }
     }
 }
 
-/// Checks that each secret used for encryption matches its variable's `command` or `file`, that
-/// secret files stay out of Git, and that component files load, including unused ones.
-fn check_secrets_and_components(global: &Global, config: &Config, report: &mut Report) {
+/// Checks that each secret used for encryption matches its variable's `command` or `file`, and that
+/// secret files stay out of Git.
+fn check_secrets(global: &Global, config: &Config, report: &mut Report) {
     if let Err(error) = global.key_providers(config).confirm() {
         report.add("variables", Err(error.into()));
     }
+
     let own = own_config(global).with_file_name(passphrase::FILE);
     let files: BTreeSet<_> = config.secret_files().chain([&*own]).collect();
     for file in files {
@@ -196,22 +222,29 @@ fn check_secrets_and_components(global: &Global, config: &Config, report: &mut R
             report.add("git", Err(error));
         }
     }
-    let is_used = |name: &str| {
-        let mut used = PluginKind::ALL
-            .into_iter()
-            .flat_map(|kind| config.addresses(kind));
-        used.any(|address| address.kind() == name)
-    };
-    for component in config.components().filter(|it| it.official.is_none()) {
+}
+
+/// Checks that component files load, including unused ones.
+fn check_components(global: &Global, config: &Config, report: &mut Report) {
+    for component in config.components() {
+        if component.official.is_some() {
+            continue;
+        }
+
         let name = format!("component \"{}\"", component.name);
-        match (
-            is_used(&component.name),
-            visible_attributes(global, config, component),
-        ) {
-            (false, loaded) => report.add(&name, loaded.map(|_| "ready, but unused".to_owned())),
-            (true, Ok(lines)) => lines.iter().for_each(|line| report.note(&name, line)),
-            // The error is reported by the check of the block that uses the component.
-            (true, Err(_)) => {}
+        let is_used = PluginKind::ALL
+            .into_iter()
+            .flat_map(|kind| config.addresses(kind))
+            .any(|address| address.kind() == component.name);
+
+        // The check of a block that uses the component reports why it does not load.
+        let loaded = visible_attributes(global, config, component);
+        if !is_used {
+            report.add(&name, loaded.map(|_| "ready, but unused".to_owned()));
+        } else if let Ok(lines) = loaded {
+            for line in &lines {
+                report.note(&name, line);
+            }
         }
     }
 }
@@ -226,6 +259,7 @@ fn check_team(providers: &KeyProviders<'_>, report: &mut Report) {
         );
         report.note("age", &message);
     }
+
     // An unusable key file is reported by the check of the team key's `key_provider` block, so it
     // is ignored here.
     let Ok(key) = TeamKey::find(providers, None) else {
@@ -238,8 +272,14 @@ fn check_team(providers: &KeyProviders<'_>, report: &mut Report) {
     if let Some(advice) = key.missing_recovery_key() {
         report.note("team", &advice);
     }
-    let generations = key.summary().map(|it| it.generations).unwrap_or_default();
-    if generations.iter().any(|it| it.status == "accepted") {
+
+    let accepts_earlier = key.summary().is_ok_and(|summary| {
+        summary
+            .generations
+            .iter()
+            .any(|generation| generation.status == "accepted")
+    });
+    if accepts_earlier {
         let help = "run `keyhost rekey`, then `keyhost team retire`";
         report.note(
             "team",
@@ -254,19 +294,19 @@ fn check_module(global: &Global, config: &Config, report: &mut Report) -> anyhow
     if files::is_standard_stream(&path) {
         return Ok(());
     }
+
     let directory = if path.is_dir() { &path } else { Path::new("") };
-    let options = global
+    let mut options = global
         .agent_options(directory)?
         .context(config.context().clone());
-    let owned = global.clone();
-    let options = if global
+    if global
         .agent_client()
         .is_some_and(|agent| agent.is_available())
     {
-        options.providers(move |config| owned.key_providers(config))
-    } else {
-        options
-    };
+        let global = global.clone();
+        options = options.providers(move |config| global.key_providers(config));
+    }
+
     for finding in diagnosis::examine(&Agent::new(options)?, directory) {
         let message = advice::current().describe(&finding);
         match finding {
@@ -275,6 +315,7 @@ fn check_module(global: &Global, config: &Config, report: &mut Report) -> anyhow
             _ => report.add("state", Err(anyhow::Error::msg(message))),
         }
     }
+
     let state = TargetName::State;
     if config.has_target(&state) && !keyhost::tofu::is_unencrypted(config, &state) {
         let missing = guard::report_below(&Path::new(".").join(directory));
@@ -308,6 +349,7 @@ fn check_methods(global: &Global, config: &Config, report: &mut Report) {
             }
             continue;
         }
+
         match config.target(&name) {
             Ok(target) => {
                 let method = target.methods[0].address.clone();
@@ -317,6 +359,7 @@ fn check_methods(global: &Global, config: &Config, report: &mut Report) {
             Err(error) => report.add(&name.to_string(), Err(error.into())),
         }
     }
+
     for (method, (target, names)) in methods {
         let names = names.join(" and ");
         let result = try_method(global, config, target);
@@ -336,10 +379,12 @@ fn try_method(global: &Global, config: &Config, target: Target) -> anyhow::Resul
     let Sealed::Envelope(envelope) = sealed else {
         return Ok("does not encrypt");
     };
+
     let providers = global.key_providers(config);
     let contents = Contents::Encrypted(envelope);
-    let opened = StateEncryption::new(target, &providers).open(contents, Kind::State);
-    opened.context("you can encrypt with this method, but not decrypt")?;
+    StateEncryption::new(target, &providers)
+        .open(contents, Kind::State)
+        .context("you can encrypt with this method, but not decrypt")?;
     Ok("encrypts and decrypts")
 }
 
@@ -386,15 +431,17 @@ fn version(client: &str) -> String {
     let mut stdout = Vec::new();
     let output = |chunk: &[u8]| {
         stdout.extend_from_slice(chunk);
-        (stdout.len() < MAXIMUM_VERSION_SIZE)
-            .then_some(())
-            .ok_or(())
+        if stdout.len() >= MAXIMUM_VERSION_SIZE {
+            return Err(());
+        }
+        Ok(())
     };
+
     let mut command = Command::new(client);
     // In its own process group, the client can be killed together with its children.
-    let command = command.arg("version").stdin(Stdio::null()).process_group(0);
-    let result = program::run(command, VERSION_TIMEOUT, io::empty(), output, |_| {});
-    match result {
+    command.arg("version").stdin(Stdio::null()).process_group(0);
+
+    match program::run(&mut command, VERSION_TIMEOUT, io::empty(), output, |_| {}) {
         Ok(_) => {
             let text = String::from_utf8_lossy(&stdout);
             text.lines().next().unwrap_or("installed").to_owned()

@@ -12,6 +12,7 @@ mod signals;
 mod supervisor;
 
 use std::collections::BTreeSet;
+use std::ffi::OsStr;
 use std::io;
 use std::os::unix::process::ExitStatusExt;
 use std::path::PathBuf;
@@ -28,7 +29,7 @@ use keyhost_config::program::not_started;
 use keyhost_secrets::message::message;
 use keyhost_secrets::process::is_output_closed;
 use rustix::process::{Pid, Signal};
-use serde_json::Map;
+use serde_json::{Map, Value};
 
 use crate::cli::{Exec, Global};
 use crate::error::{CommandEnded, StartFailed, UsageError};
@@ -65,6 +66,7 @@ pub(crate) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
         return run_signal_probe(command.command.first().map(PathBuf::from));
     }
     check_usage(global, command)?;
+
     let mut setup = Setup::new(global, command)?;
     encryption::warn_before(command, &setup);
     let is_nested = global
@@ -73,22 +75,32 @@ pub(crate) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
     if !is_nested {
         setup.unlock(global, command)?;
     }
+
+    run_prepared(global, command, &setup, is_nested)
+}
+
+/// Starts the agent's server and opens the leases, runs the command, and then closes both.
+/// Under another `exec`, `is_nested` leaves the requests to that one's server.
+fn run_prepared(
+    global: &Global,
+    command: &Exec,
+    setup: &Setup,
+    is_nested: bool,
+) -> anyhow::Result<()> {
     let config = setup.agent.root().config();
-    let mut variables = Map::new();
-    if !command.addresses.is_empty() {
-        // The lease supervisor runs in the background, where it cannot prompt, so read and confirm
-        // its variables here.
-        variables = config.read_variables()?;
-        setup.agent.root().providers().confirm()?;
-    }
+    let variables = supervisor_variables(command, setup)?;
+
     // From here on, this process forwards signals to the command and waits for it to exit.
     let (events, received) = mpsc::channel();
     signals::listen(events.clone())?;
-    let server = (!is_nested)
-        .then(|| Server::start(Arc::clone(&setup.agent)))
-        .transpose()?;
+    let server = if is_nested {
+        None
+    } else {
+        Some(Server::start(Arc::clone(&setup.agent))?)
+    };
     // The signal probe also removes the socket if this process is killed.
     let mut probe = SignalProbe::start(server.as_ref().map(Server::socket));
+
     let mut leases = LeaseManager::start(global, config, command, events.clone(), &variables)?;
     let values = match leases.wait_for_values(&received) {
         Ok(values) => values,
@@ -97,60 +109,57 @@ pub(crate) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
             return Err(error);
         }
     };
-    let encrypting = server.as_ref().filter(|_| setup.variable.is_some());
-    let path = encrypting
-        .filter(|_| setup.invocation.mode == Mode::Wrapper)
-        .and_then(terraform::intercepting_path);
-    let bypass =
-        encrypting.and_then(|it| bypass::Check::before(it, &command.command, &setup.migration));
+
+    let mut path = None;
+    let mut bypass = None;
+    if let Some(server) = &server
+        && setup.variable.is_some()
+    {
+        if setup.invocation.mode == Mode::Wrapper {
+            path = terraform::intercepting_path(server);
+        }
+        bypass = bypass::Check::before(server, &command.command, &setup.migration);
+    }
     let mark = (!command.addresses.is_empty()).then(Mark::new);
-    let configure_environment = |child: &mut Command| {
-        child.envs(path.iter().map(|path| ("PATH", path)));
-        if !setup.keeps_environment {
-            setup.agent.remove_secrets(child);
-        }
-        if let Some(text) = &setup.variable {
-            child.env(TF_ENCRYPTION, text.as_str());
-        }
-        advice::pass_on(child);
-        if let Some(server) = &server {
-            server.configure(child);
-        }
-        if let Some(mark) = &mark {
-            mark.apply(child);
-        }
-    };
+
     // Start the waiting thread before the command. In the other order, a failure to start the
     // thread would leave the command running with nothing to wait for it.
-    let (running, started) = mpsc::channel::<Child>();
-    let waiter = background::start(move || {
-        if let Ok(mut child) = started.recv() {
-            // Ignore a failure to send, which only means that `run` has already returned.
-            let _ = events.send(Event::CommandExited(child.wait()));
-        }
+    let status = start_waiter(events).and_then(|running| {
+        let child = start(command, &values, |child| {
+            set_environment(
+                child,
+                setup,
+                path.as_deref(),
+                server.as_ref(),
+                mark.as_ref(),
+            );
+        })?;
+        wait(child, &running, &mut probe, &mut leases, &received)
     });
-    let child = waiter.and_then(|()| start(command, &values, configure_environment));
-    let status = child.and_then(|child| wait(child, &running, &mut probe, &mut leases, &received));
     if let Some(mark) = &mark {
         wait_for_orphans(mark, &mut probe, &mut leases, &received);
     }
+
     drop(probe);
     drop(values);
     let all_closed = leases.close_all(&received);
     drop(server);
+
     let code = exit_code(status?);
     if !is_nested {
-        encryption::warn_after(command, &setup, code);
+        encryption::warn_after(command, setup, code);
     }
-    if let Some(check) = bypass.filter(|_| code == 0) {
+    if code != 0 {
+        return Err(CommandEnded(code).into());
+    }
+    if let Some(check) = bypass {
         check.after(&setup.agent)?;
     }
-    match (code, all_closed) {
-        (0, true) => Ok(()),
+    if !all_closed {
         // Unclosed leases have already been reported.
-        (0, false) => Err(CommandEnded(1).into()),
-        (code, _) => Err(CommandEnded(code).into()),
+        return Err(CommandEnded(1).into());
     }
+    Ok(())
 }
 
 fn check_usage(global: &Global, command: &Exec) -> anyhow::Result<()> {
@@ -169,17 +178,28 @@ fn check_usage(global: &Global, command: &Exec) -> anyhow::Result<()> {
         };
         return Err(UsageError::new(message).into());
     }
-    let mut seen = BTreeSet::new();
-    if let Some(duplicate) = command.addresses.iter().find(|it| !seen.insert(*it)) {
-        return Err(UsageError::new(format!("{duplicate} is listed twice")).into());
+
+    let mut addresses = BTreeSet::new();
+    for address in &command.addresses {
+        if !addresses.insert(address) {
+            return Err(UsageError::new(format!("{address} is listed twice")).into());
+        }
     }
-    let mut seen = BTreeSet::new();
-    if let Some((name, _)) = command.env.iter().find(|(name, _)| !seen.insert(name)) {
-        let outputs = command.env.iter().filter(|(other, _)| other == name);
-        let outputs: Vec<_> = outputs.map(|(_, output)| output.as_str()).collect();
-        let message = format!("--env sets {name} twice, to {}", outputs.join(" and "));
-        return Err(UsageError::new(message).into());
+
+    let mut names = BTreeSet::new();
+    for (name, _) in &command.env {
+        if !names.insert(name) {
+            let outputs: Vec<_> = command
+                .env
+                .iter()
+                .filter(|(other, _)| other == name)
+                .map(|(_, output)| output.as_str())
+                .collect();
+            let message = format!("--env sets {name} twice, to {}", outputs.join(" and "));
+            return Err(UsageError::new(message).into());
+        }
     }
+
     let path = global.config_path();
     if path.exists() && !path.is_file() && !path.is_dir() || files::is_standard_stream(&path) {
         let message = message!(
@@ -188,10 +208,62 @@ fn check_usage(global: &Global, command: &Exec) -> anyhow::Result<()> {
         );
         return Err(UsageError::new(message).into());
     }
+
     // Rust's runtime replaces a closed standard output with /dev/null. The command would inherit
     // that, and silently lose its output.
     anyhow::ensure!(!is_output_closed(), "standard output is closed");
     Ok(())
+}
+
+/// The lease supervisor runs in the background, where it cannot prompt, so this process reads and
+/// confirms its variables.
+fn supervisor_variables(command: &Exec, setup: &Setup) -> anyhow::Result<Map<String, Value>> {
+    if command.addresses.is_empty() {
+        return Ok(Map::new());
+    }
+
+    let root = setup.agent.root();
+    let variables = root.config().read_variables()?;
+    root.providers().confirm()?;
+    Ok(variables)
+}
+
+/// Starts a thread that waits for the child that is sent to it, and reports its exit.
+fn start_waiter(events: Sender<Event>) -> anyhow::Result<Sender<Child>> {
+    let (running, started) = mpsc::channel::<Child>();
+    background::start(move || {
+        if let Ok(mut child) = started.recv() {
+            // Ignore a failure to send, which only means that `run` has already returned.
+            let _ = events.send(Event::CommandExited(child.wait()));
+        }
+    })?;
+    Ok(running)
+}
+
+fn set_environment(
+    child: &mut Command,
+    setup: &Setup,
+    path: Option<&OsStr>,
+    server: Option<&Server>,
+    mark: Option<&Mark>,
+) {
+    if let Some(path) = path {
+        child.env("PATH", path);
+    }
+    if !setup.keeps_environment {
+        setup.agent.remove_secrets(child);
+    }
+    if let Some(text) = &setup.variable {
+        child.env(TF_ENCRYPTION, text.as_str());
+    }
+
+    advice::pass_on(child);
+    if let Some(server) = server {
+        server.configure(child);
+    }
+    if let Some(mark) = mark {
+        mark.apply(child);
+    }
 }
 
 fn start(
@@ -203,6 +275,7 @@ fn start(
     let mut child = Command::new(program);
     child.args(arguments);
     configure_environment(&mut child);
+
     // Hold the in-memory file open until the command has inherited it. After this function returns,
     // only the command has it open.
     let _file = if command.file_descriptor {
@@ -211,11 +284,12 @@ fn start(
         values.as_variables(&command.env, &mut child)?;
         None
     };
+
     let started = child.spawn().map_err(|cause| StartFailed {
         cause: not_started(program.as_ref(), cause),
         program: files::shown(program.as_ref()),
-    });
-    Ok(started?)
+    })?;
+    Ok(started)
 }
 
 /// Waits for the command, while forwarding signals to it and keeping the leases renewed.
@@ -228,6 +302,7 @@ fn wait(
 ) -> anyhow::Result<ExitStatus> {
     let pid = i32::try_from(child.id()).ok().and_then(Pid::from_raw);
     running.send(child)?;
+
     loop {
         match received.recv_timeout(TICK) {
             Err(RecvTimeoutError::Timeout) => leases.renew_due(),
@@ -252,14 +327,18 @@ fn wait_for_orphans(
     if mark.clients().is_empty() {
         return;
     }
+
     stderr::warning(&format!(
         "the command left tofu or terraform running; its leases stay open for up to {ORPHAN_MINUTES} minutes"
     ));
+
     let deadline = Instant::now() + Duration::from_secs(60 * ORPHAN_MINUTES);
     while !mark.clients().is_empty() {
         if Instant::now() >= deadline {
-            return stderr::warning("closing the leases, although they may still be in use");
+            stderr::warning("closing the leases, although they may still be in use");
+            return;
         }
+
         match received.recv_timeout(TICK) {
             Ok(Event::Signal(signal)) => probe.forward(signal, mark.clients()),
             Ok(Event::LeaseUpdate(update)) => leases.record(update),

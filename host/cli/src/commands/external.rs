@@ -24,17 +24,20 @@ pub(crate) fn run(global: &Global, command: &External) -> anyhow::Result<()> {
     if let Some(callback) = &command.keyhost_call {
         return respond(callback, global.inputs()?, || global.clone());
     }
+
     let input = files::standard_input();
     // Print the header before any step below can fail, because OpenTofu shows why a provider failed
     // only if it has seen the header.
     files::print(HEADER)?;
+
     let address = command
         .address
         .as_ref()
         .context("no key provider was named")?;
     let purpose = read_request(input?)?;
     let global = &global.for_tofu(address)?;
-    files::print(&answer(provide(global, address, command.data, &purpose)?)?)
+    let output = provide(global, address, command.data, &purpose)?;
+    files::print(&answer(output)?)
 }
 
 /// Like [`run`] for a callback without options. `global` is called only if no agent responds.
@@ -60,12 +63,11 @@ fn respond(
     inputs: Inputs,
     global: impl FnOnce() -> Global,
 ) -> anyhow::Result<()> {
-    Ok(
-        callback.respond(files::standard_input()?, io::stdout(), |config| {
-            let options = Options::new(config, inputs).lookup(callback.uses_lookup());
-            Agent::new(global().with_providers(options))
-        })?,
-    )
+    callback.respond(files::standard_input()?, io::stdout(), |config| {
+        let options = Options::new(config, inputs).lookup(callback.uses_lookup());
+        Agent::new(global().with_providers(options))
+    })?;
+    Ok(())
 }
 
 fn provide(
@@ -74,10 +76,13 @@ fn provide(
     data: Data,
     purpose: &Purpose,
 ) -> anyhow::Result<Output> {
-    if let (Data::Plan, Some(stored)) = (data, purpose.stored()) {
+    if data == Data::Plan
+        && let Some(stored) = purpose.stored()
+    {
         let config = global.load_config_for_tofu()?;
         global.key_providers(&config).check_plan(address, stored)?;
     }
+
     let is_first = data == Data::State && purpose.stored().is_none();
     if let Some(agent) = global.agent_client()
         && let Some(output) = agent
@@ -87,6 +92,7 @@ fn provide(
     {
         return Ok(output);
     }
+
     let config = global.load_config_for_tofu()?;
     let providers = global.key_providers(&config);
     if is_first {
@@ -96,13 +102,16 @@ fn provide(
     } else {
         providers.skip_branch_check();
     }
+
     let output = providers.confirmed(address, |address| {
         providers.provide_recoverable(address, purpose)
     })?;
     if data != Data::Remote {
         providers.check_location_for_tofu(purpose.stored(), &output.metadata)?;
     }
-    if let (Data::State, Some(stored)) = (data, purpose.stored()) {
+    if data == Data::State
+        && let Some(stored) = purpose.stored()
+    {
         providers.check_readers_for_tofu(address, stored, &output.metadata)?;
     }
     Ok(output)

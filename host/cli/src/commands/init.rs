@@ -16,10 +16,11 @@ use keyhost_config::target::TargetName;
 use keyhost_config::template::quote;
 use keyhost_secrets::message::message;
 
+use crate::advice::{self, Advice};
 use crate::cli::{Global, Init, InitPrint, Kdf, Search};
 use crate::error::UsageError;
+use crate::files;
 use crate::global::utf8;
-use crate::{advice, files};
 
 /// Writes the files that a module needs, and reports them. Existing ones are kept.
 pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
@@ -27,29 +28,27 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
     if let Some(form) = command.print {
         return print(global, form);
     }
-    let is_unsplit = |word: &String| command.command.len() == 1 && word.contains(' ');
-    if command
-        .command
-        .iter()
-        .any(|word| word.is_empty() || is_unsplit(word))
-    {
-        let message = message!(
-            "the passphrase command is a single quoted argument",
-            help = "pass the program and each argument separately, as in `-- op read …`"
-        );
-        return Err(UsageError::new(message).into());
-    }
+    check_passphrase_command(&command.command)?;
+
     let config = own_config(global);
     let advice = advice::current().beside(&config);
     let name = files::shown(&config);
-    let mut report = String::new();
     let has_no_key_options =
         command.command.is_empty() && command.recipients.is_none() && command.kdf.is_none();
     let inherited = global.config_path();
     let inherits = inherited != config && inherited.is_file();
     let shares_key =
         inherits && has_no_key_options && global.load_config()?.has_target(&TargetName::State);
-    if config.exists() && !shares_key {
+
+    let mut report = String::new();
+    if shares_key {
+        // Write no configuration: a new passphrase would lock out everyone who shares the inherited
+        // configuration.
+        report += &format!(
+            "this directory already uses {}; for a separate passphrase, pass `--kdf pbkdf2`\n",
+            files::shown(&inherited)
+        );
+    } else if config.exists() {
         ensure!(
             has_no_key_options,
             message!(
@@ -57,86 +56,10 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
                 help = "to change keys, add a new method, keep the old one as a fallback, and run `keyhost rekey`; remove the file only if nothing is encrypted yet"
             )
         );
-        let found = global.load_config()?;
-        tofu::standalone(&found, files::parent(&config), &[], Form::Environment)?;
-        ensure!(
-            !tofu::is_unencrypted(&found, &TargetName::State),
-            message!(
-                "{name} already exists, and does not encrypt states",
-                help = "change the method in its `state` block, or remove the file"
-            )
-        );
-        report += &format!(
-            "kept the existing {name}; if it came with the repository, review it before use\n"
-        );
-        report += &passphrase::ignore_if_present(&config)?;
-        for file in found.secret_files().filter(|file| !file.exists()) {
-            let file = files::shown(file);
-            report += &format!("{file} is missing; get a copy from someone who has it\n");
-        }
-    } else if shares_key {
-        // Write no configuration: a new passphrase would lock out everyone who shares the inherited
-        // configuration.
-        report += &format!(
-            "this directory already uses {}; for a separate passphrase, pass `--kdf pbkdf2`\n",
-            files::shown(&inherited)
-        );
+        report += &keep_config(global, &config)?;
     } else {
-        ensure!(
-            global.named_config().is_some() || !config.with_extension("json").exists(),
-            message!(
-                "keyhost.json already exists",
-                help = "pass `--config keyhost.json` to use it"
-            )
-        );
-        if Syntax::of(&config) == Syntax::Json {
-            let message = message!(
-                "`init` cannot write a JSON configuration",
-                help = "choose a file name that does not end in .json"
-            );
-            return Err(UsageError::new(message).into());
-        }
-        ensure!(
-            !config.is_symlink(),
-            message!("{name} is a dangling symbolic link", help = "remove it")
-        );
-        let recipients = command.recipients.as_ref();
-        let recipients = recipients.map(|file| match files::parent(&config) {
-            directory if directory == Path::new(".") => Ok(file.clone()),
-            // Make the path absolute, because a relative path in the configuration is resolved
-            // against the configuration's directory, not the working directory.
-            _ => path::absolute(file).map(|path| path.display().to_string()),
-        });
-        let recipients = recipients.transpose()?;
-        if let Some(recipients) = &recipients {
-            check_recipients(recipients, files::parent(&config))?;
-        }
-        let template = include_str!("init/keyhost.hcl");
-        let (text, source, passphrase_report) = match (&recipients, command.command.is_empty()) {
-            (Some(recipients), _) => (
-                include_str!("init/people.hcl"),
-                quote(recipients),
-                String::new(),
-            ),
-            (None, true) => (
-                template,
-                format!("file = {}", quote(passphrase::FILE)),
-                passphrase::create(&config, &advice)?,
-            ),
-            (None, false) => {
-                let words: Vec<_> = command.command.iter().map(|word| quote(word)).collect();
-                let source = format!("command = [{}]", words.join(", "));
-                // The command may read an existing passphrase file, so keep that file out of Git.
-                (template, source, passphrase::ignore_if_present(&config)?)
-            }
-        };
-        let kdf = match command.kdf {
-            None | Some(Kdf::Pbkdf2) => "pbkdf2",
-            Some(Kdf::Argon2id) => "argon2id",
-        };
-        let text = text.replace("KDF", kdf).replace("SOURCE", &source);
-        files::create(&config, text.as_bytes(), 0o644)?;
-        report += &format!("wrote {name}\n{passphrase_report}");
+        check_new_config(global, &config)?;
+        report += &write_config(command, &config, &advice)?;
         if inherits {
             report += &format!(
                 "it overrides {} in this directory\n",
@@ -144,11 +67,117 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
             );
         }
     }
+
     report += &guard::install_chosen(&config, &command.guards)?;
     if command.recipients.is_some() {
         report += "\nTo check your access:\n  keyhost doctor\n";
     }
-    files::print(advice.complete(&(report + &next_steps(&config))))
+    report += &next_steps(&config);
+    files::print(advice.complete(&report))
+}
+
+fn check_passphrase_command(words: &[String]) -> Result<(), UsageError> {
+    let is_unsplit = matches!(words, [only] if only.contains(' '));
+    if is_unsplit || words.iter().any(String::is_empty) {
+        let message = message!(
+            "the passphrase command is a single quoted argument",
+            help = "pass the program and each argument separately, as in `-- op read …`"
+        );
+        return Err(UsageError::new(message));
+    }
+    Ok(())
+}
+
+/// Checks that an existing configuration encrypts states, and returns a report.
+fn keep_config(global: &Global, config: &Path) -> anyhow::Result<String> {
+    let name = files::shown(config);
+    let found = global.load_config()?;
+    tofu::standalone(&found, files::parent(config), &[], Form::Environment)?;
+    ensure!(
+        !tofu::is_unencrypted(&found, &TargetName::State),
+        message!(
+            "{name} already exists, and does not encrypt states",
+            help = "change the method in its `state` block, or remove the file"
+        )
+    );
+
+    let mut report =
+        format!("kept the existing {name}; if it came with the repository, review it before use\n");
+    report += &passphrase::ignore_if_present(config)?;
+    for file in found.secret_files().filter(|file| !file.exists()) {
+        let file = files::shown(file);
+        report += &format!("{file} is missing; get a copy from someone who has it\n");
+    }
+    Ok(report)
+}
+
+/// Fails if `init` must not write a configuration at this path.
+fn check_new_config(global: &Global, config: &Path) -> anyhow::Result<()> {
+    ensure!(
+        global.named_config().is_some() || !config.with_extension("json").exists(),
+        message!(
+            "keyhost.json already exists",
+            help = "pass `--config keyhost.json` to use it"
+        )
+    );
+
+    if Syntax::of(config) == Syntax::Json {
+        let message = message!(
+            "`init` cannot write a JSON configuration",
+            help = "choose a file name that does not end in .json"
+        );
+        return Err(UsageError::new(message).into());
+    }
+
+    let name = files::shown(config);
+    ensure!(
+        !config.is_symlink(),
+        message!("{name} is a dangling symbolic link", help = "remove it")
+    );
+    Ok(())
+}
+
+/// Writes a configuration, and its passphrase if it needs a new one. Returns a report.
+fn write_config(command: &Init, config: &Path, advice: &Advice) -> anyhow::Result<String> {
+    let mut report = format!("wrote {}\n", files::shown(config));
+    let source = if let Some(file) = &command.recipients {
+        quote(&recipients_path(file, files::parent(config))?)
+    } else if command.command.is_empty() {
+        report += &passphrase::create(config, advice)?;
+        format!("file = {}", quote(passphrase::FILE))
+    } else {
+        // The command may read an existing passphrase file, so keep that file out of Git.
+        report += &passphrase::ignore_if_present(config)?;
+        let words: Vec<_> = command.command.iter().map(|word| quote(word)).collect();
+        format!("command = [{}]", words.join(", "))
+    };
+
+    let template = match command.recipients {
+        Some(_) => include_str!("init/people.hcl"),
+        None => include_str!("init/keyhost.hcl"),
+    };
+    let kdf = match command.kdf {
+        None | Some(Kdf::Pbkdf2) => "pbkdf2",
+        Some(Kdf::Argon2id) => "argon2id",
+    };
+    let text = template.replace("KDF", kdf).replace("SOURCE", &source);
+
+    files::create(config, text.as_bytes(), 0o644)?;
+    Ok(report)
+}
+
+/// The path of a valid recipients file, for a configuration in `directory`.
+fn recipients_path(file: &str, directory: &Path) -> anyhow::Result<String> {
+    let path = if directory == Path::new(".") {
+        file.to_owned()
+    } else {
+        // Make the path absolute, because a relative path in the configuration is resolved
+        // against the configuration's directory, not the working directory.
+        path::absolute(file)?.display().to_string()
+    };
+
+    check_recipients(&path, directory)?;
+    Ok(path)
 }
 
 /// The instructions for encrypting the module beside `config`.
@@ -203,6 +232,7 @@ fn check_recipients(file: &str, directory: &Path) -> anyhow::Result<()> {
             help = "save the public keys to a file, because keyhost reads them for every command"
         )
     );
+
     let age =
         keyhost_native::named("age").context("keyhost was built without the `age` feature")?;
     let attributes = [("recipients_file".to_owned(), file.into())];
@@ -234,6 +264,7 @@ fn print(global: &Global, format: InitPrint) -> anyhow::Result<()> {
             (Form::Environment, words)
         }
     };
+
     ensure!(
         !files::is_standard_stream(&global.config_path()),
         message!(
@@ -241,6 +272,7 @@ fn print(global: &Global, format: InitPrint) -> anyhow::Result<()> {
             help = "save it to a file"
         )
     );
+
     let config = global.load_config()?;
     unit::check_printed_values(&config, &global.config_path(), &global.inputs()?)?;
     files::print(tofu::standalone(&config, Path::new("."), &keyhost, form)?)
@@ -249,14 +281,14 @@ fn print(global: &Global, format: InitPrint) -> anyhow::Result<()> {
 /// The keyhost command line for a printed `terraform` block. It uses relative paths, because the
 /// block is committed and must work in every checkout.
 fn portable_command(global: &Global) -> anyhow::Result<Vec<String>> {
+    let portable = |path: &Path| utf8(&Path::new(".").join(lookup::relative(path)));
+
     let mut words = vec!["keyhost".to_owned()];
-    let config = global.named_config();
-    let config = config.iter().map(|path| ("--config", path));
-    for (option, path) in config.chain(global.var_file.iter().map(|path| ("--var-file", path))) {
-        words.extend([
-            option.to_owned(),
-            utf8(&Path::new(".").join(lookup::relative(path)))?,
-        ]);
+    if let Some(config) = global.named_config() {
+        words.extend(["--config".to_owned(), portable(&config)?]);
+    }
+    for file in &global.var_file {
+        words.extend(["--var-file".to_owned(), portable(file)?]);
     }
     Ok(words)
 }

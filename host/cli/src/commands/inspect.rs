@@ -33,28 +33,22 @@ pub(super) struct Inspection {
 /// Describes a component file, or else the configured, bundled or built-in type of that name.
 pub(crate) fn run(global: &Global, command: &Inspect) -> anyhow::Result<()> {
     let shown = files::shown(&command.path);
-    let name = command.path.to_str().filter(|_| !command.path.is_file());
-    if name.is_some_and(|name| name.starts_with("oci://")) {
-        let message = message!(
-            "`inspect` does not download components",
-            help = "`keyhost add --dry-run {}` shows and tests it, and adds nothing",
-            shell_word(&shown)
-        );
-        return Err(UsageError::new(message).into());
-    }
-    let name = name.filter(|name| is_name(name));
-    let has_config = || global.named_config().is_some() || global.config_path().exists();
-    let config = (name.is_some() && has_config()).then(|| global.load_config());
+    let name = type_name(&command.path)?;
+    let has_config =
+        name.is_some() && (global.named_config().is_some() || global.config_path().exists());
+    let config = has_config.then(|| global.load_config());
+
     let configured = config
         .iter()
         .flatten()
-        .flat_map(|it| it.components())
-        .find(|it| name == Some(&it.name) && it.official.is_none());
+        .flat_map(|config| config.components())
+        .find(|component| name == Some(&component.name) && component.official.is_none());
     let bundled = name.and_then(keyhost_components::named);
     let registry = keyhost::key_provider::Registry::default();
     let native = registry
         .descriptors()
         .find(|native| name == Some(&native.id));
+
     let mut inspection = match (configured, bundled, native) {
         (Some(configured), ..) => Inspection::load(global, keyhost::request(configured))?,
         (None, None, Some(native)) => {
@@ -64,7 +58,9 @@ pub(crate) fn run(global: &Global, command: &Inspect) -> anyhow::Result<()> {
             };
         }
         (None, None, None) if name.is_some() => {
-            config.transpose()?;
+            if let Some(Err(error)) = config {
+                return Err(error);
+            }
             let message = message!(
                 "{shown} is neither a file nor a configured or bundled component",
                 help = "`keyhost components` lists the bundled ones"
@@ -80,6 +76,7 @@ pub(crate) fn run(global: &Global, command: &Inspect) -> anyhow::Result<()> {
             Inspection::of(global, &command.path, bundled)?
         }
     };
+
     if let Some(kms) = &mut inspection.kms {
         kms.find_destinations(global, inspection.digest);
     }
@@ -87,6 +84,24 @@ pub(crate) fn run(global: &Global, command: &Inspect) -> anyhow::Result<()> {
         Format::Text => files::print(inspection.text()),
         Format::Json => files::print_json(&inspection.json()),
     }
+}
+
+/// The argument as the type of a component, unless it is a path.
+fn type_name(argument: &Path) -> Result<Option<&str>, UsageError> {
+    if argument.is_file() {
+        return Ok(None);
+    }
+
+    let name = argument.to_str();
+    if name.is_some_and(|name| name.starts_with("oci://")) {
+        let message = message!(
+            "`inspect` does not download components",
+            help = "`keyhost add --dry-run {}` shows and tests it, and adds nothing",
+            shell_word(&files::shown(argument))
+        );
+        return Err(UsageError::new(message));
+    }
+    Ok(name.filter(|name| is_name(name)))
 }
 
 impl Inspection {
@@ -108,12 +123,15 @@ impl Inspection {
         };
         let name = files::shown(request.path);
         let component = global.load_component(&name, &request)?;
+
         let unusable = || format!("{name} cannot be used");
         let declared = component.describe().with_context(unusable)?;
-        let kms = component
-            .is_kms()
-            .then(|| KmsComponent::new(&component, &declared));
-        let kms = kms.transpose().with_context(unusable)?;
+        let kms = if component.is_kms() {
+            Some(KmsComponent::new(&component, &declared).with_context(unusable)?)
+        } else {
+            None
+        };
+
         let contents = component.contents();
         Ok(Self {
             kind: contents.kind,
@@ -128,19 +146,25 @@ impl Inspection {
     /// Lists the grants that the component needs, with their purposes.
     fn grants(&self) -> String {
         let interface = &self.interface;
-        let secrets = "secrets (to read the secret attributes of its block)";
-        let storage = "storage (to store values)";
-        let network = "network (to send requests to the listed hosts)";
-        let choose_keys = "choose_keys (only to encrypt with a key that it supplies)";
-        let kms = self.kms.as_ref().filter(|kms| !kms.component.is_bundled());
-        let needed = [
-            kms.map(|_| "kms (one per key, written by `keyhost pin`)"),
-            interface.imports_secrets().then_some(secrets),
-            interface.imports_storage().then_some(storage),
-            interface.imports_network().then_some(network),
-            interface.may_choose_keys(self.kind).then_some(choose_keys),
-        ];
-        let needed: Vec<_> = needed.into_iter().flatten().collect();
+        let mut needed = Vec::new();
+        if let Some(kms) = &self.kms
+            && !kms.component.is_bundled()
+        {
+            needed.push("kms (one per key, written by `keyhost pin`)");
+        }
+        if interface.imports_secrets() {
+            needed.push("secrets (to read the secret attributes of its block)");
+        }
+        if interface.imports_storage() {
+            needed.push("storage (to store values)");
+        }
+        if interface.imports_network() {
+            needed.push("network (to send requests to the listed hosts)");
+        }
+        if interface.may_choose_keys(self.kind) {
+            needed.push("choose_keys (only to encrypt with a key that it supplies)");
+        }
+
         if needed.is_empty() {
             "none needed".to_owned()
         } else {
@@ -150,30 +174,32 @@ impl Inspection {
 
     /// Describes whether the component or only the host sees an attribute.
     fn visibility(&self, attribute: &Attribute) -> &'static str {
-        let kms = self.kms.as_ref();
+        if let Some(kms) = &self.kms
+            && !kms.component.sees(&attribute.name)
+        {
+            return ", seen only by the host";
+        }
+        if !attribute.kind.is_hidden() {
+            return "";
+        }
+        if self.interface.imports_secrets() {
+            return ", seen by the component";
+        }
+
         match attribute.kind {
-            _ if kms.is_some_and(|kms| !kms.component.sees(&attribute.name)) => {
-                ", seen only by the host"
-            }
-            _ if !attribute.kind.is_hidden() => "",
-            _ if self.interface.imports_secrets() => ", seen by the component",
             AttributeType::Passphrase => ", seen only by the host, which derives keys from it",
             _ => ", seen only by the host",
         }
     }
 
     fn text(&self) -> String {
-        let Descriptor {
-            id,
-            version,
-            attributes,
-            outputs,
-        } = &self.descriptor;
+        let Descriptor { id, version, .. } = &self.descriptor;
         let wasi = if self.interface.imports_wasi() {
             "imported, but disabled"
         } else {
             "not imported"
         };
+
         let mut text = format!("{} {id}, version {version}\n", self.kind);
         for (label, value) in [
             ("size", format!("{} bytes", self.size)),
@@ -184,11 +210,23 @@ impl Inspection {
         ] {
             text += &format!("{label:<11}  {value}\n");
         }
-        text.extend(self.kms.as_ref().map(KmsInspection::text));
-        let names = attributes.iter().map(|attribute| &attribute.name);
-        let names = names.chain(outputs.iter().map(|output| &output.name));
-        let width = names.map(String::len).max().unwrap_or(0);
-        text += "attributes\n";
+        if let Some(kms) = &self.kms {
+            text += &kms.text();
+        }
+        text + &self.attributes_and_outputs()
+    }
+
+    fn attributes_and_outputs(&self) -> String {
+        let attributes = &self.descriptor.attributes;
+        let outputs = &self.descriptor.outputs;
+        let width = attributes
+            .iter()
+            .map(|attribute| attribute.name.len())
+            .chain(outputs.iter().map(|output| output.name.len()))
+            .max()
+            .unwrap_or(0);
+
+        let mut text = "attributes\n".to_owned();
         for attribute in attributes {
             let Attribute {
                 name,
@@ -200,6 +238,7 @@ impl Inspection {
             let visibility = self.visibility(attribute);
             text += &format!("  {name:width$}  {kind}; {requirement}{visibility}. {description}\n");
         }
+
         if !outputs.is_empty() {
             text += "outputs\n";
         }
@@ -210,10 +249,12 @@ impl Inspection {
                 description,
                 is_secret,
             } = output;
-            let secret = match is_secret {
-                true if self.interface.imports_secrets() => ", secret, seen by the component",
-                true => ", secret, computed by the host",
-                false => "",
+            let secret = if !is_secret {
+                ""
+            } else if self.interface.imports_secrets() {
+                ", secret, seen by the component"
+            } else {
+                ", secret, computed by the host"
             };
             text += &format!("  {name:width$}  {kind}{secret}. {description}\n");
         }
@@ -229,6 +270,7 @@ impl Inspection {
                 "description": output.description,
             })
         });
+
         let mut json = json!({
             "kind": self.kind.to_string().replace(' ', "_"),
             "id": self.descriptor.id,
@@ -273,18 +315,21 @@ impl KmsInspection {
         let Ok(config) = global.load_config() else {
             return;
         };
+
         let destination = |address| {
             let configured = config.component(address).ok()?;
             let bundled = configured.official.map(|bundled| Digest::of(bundled.bytes));
-            bundled
-                .or(configured.sha256)
-                .filter(|used| *used == digest)?;
+            if bundled.or(configured.sha256) != Some(digest) {
+                return None;
+            }
+
             let attributes = config
                 .decode_plain(address, &self.component.descriptor())
                 .ok()?;
             let protocol = self.component.configure(&attributes).ok()?;
             Some((address.to_string(), protocol.destination().into()))
         };
+
         self.destinations = config
             .addresses(PluginKind::KeyProvider)
             .filter_map(destination)
@@ -323,11 +368,13 @@ fn native_text(descriptor: &Descriptor) -> String {
     let mut text = format!(
         "key provider {id}, version {version}\nbuilt into keyhost, runs outside the sandbox\nattributes\n"
     );
-    let names = descriptor
+    let width = descriptor
         .attributes
         .iter()
-        .map(|attribute| attribute.name.len());
-    let width = names.max().unwrap_or(0);
+        .map(|attribute| attribute.name.len())
+        .max()
+        .unwrap_or(0);
+
     for attribute in &descriptor.attributes {
         let name = &attribute.name;
         let kind = attribute.kind;
@@ -357,15 +404,18 @@ pub(crate) fn requirement(attribute: &Attribute) -> String {
 
 /// All attributes of a descriptor, as a JSON array.
 fn attributes_json(descriptor: &Descriptor) -> Value {
-    let attributes = descriptor.attributes.iter().map(|attribute| {
-        json!({
-            "name": attribute.name,
-            "type": attribute.kind.to_string(),
-            "required": attribute.required,
-            "sensitive": attribute.kind.is_hidden(),
-            "default": attribute.default,
-            "description": attribute.description,
+    descriptor
+        .attributes
+        .iter()
+        .map(|attribute| {
+            json!({
+                "name": attribute.name,
+                "type": attribute.kind.to_string(),
+                "required": attribute.required,
+                "sensitive": attribute.kind.is_hidden(),
+                "default": attribute.default,
+                "description": attribute.description,
+            })
         })
-    });
-    attributes.collect()
+        .collect()
 }

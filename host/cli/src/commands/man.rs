@@ -22,14 +22,19 @@ fn render_program(program: &Command, page: &mut Vec<u8>) -> io::Result<()> {
     man.render_name_section(page)?;
     man.render_synopsis_section(page)?;
     man.render_description_section(page)?;
+
     for (heading, commands) in help::grouped(program) {
-        let commands = commands.into_iter().cloned().zip(0..);
+        let commands = commands
+            .into_iter()
+            .enumerate()
+            .map(|(index, command)| command.clone().display_order(index));
         let group = Command::new("keyhost")
             .disable_help_subcommand(true)
             .subcommand_help_heading(heading)
-            .subcommands(commands.map(|(command, index)| command.display_order(index)));
+            .subcommands(commands);
         Man::new(group).render_subcommands_section(page)?;
     }
+
     man.render_options_section(page)?;
     man.render_extra_section(page)?;
     man.render_version_section(page)

@@ -24,13 +24,15 @@ pub(crate) fn run(command: &New) -> anyhow::Result<()> {
 fn refresh(directory: &Path) -> anyhow::Result<()> {
     let shown = files::shown(directory);
     let version = env!("CARGO_PKG_VERSION");
-    files::print(if refresh::update(directory)? {
+
+    let message = if refresh::update(directory)? {
         format!(
             "updated {shown}; run `make test`, and check that your CI installs keyhost {version}\n"
         )
     } else {
         format!("{shown} is up to date\n")
-    })
+    };
+    files::print(message)
 }
 
 /// Atomically writes a project for a new component.
@@ -48,6 +50,7 @@ fn create(
             help = "choose another name, or pass --directory"
         ));
     }
+
     let parent = files::parent(&directory);
     if !parent.is_dir() {
         bail!(message!(
@@ -56,6 +59,7 @@ fn create(
             help = "create it first"
         ));
     }
+
     let write_failed = || format!("{shown} cannot be written");
     let staging = tempfile::Builder::new()
         .prefix(".keyhost-new-")
@@ -65,6 +69,7 @@ fn create(
     for (path, text) in project::files(name, language, kind) {
         write(&staging.path().join(path), &text).with_context(write_failed)?;
     }
+
     // `rename` can replace only an empty directory, so no existing file is lost.
     fs::rename(staging.path(), &directory).map_err(|error| match error.kind() {
         ErrorKind::DirectoryNotEmpty | ErrorKind::AlreadyExists => {
@@ -74,6 +79,7 @@ fn create(
     })?;
     // The temporary directory has been renamed, so cancel its deletion.
     let _ = staging.keep();
+
     files::print(format!(
         "wrote {shown}: {article} {kind} in {language}\n\n    cd {shown}\n    make         # builds {name}.wasm; see README.md for the requirements\n    make test    # runs the compliance suite\n",
         article = kind.article(),

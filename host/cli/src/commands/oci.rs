@@ -76,6 +76,7 @@ impl Described {
             }
             error
         })?;
+
         Ok(Self {
             descriptor: component
                 .describe()
@@ -87,8 +88,10 @@ impl Described {
 
     /// The component as a KMS component, if it is a valid one.
     fn kms(&self) -> Option<KmsComponent> {
-        let component = Some(&self.component).filter(|component| component.is_kms())?;
-        KmsComponent::new(component, &self.descriptor).ok()
+        if !self.component.is_kms() {
+            return None;
+        }
+        KmsComponent::new(&self.component, &self.descriptor).ok()
     }
 
     /// The grants that the component's imports require, with a placeholder for the network host.
@@ -107,11 +110,14 @@ impl Described {
 /// Returns a callback that draws a bar on a terminal. Dropping the callback clears the bar.
 fn download_bar(name: &str) -> impl Fn(u64, u64) + use<> {
     let style =
-        ProgressStyle::with_template("Downloading {msg} [{wide_bar}] {bytes}/{total_bytes}");
+        ProgressStyle::with_template("Downloading {msg} [{wide_bar}] {bytes}/{total_bytes}")
+            .expect("the template is valid")
+            .progress_chars("=> ");
     let bar = ProgressBar::new(0)
-        .with_style(style.expect("the template is valid").progress_chars("=> "))
+        .with_style(style)
         .with_message(name.to_owned())
         .with_finish(ProgressFinish::AndClear);
+
     move |received, total| {
         bar.update(|state| {
             state.set_len(total);

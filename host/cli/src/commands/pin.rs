@@ -18,10 +18,12 @@ pub(crate) fn run(global: &Global, command: &Pin) -> anyhow::Result<()> {
         let message = "`pin` edits the configuration, so it must be a regular file";
         return Err(UsageError::new(message).into());
     }
+
     let path = own_file(&path)?;
     let config = global.load_config()?;
     let old = files::read(&path)?;
     let old = std::str::from_utf8(&old).context("the configuration is not UTF-8")?;
+
     let mut text = old.to_owned();
     let mut report = String::new();
     for configured in config.chosen_components(&command.components)? {
@@ -31,25 +33,21 @@ pub(crate) fn run(global: &Global, command: &Pin) -> anyhow::Result<()> {
         if !needs_pin && !needs_review && command.components.is_empty() {
             continue;
         }
+
         let component = load(global, &config, configured)?;
         let digest = component.contents().digest;
-        report += &match configured.sha256 {
-            _ if !needs_pin => format!("{name} comes with keyhost\n"),
-            None => format!("{name} {digest} pinned\n"),
-            Some(old) if old == digest => format!("{name} {digest} unchanged\n"),
-            Some(old) => format!("{name} {digest} changed, was {old}\n"),
-        };
         if needs_pin {
+            report += &match configured.sha256 {
+                None => format!("{name} {digest} pinned\n"),
+                Some(old) if old == digest => format!("{name} {digest} unchanged\n"),
+                Some(old) => format!("{name} {digest} changed, was {old}\n"),
+            };
             text = pinned(&text, &path, &[(name.clone(), digest)])?;
+        } else {
+            report += &format!("{name} comes with keyhost\n");
         }
-        // A component that cannot describe itself never receives an attribute, so there is nothing
-        // to list for it.
-        if let Ok(descriptor) = component.describe() {
-            let descriptor = visible_descriptor(&component, descriptor);
-            for line in config.visible_attributes(configured, &descriptor) {
-                report += &format!("  {line}\n");
-            }
-        }
+        report += &list_visible_attributes(&config, configured, &component);
+
         if component.is_kms() {
             let declared = component.describe()?;
             let key_fields = &command.allow_key_field;
@@ -62,6 +60,7 @@ pub(crate) fn run(global: &Global, command: &Pin) -> anyhow::Result<()> {
             }
         }
     }
+
     if report.is_empty() {
         report.push_str("nothing to pin: no component block names a file\n");
     }
@@ -69,6 +68,24 @@ pub(crate) fn run(global: &Global, command: &Pin) -> anyhow::Result<()> {
         files::replace(&path, text.as_bytes(), Access::Kept(0o600))?;
     }
     files::print(report)
+}
+
+fn list_visible_attributes(
+    config: &Config,
+    configured: &ComponentConfig,
+    component: &Component,
+) -> String {
+    // A component that cannot describe itself never receives an attribute, so there is nothing
+    // to list for it.
+    let Ok(descriptor) = component.describe() else {
+        return String::new();
+    };
+
+    config
+        .visible_attributes(configured, &visible_descriptor(component, descriptor))
+        .iter()
+        .map(|line| format!("  {line}\n"))
+        .collect()
 }
 
 /// Loads the component, so that a file that cannot run is never pinned.
@@ -87,5 +104,6 @@ fn load(
     if configured.official.is_some() {
         request.grants = Grants::to_look_at();
     }
+
     global.load_component(&configured.name, &request)
 }

@@ -9,6 +9,7 @@ use crate::files;
 pub(crate) fn run(global: &Global, command: &Precompile) -> anyhow::Result<()> {
     let config = global.load_config()?;
     let cache = global.cache();
+
     let mut report = String::new();
     for component in config.chosen_components(&command.components)? {
         if component.official.is_some() {
@@ -20,6 +21,7 @@ pub(crate) fn run(global: &Global, command: &Precompile) -> anyhow::Result<()> {
             }
             continue;
         }
+
         config.require_pin(component)?;
         let entry =
             component::precompile(&cache, &request(component)).map_err(|cause| match cause {
@@ -28,6 +30,7 @@ pub(crate) fn run(global: &Global, command: &Precompile) -> anyhow::Result<()> {
             })?;
         report.push_str(&format!("{} {}\n", component.name, files::shown(&entry)));
     }
+
     if report.is_empty() {
         report.push_str("nothing to compile: no component block names a file\n");
     }

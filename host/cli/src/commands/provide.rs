@@ -4,7 +4,6 @@ use anyhow::Context;
 use keyhost::envelope::Contents;
 use keyhost::external_key_provider::metadata::unwrap;
 use keyhost::key_provider::metadata::{Purpose, StoredMetadata};
-use keyhost_config::reference::Address;
 use keyhost_secrets::secret::Secret;
 use serde::Serialize;
 use serde_json::value::RawValue;
@@ -39,19 +38,23 @@ pub(crate) fn run(global: &Global, command: &Provide) -> anyhow::Result<()> {
     let global = global.searching(Search::Provider(command.address.to_string()));
     let config = global.load_config()?;
     let providers = global.key_providers(&config);
+
     if command.explain {
         let (encryption_key, decryption_key) = providers.explain(&command.address, &purpose)?;
-        let decryption_key =
-            decryption_key.map(|derivation| format!("decryption key  {derivation}\n"));
-        let decryption_key = decryption_key.unwrap_or_default();
-        let text = format!("encryption key  {encryption_key}\n{decryption_key}");
+        let mut text = format!("encryption key  {encryption_key}\n");
+        if let Some(derivation) = decryption_key {
+            text += &format!("decryption key  {derivation}\n");
+        }
         return files::print(text);
     }
+
     let output = providers.provide(&command.address, &purpose)?;
     let metadata = output
         .metadata
         .into_iter()
-        .map(|(key, text)| Ok((key, RawValue::from_string(text)?)));
+        .map(|(key, text)| Ok((key, RawValue::from_string(text)?)))
+        .collect::<anyhow::Result<_>>()?;
+
     let key = |secret: &Secret| Key {
         length: secret.len(),
         hex: command
@@ -59,10 +62,10 @@ pub(crate) fn run(global: &Global, command: &Provide) -> anyhow::Result<()> {
             .then(|| Zeroizing::new(hex::encode(secret.expose()))),
     };
     files::print_json(&Response {
-        address: Address::to_string(&command.address),
+        address: command.address.to_string(),
         encryption_key: key(&output.keys.encryption_key),
         decryption_key: output.keys.decryption_key.as_ref().map(key),
-        metadata: metadata.collect::<anyhow::Result<_>>()?,
+        metadata,
     })
 }
 
@@ -71,13 +74,18 @@ fn purpose(command: &Provide) -> anyhow::Result<Purpose> {
         let contents = Contents::of(files::read(path)?)
             .with_context(|| format!("{} cannot be used", files::shown(path)))?;
         return match contents {
-            Contents::Encrypted(envelope) => Ok(Purpose::Decrypt(unwrap(envelope.metadata).0)),
+            Contents::Encrypted(envelope) => {
+                let (stored, _) = unwrap(envelope.metadata);
+                Ok(Purpose::Decrypt(stored))
+            }
             Contents::Plain(..) => anyhow::bail!("{} is not encrypted", files::shown(path)),
         };
     }
+
     let Some(path) = &command.metadata else {
         return Ok(Purpose::Encrypt);
     };
+
     let bytes = files::read(path)?;
     let bytes = bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&bytes);
     let invalid_metadata = || {
@@ -88,6 +96,7 @@ fn purpose(command: &Provide) -> anyhow::Result<Purpose> {
     };
     let mut stored: BTreeMap<String, Box<RawValue>> =
         serde_json::from_slice(bytes).with_context(invalid_metadata)?;
+
     // Also accept the whole output of `keyhost provide`, which has the metadata in its `metadata`
     // field.
     if stored.contains_key("address")
@@ -95,10 +104,12 @@ fn purpose(command: &Provide) -> anyhow::Result<Purpose> {
     {
         stored = serde_json::from_str(metadata.get()).with_context(invalid_metadata)?;
     }
-    let stored = stored
+
+    let stored: StoredMetadata = stored
         .into_iter()
-        .map(|(key, value)| (key, metadata_json(&value)));
-    Ok(Purpose::Decrypt(stored.collect::<StoredMetadata>()))
+        .map(|(key, value)| (key, metadata_json(&value)))
+        .collect();
+    Ok(Purpose::Decrypt(stored))
 }
 
 /// Accepts metadata as JSON, or as a string that contains JSON.

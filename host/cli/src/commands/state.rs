@@ -1,8 +1,7 @@
 //! `keyhost state`: the commands on encrypted files.
 
-mod inspect;
-
 mod batch;
+mod inspect;
 mod rewrite;
 
 use std::collections::BTreeSet;
@@ -36,6 +35,7 @@ pub(crate) fn run(global: &Global, command: &State) -> anyhow::Result<()> {
         Some(TargetName::Remote(_) | TargetName::Storage) => global.clone(),
         _ => global.searching(Search::States),
     };
+
     match command {
         State::Inspect(command) => inspect::run(command),
         State::Decrypt(command) => decrypt(&for_files(&command.files), command),
@@ -55,16 +55,13 @@ fn decrypt(global: &Global, command: &StateDecrypt) -> anyhow::Result<()> {
         let (encryption, kind) = targets.of(&contents)?;
         let changed = matches!(contents, Contents::Encrypted(_));
         let opened = encryption.open(contents, kind)?;
-        let fallback = opened.by_fallback.then_some(opened.method);
-        let sealed = Sealed::Unencrypted(opened.plaintext);
-        Ok((
-            sealed,
-            Outcome {
-                changed,
-                fallback,
-                metadata: None,
-            },
-        ))
+
+        let outcome = Outcome {
+            changed,
+            fallback: opened.by_fallback.then_some(opened.method),
+            metadata: None,
+        };
+        Ok((Sealed::Unencrypted(opened.plaintext), outcome))
     })
 }
 
@@ -74,10 +71,11 @@ fn encrypt(global: &Global, command: &StateEncrypt) -> anyhow::Result<()> {
     let destination = &command.destination;
     if command.check {
         return batch::check(files, None, "encrypted", |path| {
-            let encrypted = envelope::is_encrypted(files::read(path)?);
-            encrypted.with_context(|| format!("{} cannot be checked", files::name(path)))
+            envelope::is_encrypted(files::read(path)?)
+                .with_context(|| format!("{} cannot be checked", files::name(path)))
         });
     }
+
     rewrite::run(global, files, destination, "encrypted", |targets, bytes| {
         let (contents, identity) = Contents::with_identity(bytes)?;
         let target = targets.of(&contents);
@@ -100,6 +98,7 @@ fn encrypt(global: &Global, command: &StateEncrypt) -> anyhow::Result<()> {
                 ))
             }
         };
+
         let (encryption, kind) = target?;
         let sealed = encryption.seal_with_identity(plaintext, kind, identity)?;
         // OpenTofu allows `unencrypted` as the primary method, but here it is an error, because the
@@ -110,6 +109,7 @@ fn encrypt(global: &Global, command: &StateEncrypt) -> anyhow::Result<()> {
                 help = "use an encrypting method, and move `unencrypted` into a fallback block"
             ));
         }
+
         let outcome = Outcome {
             changed: true,
             ..Outcome::default()
@@ -122,19 +122,9 @@ fn encrypt(global: &Global, command: &StateEncrypt) -> anyhow::Result<()> {
 fn rotate(global: &Global, command: &StateRotate) -> anyhow::Result<()> {
     let files = &command.files;
     if command.check {
-        let config = global.load_config()?;
-        let targets = Targets::new(global, &config, files);
-        return batch::check(files, Some(&config), "up to date", |path| {
-            with_contents(path, "cannot be checked", |contents| {
-                let (encryption, kind) = targets.of(&contents)?;
-                let stored = readers(&contents);
-                let opened = encryption.open(contents, kind)?;
-                Ok(!opened.by_fallback
-                    && !opened.is_altered
-                    && !encryption.changes_readers(stored)?)
-            })
-        });
+        return check_rotation(global, files);
     }
+
     let destination = Destination {
         output: None,
         in_place: true,
@@ -148,17 +138,20 @@ fn rotate(global: &Global, command: &StateRotate) -> anyhow::Result<()> {
             Contents::Plain(..) => None,
         };
         let before = readers(&contents);
+
         let rotated = encryption.rotate(contents, kind)?;
         if let Sealed::Envelope(envelope) = &rotated.sealed {
             report.send(before.changes(&Readers::of_envelope(envelope)))?;
         }
+
         let outcome = Outcome {
             changed: metadata.is_some() || matches!(rotated.sealed, Sealed::Envelope(_)),
-            metadata: metadata.filter(|_| !rotated.by_fallback),
+            metadata: if rotated.by_fallback { None } else { metadata },
             fallback: rotated.by_fallback.then_some(rotated.opened_by),
         };
         Ok((rotated.sealed, outcome))
     });
+
     // After a failure, the changes in who can read the files may not have been written to any file,
     // so the prefix limits the message to the files that were rotated.
     let prefix = if result.is_ok() {
@@ -170,6 +163,21 @@ fn rotate(global: &Global, command: &StateRotate) -> anyhow::Result<()> {
         stderr::note(&format!("  {prefix}{change}"));
     }
     result
+}
+
+/// Lists the files that need rotation, and fails if there are any.
+fn check_rotation(global: &Global, files: &StateFiles) -> anyhow::Result<()> {
+    let config = global.load_config()?;
+    let targets = Targets::new(global, &config, files);
+
+    batch::check(files, Some(&config), "up to date", |path| {
+        with_contents(path, "cannot be checked", |contents| {
+            let (encryption, kind) = targets.of(&contents)?;
+            let stored = readers(&contents);
+            let opened = encryption.open(contents, kind)?;
+            Ok(!opened.by_fallback && !opened.is_altered && !encryption.changes_readers(stored)?)
+        })
+    })
 }
 
 fn readers(contents: &Contents) -> Readers {
@@ -184,6 +192,7 @@ fn readers(contents: &Contents) -> Readers {
 fn textconv(global: &Global, command: &StateTextconv) -> anyhow::Result<()> {
     let bytes = files::read(&command.file)?;
     let print = |json: &[u8]| files::print_with(&|writer| write_indented(json, writer));
+
     let Ok(contents @ Contents::Encrypted(_)) = Contents::of(bytes.clone()) else {
         return print(&bytes);
     };
@@ -215,6 +224,7 @@ fn verify(global: &Global, command: &StateVerify) -> anyhow::Result<()> {
     let config = global.load_config()?;
     batch.tune_for(&config);
     let targets = Targets::new(global, &config, files);
+
     let results = batch.map(|path| {
         with_contents(path, "cannot be verified", |contents| {
             let (encryption, kind) = targets.of(&contents)?;
@@ -228,13 +238,17 @@ fn verify(global: &Global, command: &StateVerify) -> anyhow::Result<()> {
                     help = "re-encrypt it with `keyhost state rotate`"
                 )
             );
+
             let target = &encryption.target().name;
             let method = &opened.method;
-            let how = match (encrypted, opened.by_fallback) {
-                (true, false) => "opened by",
-                (true, true) => "opened by the fallback",
-                (false, _) => "in the clear, as allowed by",
+            let how = if !encrypted {
+                "in the clear, as allowed by"
+            } else if opened.by_fallback {
+                "opened by the fallback"
+            } else {
+                "opened by"
             };
+
             let text = format!("{}: {target}, {how} {method}\n", files::name(path));
             let entry = json!({
                 "file": path.display().to_string(),
@@ -246,6 +260,7 @@ fn verify(global: &Global, command: &StateVerify) -> anyhow::Result<()> {
             Ok((text, entry))
         })
     });
+
     batch.report(command.format, "", results)
 }
 
@@ -297,6 +312,7 @@ impl<'a> Targets<'a> {
             TargetName::Plan => Kind::Plan,
             TargetName::State | TargetName::Remote(_) | TargetName::Storage => Kind::State,
         };
+
         let target = self.config.target(&name)?;
         Ok((StateEncryption::new(target, &self.providers), kind))
     }

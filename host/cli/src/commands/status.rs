@@ -2,10 +2,10 @@
 
 mod text;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::bail;
-use keyhost::team::{Access, recovery_advice};
+use keyhost::team::{Access, AccessReport, Who, recovery_advice};
 use keyhost::tofu;
 use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::terminal;
@@ -25,88 +25,147 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
     // every state.
     let is_drill = global.recovery_identity.is_some();
     let who = super::team::identify(&command.without)?;
-    let mut access = Access::default();
-    let purpose = match (command.check, who.is_empty()) {
-        (false, _) => Purpose::Show,
-        (true, true) => Purpose::Check,
-        (true, false) if is_drill || global.allow_retired => {
-            let text = "--without cannot be used with --recovery-identity or --allow-retired";
-            return Err(UsageError::new(text).into());
-        }
-        (true, false) => Purpose::Prove,
-    };
-    let mut entries = Vec::new();
-    let mut errors = Vec::new();
-    let mut findings = Findings::default();
-    let status = |module: &tofu::Module<'_>, workspace: &str| {
-        let status = module.status(workspace)?;
-        // Leave out a state that was not decrypted because of Ctrl-C at a prompt. That failure says
-        // nothing about the state.
-        let is_cancelled =
-            terminal::is_interrupted() && status.encrypted && status.method.is_none();
-        let access = match purpose {
-            Purpose::Prove => module.access(workspace, &status)?,
-            _ => Access::default(),
-        };
-        Ok((!is_cancelled).then(|| {
-            (
-                status,
-                advice::current().for_state(module, workspace),
-                access,
-            )
-        }))
-    };
+    let purpose = purpose(global, command, &who)?;
+
     let encryption = global.tofu_encryption()?.recovery_drill(is_drill);
     let migration = command.modules.migration();
     let mut inventory = modules::select(global, &command.modules, encryption, migration)?;
-    let mut keys = Keys::default();
+
+    let mut report = Report::default();
     let gaps = modules::visit(
         global,
         &command.modules,
         purpose,
         &mut inventory,
-        status,
-        |place, result| {
-            let Some(result) = result.transpose() else {
-                return Ok(());
-            };
-            entries.push(json(place, result.as_ref().map(|(status, ..)| status)));
-            match result {
-                Ok((mut status, advice, own)) => {
-                    access.add(&place.name(), place.directory, own);
-                    // `--check` ends with better advice, which names the module.
-                    if command.check {
-                        text::drop_retired_advice(&mut status);
-                    }
-                    if let Format::Text = command.format {
-                        files::print(keys.describe(place, &status, is_drill))?;
-                    }
-                    findings.add(place, &status, &advice);
-                }
-                Err(error) => {
-                    let error = error.context(format!("cannot examine {}", place.name()));
-                    stderr::error_with(
-                        &advice::current().about(place.directory, place.workspace),
-                        &error,
-                    );
-                    errors.push(error);
-                }
-            }
-            Ok(())
+        |module, workspace| examine(module, workspace, purpose),
+        |place, result| match result.transpose() {
+            Some(result) => report.add(command, is_drill, place, result),
+            None => Ok(()),
         },
     )?;
-    errors.extend(gaps.errors);
+    report.errors.extend(gaps.errors);
+
     match command.format {
-        Format::Json => files::print_json(&entries)?,
-        Format::Text => files::print(keys.summary())?,
+        Format::Json => files::print_json(&report.entries)?,
+        Format::Text => files::print(report.keys.summary())?,
     }
     if purpose != Purpose::Prove {
-        return findings.conclude(global, command, &errors);
+        return report.findings.conclude(global, command, &report.errors);
     }
+
     for directory in &command.modules.directories {
-        access.search(&mut inventory, directory);
+        report.access.search(&mut inventory, directory);
     }
-    let report = access.report(&who)?;
+    let access = report.access.report(&who)?;
+    conclude_access(global, command, access, &report.findings, report.errors)
+}
+
+fn purpose(global: &Global, command: &Status, without: &[Who]) -> Result<Purpose, UsageError> {
+    if !command.check {
+        return Ok(Purpose::Show);
+    }
+    if without.is_empty() {
+        return Ok(Purpose::Check);
+    }
+
+    if global.recovery_identity.is_some() || global.allow_retired {
+        let text = "--without cannot be used with --recovery-identity or --allow-retired";
+        return Err(UsageError::new(text));
+    }
+    Ok(Purpose::Prove)
+}
+
+/// What is known about one state.
+struct Examined {
+    status: tofu::Status,
+    /// The advice for the state's key file.
+    advice: Advice,
+    access: Access,
+}
+
+fn examine(
+    module: &tofu::Module<'_>,
+    workspace: &str,
+    purpose: Purpose,
+) -> keyhost::Result<Option<Examined>> {
+    let status = module.status(workspace)?;
+    let is_cancelled = terminal::is_interrupted() && status.encrypted && status.method.is_none();
+    let access = match purpose {
+        Purpose::Prove => module.access(workspace, &status)?,
+        _ => Access::default(),
+    };
+
+    // Leave out a state that was not decrypted because of Ctrl-C at a prompt. That failure says
+    // nothing about the state.
+    if is_cancelled {
+        return Ok(None);
+    }
+    Ok(Some(Examined {
+        status,
+        advice: advice::current().for_state(module, workspace),
+        access,
+    }))
+}
+
+/// The results of the states that have been examined.
+#[derive(Default)]
+struct Report {
+    /// The output of `--format json`.
+    entries: Vec<Value>,
+    keys: Keys,
+    access: Access,
+    findings: Findings,
+    /// These have been printed.
+    errors: Vec<anyhow::Error>,
+}
+
+impl Report {
+    /// Records a state, and prints its text or its error.
+    fn add(
+        &mut self,
+        command: &Status,
+        is_drill: bool,
+        place: &Place<'_>,
+        result: anyhow::Result<Examined>,
+    ) -> anyhow::Result<()> {
+        self.entries
+            .push(json(place, result.as_ref().map(|state| &state.status)));
+        let mut state = match result {
+            Ok(state) => state,
+            Err(error) => {
+                let error = error.context(format!("cannot examine {}", place.name()));
+                stderr::error_with(
+                    &advice::current().about(place.directory, place.workspace),
+                    &error,
+                );
+                self.errors.push(error);
+                return Ok(());
+            }
+        };
+        self.access
+            .add(&place.name(), place.directory, state.access);
+
+        // `--check` ends with better advice, which names the module.
+        if command.check {
+            text::drop_retired_advice(&mut state.status);
+        }
+        if command.format == Format::Text {
+            files::print(self.keys.describe(place, &state.status, is_drill))?;
+        }
+
+        self.findings.add(place, &state.status, &state.advice);
+        Ok(())
+    }
+}
+
+/// Ends `--check --without`: shows the access that is left, and fails if there is any.
+fn conclude_access(
+    global: &Global,
+    command: &Status,
+    report: AccessReport,
+    findings: &Findings,
+    mut errors: Vec<anyhow::Error>,
+) -> anyhow::Result<()> {
     let print = |text: String| match command.format {
         Format::Text => files::print(text),
         Format::Json => {
@@ -114,11 +173,13 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
             Ok(())
         }
     };
+
     print(text::describe_access(global, command, &report))?;
     for gap in report.gaps.into_iter().map(anyhow::Error::from) {
         stderr::error(&gap);
         errors.push(gap);
     }
+
     if !report.findings.is_empty() {
         bail!(message!(
             "{} still has access",
@@ -127,6 +188,7 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
         ));
     }
     findings.conclude(global, command, &errors)?;
+
     let states = modules::count(report.states);
     print(format!("\nno access found; {states} checked\n"))
 }
@@ -137,6 +199,7 @@ fn json(place: &Place<'_>, result: Result<&tofu::Status, &anyhow::Error>) -> Val
         "workspace": place.workspace,
         "matches": result.is_ok_and(|status| status.problems.is_empty()),
     });
+
     let details = match result {
         Ok(status) => json!(status),
         Err(error) => json!({ "error": error::one_line(error) }),
@@ -152,7 +215,7 @@ fn json(place: &Place<'_>, result: Result<&tofu::Status, &anyhow::Error>) -> Val
 struct Findings {
     key_versions: KeyVersions,
     /// The key files that accept earlier generations, each with its `team retire` command.
-    unretired: BTreeSet<(String, String)>,
+    unretired: BTreeMap<String, String>,
     /// The `team retire` commands of the key files that a fallback bypasses.
     bypassed: BTreeSet<String>,
     /// The number of states that need a `rekey`, including the retired ones.
@@ -170,22 +233,24 @@ impl Findings {
         let retire = advice.command("keyhost team retire");
         if let Some(team) = &status.team {
             self.key_versions.add(&team.member_versions, advice);
-            if !team.accepted.is_empty() && self.unretired.iter().all(|it| it.0 != team.file) {
-                self.unretired.insert((team.file.clone(), retire.clone()));
+            if !team.accepted.is_empty() {
+                self.unretired
+                    .entry(team.file.clone())
+                    .or_insert_with(|| retire.clone());
             }
         }
-        self.bypassed
-            .extend((status.fallback_problems > 0).then_some(retire));
+        if status.fallback_problems > 0 {
+            self.bypassed.insert(retire);
+        }
+
         if status.needs_rekey() {
             self.outdated += 1;
-            self.undecryptable +=
-                usize::from(status.is_only_undecryptable() && !status.is_retired());
             self.has_unencrypted |= !status.encrypted;
-            self.retired.extend(
-                status
-                    .is_retired()
-                    .then(|| recovery_advice(place.directory)),
-            );
+            if status.is_retired() {
+                self.retired.push(recovery_advice(place.directory));
+            } else if status.is_only_undecryptable() {
+                self.undecryptable += 1;
+            }
         }
     }
 
@@ -197,15 +262,19 @@ impl Findings {
         errors: &[anyhow::Error],
     ) -> anyhow::Result<()> {
         self.note();
+
         // This advice precedes that for outdated states, because it includes their `rekey`.
         match self.key_versions.outdated() {
             Some(message) if command.check && errors.is_empty() => bail!(message),
             Some(message) => stderr::warning(&message),
             None => {}
         }
+
         error::fail_if_any(errors)?;
-        self.failure(global, command)
-            .map_or(Ok(()), |message| bail!(message))
+        if let Some(message) = self.failure(global, command) {
+            bail!(message);
+        }
+        Ok(())
     }
 
     fn note(&self) {
@@ -226,9 +295,11 @@ impl Findings {
                 help = "check the identity; after a change to the `recovery` block, run `keyhost rekey`"
             ));
         }
+
         if !command.check {
             return None;
         }
+
         if self.outdated > 0 {
             let mut message = match self.outdated - self.undecryptable {
                 0 => message!("cannot decrypt {states}"),
@@ -237,14 +308,23 @@ impl Findings {
             if self.outdated > self.retired.len() {
                 message = message.help(self.rekey_advice());
             }
-            return Some(self.retired.iter().fold(message, Message::help));
+            for advice in &self.retired {
+                message = message.help(advice);
+            }
+            return Some(message);
         }
-        let advice = self.bypassed.iter().map(|retire| {
-            format!("if the fallback is in keyhost's configuration, run `{retire} --remove-fallbacks`; delete or regenerate any `encryption` block that is named above")
-        });
-        let message =
+
+        if self.bypassed.is_empty() {
+            return None;
+        }
+        let mut message =
             message!("a fallback or an `encryption` block accepts data from outside the team");
-        (!self.bypassed.is_empty()).then(|| advice.fold(message, Message::help))
+        for retire in &self.bypassed {
+            message = message.help(format!(
+                "if the fallback is in keyhost's configuration, run `{retire} --remove-fallbacks`; delete or regenerate any `encryption` block that is named above"
+            ));
+        }
+        Some(message)
     }
 
     fn rekey_advice(&self) -> String {

@@ -34,6 +34,7 @@ pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
         );
         return Err(UsageError::new(message).into());
     }
+
     let provider = team
         .key
         .as_ref()
@@ -42,6 +43,7 @@ pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
     let edit = |change: &dyn Fn(&TeamKey<'_>) -> keyhost::Result<Outcome>| {
         with_key(global, team, |key| report(global, key, &change(key)?, ""))
     };
+
     match &team.command {
         TeamCommand::Init(command) => setup::init(global, team, command),
         TeamCommand::Convert { members } => setup::convert(global, members),
@@ -54,7 +56,7 @@ pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
             }
         }
         TeamCommand::Remove { names, revoked } => {
-            let names = Vec::from_iter(identify(names)?.iter().map(Who::word));
+            let names: Vec<_> = identify(names)?.iter().map(Who::word).collect();
             with_key(global, team, |key| {
                 let outcome = key.remove(&names, &|shared| confirm(revoked, shared))?;
                 report(global, key, &outcome, COPIED_KEYS)?;
@@ -84,10 +86,12 @@ fn with_key(
     let config = global.load_config_without_state()?;
     let providers = providers(global, &config);
     let key = TeamKey::find(&providers, team.key.as_ref())?;
-    work(&match team.command {
+
+    let key = match team.command {
         TeamCommand::List { .. } | TeamCommand::Verify { .. } | TeamCommand::Retire(_) => key,
         _ => key.with_other_users(&global.config_path(), global.inputs()?, &global.workspace()),
-    })
+    };
+    work(&key)
 }
 
 /// Key providers that bypass the agent, because an enclosing `exec` never reveals a team's secret.
@@ -95,31 +99,38 @@ fn providers<'a>(global: &Global, config: &'a Config) -> KeyProviders<'a> {
     global.key_providers(config).with_agent(None)
 }
 
-/// Another version of the key file: its contents, and its name for messages.
-struct Version(Zeroizing<Vec<u8>>, String);
+/// Another version of the key file.
+struct Version {
+    contents: Zeroizing<Vec<u8>>,
+    /// The name in messages.
+    name: String,
+}
 
 impl Version {
     fn read(path: &Path) -> anyhow::Result<Self> {
-        Ok(Self(
-            files::read_up_to(path, MAXIMUM_SIZE)?,
-            files::name(path),
-        ))
+        Ok(Self {
+            contents: files::read_up_to(path, MAXIMUM_SIZE)?,
+            name: files::name(path),
+        })
     }
 
     fn parts(&self) -> (&[u8], &str) {
-        (&self.0, &self.1)
+        (&self.contents, &self.name)
     }
 }
 
 fn verify(key: &TeamKey<'_>, base: Option<&Version>) -> anyhow::Result<()> {
     let changes = key.verify(base.map(Version::parts))?;
+
     let file = files::shown(key.path());
     let mut text = match base {
         None => format!("{file} is authentic\n"),
         Some(_) if changes.is_empty() => format!("{file} is authentic, and has no changes\n"),
         Some(_) => format!("{file} is authentic, and has these changes:\n"),
     };
-    text.extend(changes.iter().map(|change| format!("  {change}\n")));
+    for change in &changes {
+        text += &format!("  {change}\n");
+    }
     files::print(text)
 }
 
@@ -134,16 +145,19 @@ fn report(
     if outcome.changes.is_empty() {
         return files::print(format!("{file} already has these keys; nothing changed\n"));
     }
-    let mut next = match outcome.needs_rekey {
-        false if outcome.retires_states => format!("Commit {file}.\n"),
-        false => format!("Commit {file}. No state has to change.\n"),
-        true => format!(
+
+    let mut next = if outcome.needs_rekey {
+        format!(
             "Commit {file}. Once that is merged, move the states to the new generation:
   keyhost rekey
 Then stop accepting the earlier ones:
   keyhost team retire
 ",
-        ),
+        )
+    } else if outcome.retires_states {
+        format!("Commit {file}.\n")
+    } else {
+        format!("Commit {file}. No state has to change.\n")
     };
     if outcome.retires_states {
         next += "A state that still uses a retired generation is refused, because a former member could have
@@ -151,6 +165,7 @@ forged it. Review such a state, then move it, naming only its module:
   keyhost rekey --allow-retired DIRECTORY
 ";
     }
+
     let others = if key.varies() {
         "the configuration has key files for other workspaces or variables, which did not change\n"
     } else {
@@ -164,15 +179,14 @@ forged it. Review such a state, then move it, naming only its module:
 
 fn suggest_check(global: &Global, names: &[String]) -> anyhow::Result<()> {
     let mut check = "keyhost status --check".to_owned();
-    check.extend(
-        names
-            .iter()
-            .map(|it| format!(" --without {}", shell_word(it))),
-    );
+    for name in names {
+        check += &format!(" --without {}", shell_word(name));
+    }
     let top = Retirement::repository(&global.config_path(), true);
     if global.named_config().is_none() && top != Path::new(".") {
         check += &format!(" {}", files::in_shell(&top));
     }
+
     let check = advice::current().command(&check);
     files::print(format!(
         "Finally, check that no access is left:\n  {check}\n"
@@ -181,11 +195,16 @@ fn suggest_check(global: &Global, names: &[String]) -> anyhow::Result<()> {
 
 fn changes(key: &TeamKey<'_>, outcome: &Outcome) -> String {
     files::warn(key.path(), &outcome.warnings);
-    let users = key.other_users().map(|it| files::shown(&relative(it)));
-    let users =
-        users.map(|it| format!("this also applies to {it}, which uses the same key file\n"));
-    let lines = outcome.changes.iter().map(|change| format!("{change}\n"));
-    lines.chain(users).collect()
+
+    let mut text = String::new();
+    for change in &outcome.changes {
+        text += &format!("{change}\n");
+    }
+    for user in key.other_users() {
+        let user = files::shown(&relative(user));
+        text += &format!("this also applies to {user}, which uses the same key file\n");
+    }
+    text
 }
 
 fn named_members(command: &TeamAdd) -> anyhow::Result<Vec<NewMember>> {
@@ -193,8 +212,10 @@ fn named_members(command: &TeamAdd) -> anyhow::Result<Vec<NewMember>> {
     let Some(name) = &command.name else {
         return Ok(members);
     };
-    let members = members.into_iter().map(|member| member.named(name));
-    Ok(members.collect::<Result<_, _>>()?)
+    Ok(members
+        .into_iter()
+        .map(|member| member.named(name))
+        .collect::<Result<_, _>>()?)
 }
 
 /// Converts arguments to members. Each is a file of public keys, a public key or the address of a
@@ -203,16 +224,21 @@ fn members(arguments: &[PathBuf]) -> anyhow::Result<Vec<NewMember>> {
     let mut members = Vec::new();
     for path in arguments {
         // An existing file takes precedence over a key or an address.
-        let text = path.to_str().filter(|_| !path.exists()).unwrap_or_default();
+        let text = if path.exists() {
+            ""
+        } else {
+            path.to_str().unwrap_or_default()
+        };
+
         if text.starts_with("key_provider.") {
-            let address = Address::parse(PluginKind::KeyProvider, text);
-            let address = address.map_err(|error| UsageError::new(error.to_string()))?;
+            let address = Address::parse(PluginKind::KeyProvider, text)
+                .map_err(|error| UsageError::new(error.to_string()))?;
             members.push(NewMember::provider(address));
         } else if is_key(text) {
             members.push(NewMember::key(text)?);
         } else {
-            let bytes = files::read_up_to(path, MAXIMUM_SIZE);
-            members.extend(NewMember::keys(&bytes?, path)?);
+            let bytes = files::read_up_to(path, MAXIMUM_SIZE)?;
+            members.extend(NewMember::keys(&bytes, path)?);
         }
     }
     Ok(members)
@@ -228,13 +254,11 @@ pub(super) fn identify(arguments: &[String]) -> anyhow::Result<Vec<Who>> {
     for text in arguments {
         let is_file = text.ends_with(".pub") && Path::new(text).is_file();
         if is_file || is_key(text) {
-            names.extend(
-                members(&[text.into()])?
-                    .into_iter()
-                    .map(|it| Who::Key(it.id())),
-            )
+            for member in members(&[text.into()])? {
+                names.push(Who::Key(member.id()));
+            }
         } else {
-            names.push(Who::Name(text.clone()))
+            names.push(Who::Name(text.clone()));
         }
     }
     Ok(names)
@@ -262,11 +286,14 @@ fn list(global: &Global, key: &TeamKey<'_>, format: Format) -> anyhow::Result<()
 }
 
 fn list_text(summary: &Summary, advice: &Advice) -> String {
-    let keys = || summary.members.iter().chain(&summary.recovery);
-    let width = keys()
+    let width = summary
+        .members
+        .iter()
+        .chain(&summary.recovery)
         .map(|key| key.name.chars().count())
         .max()
         .unwrap_or(0);
+
     let mut text = format!("{}\n", summary.file);
     for (label, keys) in [
         ("member", &summary.members),
@@ -276,10 +303,11 @@ fn list_text(summary: &Summary, advice: &Advice) -> String {
             text += &format!("  {label:10}  {:width$}  {}\n", key.name, details(key));
         }
     }
+
     let (retired, used): (Vec<_>, Vec<_>) = summary
         .generations
         .iter()
-        .partition(|it| it.status == "retired");
+        .partition(|generation| generation.status == "retired");
     for generation in used.iter().rev() {
         text += &format!("  generation  {}, {}", generation.number, generation.status);
         if !generation.removed.is_empty() {
@@ -292,6 +320,7 @@ fn list_text(summary: &Summary, advice: &Advice) -> String {
         1 => text += "  retired     1 generation\n",
         count => text += &format!("  retired     {count} generations\n"),
     }
+
     if used.len() > 1 {
         text += &advice.complete(
             "\nEarlier generations are still accepted. Run `keyhost rekey`, then `keyhost team retire`.\n"
@@ -317,9 +346,11 @@ fn details(key: &KeySummary) -> String {
         }
         _ => {
             let own = format!("{} ", key.name);
-            let services = key.services.iter();
-            let services = services.map(|it| it.strip_prefix(&own).unwrap_or(it));
-            services.collect::<Vec<_>>().join(", ")
+            key.services
+                .iter()
+                .map(|service| service.strip_prefix(&own).unwrap_or(service))
+                .collect::<Vec<_>>()
+                .join(", ")
         }
     }
 }
@@ -327,27 +358,17 @@ fn details(key: &KeySummary) -> String {
 fn retire(global: &Global, key: &TeamKey<'_>, command: &TeamRetire) -> anyhow::Result<()> {
     let config = global.config_path();
     let file = files::shown(key.path());
-    let directories = match (&command.directories[..], global.named_config()) {
-        ([], named) => vec![Retirement::repository(&config, named.is_none())],
-        (directories, Some(_)) => directories.to_vec(),
-        (_, None) => {
-            let message = message!(
-                "`retire` examines the whole repository, unless --config names the configuration",
-                help = "leave out the directories"
-            );
-            return Err(UsageError::new(message).into());
-        }
-    };
-    if command.directories.is_empty() && !Retirement::is_in_repository(&directories[0]) {
-        stderr::note(&format!(
-            "note: outside a Git repository, only the modules below {} are examined",
-            files::shown(&directories[0])
-        ));
-    }
+    let directories = examined_directories(global, &config, command)?;
+
     let removed = key.forgeable_fallbacks()?;
     let is_edited = command.remove_fallbacks && !removed.is_empty();
-    let edited = is_edited.then(|| Editable::read(&config)).transpose()?;
+    let edited = if is_edited {
+        Some(Editable::read(&config)?)
+    } else {
+        None
+    };
     let mut retirement = key.retire(is_edited.then_some(&config))?;
+
     let encryption = global.tofu_encryption()?;
     let mut inventory = modules::inventory(global, encryption, Migration::None)?;
     let entries = inventory.scan(&directories);
@@ -357,13 +378,16 @@ fn retire(global: &Global, key: &TeamKey<'_>, command: &TeamRetire) -> anyhow::R
     }
     for entry in entries {
         modules::note_skipped(&entry);
-        let warning = retirement.examine(&mut inventory, entry);
-        warning.iter().for_each(stderr::warning);
+        if let Some(warning) = retirement.examine(&mut inventory, entry) {
+            stderr::warning(&warning);
+        }
         modules::check_interrupt()?;
     }
+
     let states = modules::count(retirement.check()?);
     let empty = modules::and_empty(retirement.empty_locations());
     files::print(format!("{states} on the current generation{empty}\n"))?;
+
     let mut changed = Vec::new();
     if let Some(edited) = edited {
         let cleanup = key.remove_fallbacks(&edited.text)?;
@@ -372,9 +396,13 @@ fn retire(global: &Global, key: &TeamKey<'_>, command: &TeamRetire) -> anyhow::R
         files::print(advice::current().complete(&describe_retirement(&cleanup, &name)))?;
         changed.push(name);
     }
+
     let outcome = retirement.finish()?;
-    changed.extend((!outcome.changes.is_empty()).then(|| file.clone()));
-    files::print(if changed.is_empty() {
+    if !outcome.changes.is_empty() {
+        changed.push(file.clone());
+    }
+
+    let report = if changed.is_empty() {
         format!("{file} accepts no earlier generation; nothing changed\n")
     } else {
         format!(
@@ -382,7 +410,36 @@ fn retire(global: &Global, key: &TeamKey<'_>, command: &TeamRetire) -> anyhow::R
             changes(key, &outcome),
             changed.join(" and ")
         )
-    })
+    };
+    files::print(report)
+}
+
+/// The directories in which `retire` searches for states.
+fn examined_directories(
+    global: &Global,
+    config: &Path,
+    command: &TeamRetire,
+) -> anyhow::Result<Vec<PathBuf>> {
+    let is_found = global.named_config().is_none();
+    if !command.directories.is_empty() {
+        if is_found {
+            let message = message!(
+                "`retire` examines the whole repository, unless --config names the configuration",
+                help = "leave out the directories"
+            );
+            return Err(UsageError::new(message).into());
+        }
+        return Ok(command.directories.clone());
+    }
+
+    let top = Retirement::repository(config, is_found);
+    if !Retirement::is_in_repository(&top) {
+        stderr::note(&format!(
+            "note: outside a Git repository, only the modules below {} are examined",
+            files::shown(&top)
+        ));
+    }
+    Ok(vec![top])
 }
 
 fn describe_retirement(cleanup: &Cleanup, config: &str) -> String {
@@ -396,6 +453,7 @@ fn describe_retirement(cleanup: &Cleanup, config: &str) -> String {
     if cleanup.affects_remote_states {
         text += "a data source whose state has no team key now needs its own `remote_state_data_source` block\n";
     }
+
     for file in &cleanup.recipients_files {
         text += &format!("{file} no longer decides who can read: delete it\n");
     }

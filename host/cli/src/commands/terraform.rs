@@ -21,24 +21,26 @@ pub(crate) fn run(global: &Global, subcommand: &str) -> anyhow::Result<()> {
         );
         return Err(UsageError::new(message).into());
     }
+
     let sibling = env::current_exe()?.canonicalize()?.with_file_name(PLUGIN);
     let mut plugin = Command::new(if sibling.exists() {
         sibling
     } else {
         PLUGIN.into()
     });
+
     // The plugin takes its settings only from the environment.
-    plugin.envs(global.config.iter().map(|path| ("KEYHOST_CONFIG", path)));
-    plugin.envs(
-        global
-            .cache_dir
-            .iter()
-            .map(|path| ("KEYHOST_CACHE_DIR", path)),
-    );
+    if let Some(path) = &global.config {
+        plugin.env("KEYHOST_CONFIG", path);
+    }
+    if let Some(path) = &global.cache_dir {
+        plugin.env("KEYHOST_CACHE_DIR", path);
+    }
     for assignment in &global.var {
         let (name, value) = variable(assignment)?;
         plugin.env(format!("{OWN_PREFIX}{name}"), value);
     }
+
     let cause = plugin.arg(subcommand).exec();
     let program = PLUGIN.to_owned();
     Err(StartFailed { program, cause }.into())

@@ -50,6 +50,7 @@ pub(super) fn adapter(module: &Module) -> anyhow::Result<Vec<u8>> {
         exports.export(name, ExportKind::Func, index);
         code.function(&body(name, function));
     }
+
     let mut imports = ImportSection::new();
     let memory = MemoryType {
         minimum: 0,
@@ -59,6 +60,7 @@ pub(super) fn adapter(module: &Module) -> anyhow::Result<Vec<u8>> {
         page_size_log2: None,
     };
     imports.import("env", "memory", EntityType::Memory(memory));
+
     let mut encoded = Encoded::new();
     encoded
         .section(&types)
@@ -73,6 +75,7 @@ pub(super) fn adapter(module: &Module) -> anyhow::Result<Vec<u8>> {
 /// Converts a function type. WASI preview 1 uses only numeric types.
 fn numeric_type(name: &str, function: &FuncType) -> anyhow::Result<wasm_encoder::FuncType> {
     use ValType::{F32, F64, I32, I64};
+
     let mut values = function.params().iter().chain(function.results());
     ensure!(
         values.all(|value| matches!(value, I32 | I64 | F32 | F64)),
@@ -86,6 +89,7 @@ fn body(name: &str, function: &FuncType) -> Function {
     let mut body = Function::new([]);
     let mut code = body.instructions();
     let returns_errno = function.results() == [ValType::I32];
+
     match name {
         "args_sizes_get" | "environ_sizes_get" if function.params() == [ValType::I32; 2] => {
             store_zero(&mut code, 0);
@@ -120,6 +124,7 @@ fn body(name: &str, function: &FuncType) -> Function {
             code.unreachable();
         }
     }
+
     code.end();
     body
 }
@@ -131,12 +136,14 @@ fn discard_output(code: &mut InstructionSink<'_>) {
     let buffers = 1;
     let count = 2;
     let written = 3;
+
     code.local_get(fd)
         .i32_const(1)
         .i32_sub()
         .i32_const(1)
         .i32_gt_u();
     code.if_(BlockType::Empty).i32_const(BADF).return_().end();
+
     store_zero(code, written);
     // Add up the lengths. Each buffer is a pointer and a length.
     code.loop_(BlockType::Empty)
@@ -180,9 +187,11 @@ fn clock_globals() -> GlobalSection {
 fn read_clock(code: &mut InstructionSink<'_>) {
     let id = 0;
     let result = 2;
+
     code.local_get(result);
     code.global_get(NOW).i64_const(0).local_get(id).select();
     code.i64_store(at(0));
+
     code.global_get(NOW).i64_const(TICK).i64_add();
     code.global_set(NOW);
 }
@@ -194,6 +203,7 @@ fn sleep_or_return(code: &mut InstructionSink<'_>, errno: i32) {
     let event = 1;
     let count = 2;
     let event_count = 3;
+
     // Require exactly one subscription, with the tag 0 (a clock) and no flags (a relative timeout).
     code.local_get(count).i32_const(1).i32_ne();
     for field in [SUBSCRIPTION_TAG, SUBSCRIPTION_FLAGS] {

@@ -25,10 +25,10 @@ impl Kind {
         Self::all().find(|kind| {
             let interface = format!("keyhost:plugin/{}", kind.interface());
             // Newer bindings prefix their export names with `cm32p2|`.
-            let mut names = exports
+            exports
                 .iter()
-                .map(|name| name.trim_start_matches("cm32p2|"));
-            names.any(|name| name.split(['@', '#', '|']).next() == Some(&interface))
+                .map(|name| name.trim_start_matches("cm32p2|"))
+                .any(|name| name.split(['@', '#', '|']).next() == Some(&interface))
         })
     }
 

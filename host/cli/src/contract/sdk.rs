@@ -45,6 +45,7 @@ fn generate(world: &str) -> Vec<u8> {
     let (mut resolve, _) = super::parse().expect("the contract");
     let package = resolve.push_str("sdk.wit", WORLDS).expect("worlds");
     let selected = resolve.select_world(&[package], Some(world)).expect(world);
+
     let options = Opts {
         format: true,
         generate_all: true,
@@ -63,9 +64,12 @@ fn generate(world: &str) -> Vec<u8> {
         },
         ..Opts::default()
     };
+
     let mut files = Files::default();
-    let generated = options.build().generate(&mut resolve, selected, &mut files);
-    generated.expect(world);
+    options
+        .build()
+        .generate(&mut resolve, selected, &mut files)
+        .expect(world);
     let (_, text) = files.iter().next().expect("a file");
     text.to_vec()
 }

@@ -70,6 +70,7 @@ fn generate_c(kind: Kind) -> anyhow::Result<Files> {
         rename_world: Some(C_WORLD.to_owned()),
         ..wit_bindgen_c::Opts::default()
     };
+
     let mut files = Files::default();
     files.push(&format!("{C_WORLD}.c"), C_PRELUDE.as_bytes());
     options.build().generate(&mut resolve, world, &mut files)?;
@@ -80,8 +81,10 @@ fn generate_c(kind: Kind) -> anyhow::Result<Files> {
 /// names such as `types` and `error` could collide with an author's own.
 fn short_names(resolve: &Resolve, world: WorldId) -> Vec<(String, String)> {
     let world = &resolve.worlds[world];
-    let interfaces = world.imports.keys().chain(world.exports.keys());
-    interfaces
+    world
+        .imports
+        .keys()
+        .chain(world.exports.keys())
         .filter_map(|key| {
             let WorldKey::Interface(id) = key else {
                 return None;
@@ -113,6 +116,7 @@ fn generate_go(kind: Kind) -> anyhow::Result<Files> {
         let text = std::str::from_utf8(bytes)?.replace(UPSTREAM_RUNTIME, GO_MODULE);
         files.push(path, text.as_bytes());
     }
+
     let family = if kind.has_handles() {
         "handles"
     } else {

@@ -143,8 +143,8 @@ pub(super) const EXAMPLES: &[(&str, &str, &str)] = &[
 
 /// The purpose and the command line of each example for the command at `path`.
 pub(super) fn of(path: &str) -> impl Iterator<Item = (&'static str, &'static str)> {
-    let examples = EXAMPLES
+    EXAMPLES
         .iter()
-        .filter(move |(command, ..)| *command == path);
-    examples.map(|&(_, purpose, line)| (purpose, line))
+        .filter(move |(command, ..)| *command == path)
+        .map(|&(_, purpose, line)| (purpose, line))
 }

@@ -26,10 +26,12 @@ pub(crate) fn run(global: &Global, helper: Option<&str>, command: &Install) -> a
     if command.uninstall {
         return uninstall(&link);
     }
+
     let program = env::current_exe()
         .and_then(fs::canonicalize)
         .context("keyhost cannot find its own executable")?;
     let outcome = install(&directory, &link, &program)?;
+
     // The path must be absolute, because clients can run the helper in any directory.
     let config = std::path::absolute(global.config_path())?;
     let path = config
@@ -46,6 +48,13 @@ pub(crate) fn run(global: &Global, helper: Option<&str>, command: &Install) -> a
         cli_configuration(),
         arguments.join(", "),
     ))?;
+
+    warn_about_setup(global);
+    Ok(())
+}
+
+/// Warns about what would keep the installed helper from working.
+fn warn_about_setup(global: &Global) {
     if let Some(file) = file_with_tokens() {
         stderr::warning(&message!(
             "{} has tokens in plain text, which take precedence over the helper",
@@ -53,6 +62,7 @@ pub(crate) fn run(global: &Global, helper: Option<&str>, command: &Install) -> a
             help = "run `tofu logout HOST` for each of its hosts, and log in again once the helper is configured"
         ));
     }
+
     // Report configuration problems now, because the client would later show a different error, or
     // none at all.
     match global.load_config() {
@@ -72,15 +82,18 @@ pub(crate) fn run(global: &Global, helper: Option<&str>, command: &Install) -> a
         }
         Ok(_) => {}
     }
-    Ok(())
 }
 
 /// The file in which `tofu login` has saved tokens without a helper.
 fn file_with_tokens() -> Option<PathBuf> {
-    let shared = Some(home().ok()?.join(HOME_DIRECTORY)).filter(|path| path.exists());
-    let path = shared
-        .or(xdg_directory("XDG_CONFIG_HOME"))?
-        .join("credentials.tfrc.json");
+    let shared = home().ok()?.join(HOME_DIRECTORY);
+    let directory = if shared.exists() {
+        shared
+    } else {
+        xdg_directory("XDG_CONFIG_HOME")?
+    };
+
+    let path = directory.join("credentials.tfrc.json");
     let bytes = file::read(&path, 1 << 20).ok()?;
     str::from_utf8(&bytes)
         .ok()?
@@ -91,10 +104,11 @@ fn file_with_tokens() -> Option<PathBuf> {
 fn install(directory: &Path, link: &Path, program: &Path) -> anyhow::Result<&'static str> {
     fs::create_dir_all(directory)
         .with_context(|| format!("{} cannot be created", files::shown(directory)))?;
-    let failed = || format!("{} cannot be created", files::shown(link));
     if fs::read_link(link).is_ok_and(|target| target == program) {
         return Ok("already installed");
     }
+
+    let failed = || format!("{} cannot be created", files::shown(link));
     if is_installed(link, "move it away, then install again")? {
         // Replace the link atomically, because a client may use it at any time.
         let new = directory.join(format!(".{HELPER_PROGRAM}.{}", std::process::id()));
@@ -117,36 +131,35 @@ pub(crate) fn broken_links() -> Vec<PathBuf> {
 
 /// Every path at which the helper may have been installed by default.
 fn possible_links() -> anyhow::Result<Vec<PathBuf>> {
-    let directories = plugin_directories()?.into_iter();
-    Ok(directories.map(|path| path.join(HELPER_PROGRAM)).collect())
+    Ok(plugin_directories()?
+        .into_iter()
+        .map(|path| path.join(HELPER_PROGRAM))
+        .collect())
 }
 
 fn uninstall_everywhere() -> anyhow::Result<()> {
-    let links = possible_links()?;
-    let present = Vec::from_iter(
-        links
-            .iter()
-            .filter(|link| fs::symlink_metadata(link).is_ok()),
-    );
-    if present.is_empty() {
-        links.iter().try_for_each(|link| uninstall(link))
-    } else {
-        present.iter().try_for_each(|link| uninstall(link))
+    let is_present = |link: &PathBuf| fs::symlink_metadata(link).is_ok();
+    let mut links = possible_links()?;
+    // Name the absent links only if there is nothing to remove.
+    if links.iter().any(is_present) {
+        links.retain(is_present);
     }
+
+    for link in &links {
+        uninstall(link)?;
+    }
+    Ok(())
 }
 
 fn uninstall(link: &Path) -> anyhow::Result<()> {
     let shown = files::shown(link);
-    let outcome = if is_installed(
-        link,
-        "keyhost did not install it; remove it yourself if you no longer need it",
-    )? {
-        fs::remove_file(link).with_context(|| format!("{shown} cannot be removed"))?;
-        "removed"
-    } else {
-        "not installed"
-    };
-    files::print(format!("{outcome}: {shown}\n"))
+    let help = "keyhost did not install it; remove it yourself if you no longer need it";
+    if !is_installed(link, help)? {
+        return files::print(format!("not installed: {shown}\n"));
+    }
+
+    fs::remove_file(link).with_context(|| format!("{shown} cannot be removed"))?;
+    files::print(format!("removed: {shown}\n"))
 }
 
 /// Whether `link` is a symbolic link to keyhost, even a dangling one. Any other file at that path
@@ -156,12 +169,14 @@ fn is_installed(link: &Path, help: &str) -> anyhow::Result<bool> {
     if fs::symlink_metadata(link).is_err() {
         return Ok(false);
     }
+
     let Ok(target) = fs::read_link(link) else {
         bail!(message!(
             "{shown} exists and is not a symbolic link",
             help = "{help}"
         ));
     };
+
     let name = target.file_name().unwrap_or_default();
     if !name.as_encoded_bytes().starts_with(b"keyhost") {
         bail!(message!(
@@ -193,20 +208,17 @@ fn plugin_directory() -> anyhow::Result<PathBuf> {
             ));
         }
     }
+
     Ok(shared.join("plugins"))
 }
 
 /// Every directory that [`plugin_directory`] may have chosen earlier.
 fn plugin_directories() -> anyhow::Result<Vec<PathBuf>> {
-    let parents = [
-        Some(home()?.join(HOME_DIRECTORY)),
-        xdg_directory("XDG_DATA_HOME"),
-    ];
-    Ok(parents
-        .into_iter()
-        .flatten()
-        .map(|parent| parent.join("plugins"))
-        .collect())
+    let mut directories = vec![home()?.join(HOME_DIRECTORY).join("plugins")];
+    if let Some(data) = xdg_directory("XDG_DATA_HOME") {
+        directories.push(data.join("plugins"));
+    }
+    Ok(directories)
 }
 
 /// Names the file that should get the `credentials_helper` block.
@@ -221,11 +233,16 @@ fn cli_configuration() -> String {
 }
 
 fn has_configuration(directory: &Path) -> bool {
-    let entries = fs::read_dir(directory).into_iter().flatten().flatten();
-    entries.map(|entry| entry.file_name()).any(|name| {
-        let name = name.as_encoded_bytes();
-        name.ends_with(b".tfrc") || name.ends_with(b".tfrc.json")
-    })
+    let Ok(entries) = fs::read_dir(directory) else {
+        return false;
+    };
+    entries
+        .flatten()
+        .map(|entry| entry.file_name())
+        .any(|name| {
+            let name = name.as_encoded_bytes();
+            name.ends_with(b".tfrc") || name.ends_with(b".tfrc.json")
+        })
 }
 
 /// The `opentofu` directory under the XDG variable `name`. `None` if the variable is not set,

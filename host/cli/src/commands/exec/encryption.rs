@@ -35,35 +35,30 @@ pub(super) struct Setup {
 impl Setup {
     pub(super) fn new(global: &Global, command: &Exec) -> anyhow::Result<Self> {
         let invocation = Invocation::new(&command.command);
-        if let Err(cause) = invocation.directory.join(".").metadata()
-            && !invocation.directory.as_os_str().is_empty()
-        {
-            let directory = files::shown(&invocation.directory);
-            let message = message!(
-                "cannot change to the directory {directory}\n  {cause}",
-                help = "correct the -chdir option"
-            );
-            return Err(ConfigError::from(message).into());
-        }
+        check_directory(&invocation.directory)?;
+
         let mut inputs = global.inputs()?;
         if invocation.mode == Mode::Stateless {
             // Treat empty variables as unset, because CI systems pass the empty string for a secret
             // that the job may not read.
             inputs.environment.retain(|(_, value)| !value.is_empty());
         }
+
         let mut migration = match (&command.migrate_from, &command.migrate_to) {
             (Some(method), _) => Migration::From(method.clone()),
             (_, Some(method)) => Migration::To(method.clone()),
             (None, None) => Migration::None,
         };
         let keeps_environment = command.keep_env || migration.uses_module_method();
+
         let load = |inputs: Inputs| {
             let options = global
                 .agent_options_with(&invocation.directory, inputs)
-                .map_err(unwrap_config_error)?;
-            let options = options.shares_environment(keeps_environment);
-            let options = options.reports_after(&invocation);
-            anyhow::Ok(Agent::new(options.releases_terminal())?)
+                .map_err(unwrap_config_error)?
+                .shares_environment(keeps_environment)
+                .reports_after(&invocation)
+                .releases_terminal();
+            anyhow::Ok(Agent::new(options)?)
         };
         let mut agent = load(inputs.clone())?;
         if migration.uses_module_method() && agent.root().config().is_overridden() {
@@ -74,6 +69,7 @@ impl Setup {
                 ..inputs.clone()
             })?;
         }
+
         guard::refuse_terraform(&invocation, &command.command[0])?;
         let module = invocation.session(&agent)?;
         let encrypts = module.has_targets() && command.migrate_to.is_none();
@@ -83,22 +79,17 @@ impl Setup {
         if invocation.mode != Mode::Stateless {
             advice::add_guesses(invocation.guessed_variables(&module));
         }
+
         if let Migration::From(method) | Migration::To(method) = &mut migration
-            && let OtherMethod::Module(address) = &*method
-            && invocation.is_tofu()
-            && module.config().methods().any(|own| own == address)
-            && !Outline::read(&invocation.directory, &inputs)
-                .methods
-                .contains(address)
+            && has_moved(method, &invocation, &module, &inputs)
         {
-            // The method's block has moved from the module into keyhost's configuration, where
-            // `tofu` cannot see it. Use OpenTofu's own key provider with the configured settings
-            // instead.
+            // `tofu` cannot see the block, so use OpenTofu's own key provider with the configured
+            // settings instead.
             *method = OtherMethod::OpenTofu;
         }
-        let agent = Arc::new(agent);
+
         let mut setup = Self {
-            agent,
+            agent: Arc::new(agent),
             module,
             invocation,
             migration,
@@ -116,8 +107,10 @@ impl Setup {
         if mode == Mode::Stateless {
             return Ok(());
         }
+
         self.module.config().read_variables()?;
         self.agent.prefetch(&self.invocation);
+
         let (confirmed, unlocked) = side_by_side(
             || self.module.providers().confirm(),
             || {
@@ -129,18 +122,23 @@ impl Setup {
             },
         );
         confirmed?;
-        match (unlocked, mode, &self.migration) {
-            (Ok(()), ..) | (_, _, Migration::To(_)) => {}
-            (Err(_), ..)
-                if mode == Mode::ReadOnly
-                    || self.invocation.only_manages_workspaces(&self.agent) =>
-            {
-                self.variable = self.render(global, command, Access::ReadOnly)?
-            }
-            (Err(error), Mode::ReadWrite, _) => return Err(error.into()),
-            // The command may never need this key. If it does, `tofu` reports the error.
-            _ => {}
+
+        let Err(error) = unlocked else {
+            return Ok(());
+        };
+        if matches!(self.migration, Migration::To(_)) {
+            return Ok(());
         }
+
+        if mode == Mode::ReadOnly || self.invocation.only_manages_workspaces(&self.agent) {
+            self.variable = self.render(global, command, Access::ReadOnly)?;
+            return Ok(());
+        }
+        if mode == Mode::ReadWrite {
+            return Err(error.into());
+        }
+
+        // The command may never need this key. If it does, `tofu` reports the error.
         Ok(())
     }
 
@@ -167,6 +165,7 @@ impl Setup {
         let config = self.module.config();
         let is_tofu = self.invocation.is_tofu();
         let is_migrating = self.migration != Migration::None;
+
         if config.targets().all(|name| name == TargetName::Storage) && !is_migrating {
             if self.invocation.mode == Mode::Wrapper {
                 return Ok(global.tofu_encryption()?.probe(&self.agent)?);
@@ -187,6 +186,7 @@ impl Setup {
                 return Ok(None);
             }
         }
+
         let encryption = global
             .tofu_encryption()?
             .migration(self.migration.clone())
@@ -205,11 +205,44 @@ impl Setup {
     }
 }
 
+/// Fails if the directory that `-chdir` names cannot be entered.
+fn check_directory(directory: &Path) -> anyhow::Result<()> {
+    if let Err(cause) = directory.join(".").metadata()
+        && !directory.as_os_str().is_empty()
+    {
+        let directory = files::shown(directory);
+        let message = message!(
+            "cannot change to the directory {directory}\n  {cause}",
+            help = "correct the -chdir option"
+        );
+        return Err(ConfigError::from(message).into());
+    }
+    Ok(())
+}
+
+/// Whether a method's block has moved from the module into keyhost's configuration.
+fn has_moved(
+    method: &OtherMethod,
+    invocation: &Invocation,
+    module: &Session,
+    inputs: &Inputs,
+) -> bool {
+    let OtherMethod::Module(address) = method else {
+        return false;
+    };
+    invocation.is_tofu()
+        && module.config().methods().any(|own| own == address)
+        && !Outline::read(&invocation.directory, inputs)
+            .methods
+            .contains(address)
+}
+
 pub(super) fn warn_before(command: &Exec, setup: &Setup) {
     let config = setup.module.config();
     for warning in config.warnings() {
         setup.agent.warn_once(warning);
     }
+
     if !setup.expects_tofu(command) {
         return;
     }
@@ -221,6 +254,7 @@ pub(super) fn warn_before(command: &Exec, setup: &Setup) {
             stderr::warning(&format!("the {name} stays unencrypted, as configured"));
         }
     }
+
     if setup.migration == Migration::None {
         show(
             setup,
@@ -240,6 +274,7 @@ pub(super) fn warn_after(command: &Exec, setup: &Setup, exit_code: u8) {
     if exit_code == 0 && is_unused && is_for_keys {
         stderr::warning("the command requested no key; only tofu reads TF_ENCRYPTION");
     }
+
     // Exit code 2 counts as success, because `tofu plan -detailed-exitcode` uses it to report
     // changes.
     let succeeded = exit_code == 0 || exit_code == 2 && setup.invocation.is_tofu();
@@ -249,9 +284,11 @@ pub(super) fn warn_after(command: &Exec, setup: &Setup, exit_code: u8) {
         let hidden = diagnosis::hidden_variables(&setup.agent, &setup.invocation);
         show(setup, hidden);
     }
+
     let mut findings = diagnosis::after_command(&setup.agent, &setup.migration, succeeded);
     findings.retain(|finding| !matches!(finding, Finding::Unreadable(_)));
     show(setup, findings);
+
     for failure in diagnosis::failures(&setup.agent) {
         if succeeded {
             stderr::warning(&failure);
@@ -271,16 +308,21 @@ fn show(setup: &Setup, findings: impl IntoIterator<Item = Finding>) {
                 .join(module)
                 .canonicalize()
                 .unwrap_or_default();
-            let events = events.get_or_insert_with(|| setup.agent.take_events());
-            let own = events.iter().filter(|it| it.directory == directory);
-            let mut workspaces = Vec::from_iter(own.map(|it| &it.workspace));
+            let mut workspaces: Vec<_> = events
+                .get_or_insert_with(|| setup.agent.take_events())
+                .iter()
+                .filter(|event| event.directory == directory)
+                .map(|event| &event.workspace)
+                .collect();
             workspaces.dedup();
+
             advice = match workspaces[..] {
                 [] => advice,
                 [only] => advice.in_workspace(module, only),
                 _ => advice.in_unknown_workspace(),
             };
         }
+
         setup.agent.warn_once(&advice.describe(&finding));
     }
 }

@@ -47,15 +47,17 @@ impl Output {
 impl Values {
     /// Registers a resource's output names before it is opened.
     pub(super) fn declare(&mut self, resource: &EphemeralResource) {
-        let names = resource.output_names();
-        let placeholders = names.map(|name| (name.to_owned(), Output::Other(Value::Null)));
-        self.of
-            .insert(resource.address().to_string(), placeholders.collect());
+        let placeholders = resource
+            .output_names()
+            .map(|name| (name.to_owned(), Output::Other(Value::Null)))
+            .collect();
+        self.of.insert(resource.address().to_string(), placeholders);
     }
 
     pub(super) fn insert(&mut self, open: &OpenResource) -> anyhow::Result<()> {
         let outputs = open.outputs();
         let values = self.of.entry(open.address().to_string()).or_default();
+
         for (name, value) in &outputs.values {
             let value = match value {
                 Value::String(text) => Output::Text(Zeroizing::new(text.clone())),
@@ -63,6 +65,7 @@ impl Values {
             };
             values.insert(name.clone(), value);
         }
+
         for (name, secret) in &outputs.secrets {
             let text = std::str::from_utf8(secret.expose()).context("a value is not UTF-8")?;
             let text = Output::Text(Zeroizing::new(text.to_owned()));
@@ -91,6 +94,7 @@ impl Values {
                     "the output {path} is empty, so {variable} is set to an empty string"
                 ));
             }
+
             set_leased(child, variable, &text);
         }
         Ok(())
@@ -103,10 +107,12 @@ impl Values {
             Some((address, name)) => (Some(address), name),
             None => (None, path),
         };
-        let mut found = self.of.iter().filter_map(|(other, values)| {
-            let is_match = address.is_none_or(|address| address == other);
-            is_match.then(|| values.get(name)).flatten()
-        });
+        let mut found = self
+            .of
+            .iter()
+            .filter(|(other, _)| address.is_none_or(|address| address == *other))
+            .filter_map(|(_, values)| values.get(name));
+
         let names = self.names();
         let message = match (found.next(), found.next()) {
             (Some(value), None) => return Ok(value),
@@ -120,10 +126,13 @@ impl Values {
     }
 
     fn names(&self) -> String {
-        let names = self.of.iter().flat_map(|(address, values)| {
-            values.keys().map(move |name| format!("{address}.{name}"))
-        });
-        names.collect::<Vec<_>>().join(", ")
+        self.of
+            .iter()
+            .flat_map(|(address, values)| {
+                values.keys().map(move |name| format!("{address}.{name}"))
+            })
+            .collect::<Vec<_>>()
+            .join(", ")
     }
 
     #[cfg(not(target_os = "linux"))]
@@ -149,8 +158,10 @@ impl Values {
         let text = Zeroizing::new(serde_json::to_vec(&self.of)?);
         file.write_all(&text)?;
         file.rewind()?;
+
         let sealed = SealFlags::WRITE | SealFlags::GROW | SealFlags::SHRINK | SealFlags::SEAL;
         fcntl_add_seals(&file, sealed).context("failed to seal the in-memory file")?;
+
         child.env(FILE_VARIABLE, format!("/dev/fd/{}", file.as_raw_fd()));
         Ok(file)
     }

@@ -50,6 +50,7 @@ impl<'a> LeaseManager<'a> {
         } else {
             Some(Supervisor::start(global, command, events, variables)?)
         };
+
         Ok(Self {
             global,
             config,
@@ -67,6 +68,7 @@ impl<'a> LeaseManager<'a> {
         if self.supervisor.is_none() {
             return Ok(Values::default());
         }
+
         loop {
             match received.recv()? {
                 Event::LeaseUpdate(mut update) => {
@@ -81,11 +83,10 @@ impl<'a> LeaseManager<'a> {
                     return Err(CommandEnded(128 + number).into());
                 }
                 Event::SupervisorExited => {
-                    let supervisor = self.supervisor.take();
-                    return Err(supervisor.map_or_else(
-                        || anyhow::anyhow!("the lease supervisor is not running"),
-                        Supervisor::error,
-                    ));
+                    return Err(match self.supervisor.take() {
+                        Some(supervisor) => supervisor.error(),
+                        None => anyhow::anyhow!("the lease supervisor is not running"),
+                    });
                 }
                 Event::CommandExited(_) => {}
             }
@@ -102,10 +103,13 @@ impl<'a> LeaseManager<'a> {
             leases.renew_due();
             return;
         }
+
         let now = WallClock::system().seconds();
         for lease in &self.latest {
-            let ended = lease.ends_at.filter(|end| *end <= now);
-            if ended.is_some_and(|end| self.expired.insert((lease.address.clone(), end))) {
+            if let Some(end) = lease.ends_at
+                && end <= now
+                && self.expired.insert((lease.address.clone(), end))
+            {
                 let user = lease.address.clone();
                 stderr::warning(&keyhost::Error::Ended { user }.to_string());
             }
@@ -118,16 +122,21 @@ impl<'a> LeaseManager<'a> {
         if self.latest.is_empty() {
             return;
         }
+
+        let latest = std::mem::take(&mut self.latest);
+        let names = latest
+            .iter()
+            .map(|lease| lease.address.as_str())
+            .collect::<Vec<_>>()
+            .join(", ");
+        stderr::warning(&format!(
+            "the lease supervisor exited; taking over the leases of {names}"
+        ));
+
         let mut leases = Leases::new(
             WallClock::system(),
             Box::new(|error| stderr::warning(&error)),
         );
-        let latest = std::mem::take(&mut self.latest);
-        let names: Vec<_> = latest.iter().map(|lease| lease.address.as_str()).collect();
-        let names = names.join(", ");
-        stderr::warning(&format!(
-            "the lease supervisor exited; taking over the leases of {names}"
-        ));
         if let Err(error) = self.resume(&latest, &mut leases) {
             stderr::warning(&message!(
                 "cannot take over the leases of {names}, which stay open until they expire",
@@ -142,6 +151,7 @@ impl<'a> LeaseManager<'a> {
         let providers = self.global.key_providers(self.config);
         let storage = self.global.storage(self.config)?;
         let resources = EphemeralResources::new(providers, storage);
+
         for lease in latest {
             leases.keep(resources.resume(&lease.address.parse()?, lease.as_lease())?);
         }
@@ -152,6 +162,7 @@ impl<'a> LeaseManager<'a> {
     pub(super) fn close_all(mut self, received: &Receiver<Event>) -> bool {
         if let Some(mut supervisor) = self.supervisor.take() {
             supervisor.release();
+
             let released = Instant::now();
             loop {
                 match received.recv_timeout(self.timeout.saturating_sub(released.elapsed())) {
@@ -169,8 +180,10 @@ impl<'a> LeaseManager<'a> {
                     }
                 }
             }
+
             self.take_over();
         }
+
         let Some(mut leases) = self.taken_over.take() else {
             return !self.has_lost_lease;
         };

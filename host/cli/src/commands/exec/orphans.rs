@@ -48,9 +48,13 @@ impl Mark {
 
     /// For macOS, where `-E` appends the environment to the command line.
     fn in_ps(&self) -> Option<Vec<Pid>> {
-        let mut ps = Command::new("ps");
-        ps.args(["-xEww", "-o", "pid=", "-o", "command="]);
-        let output = Zeroizing::new(ps.stdin(Stdio::null()).output().ok()?.stdout);
+        let ps = Command::new("ps")
+            .args(["-xEww", "-o", "pid=", "-o", "command="])
+            .stdin(Stdio::null())
+            .output()
+            .ok()?;
+        let output = Zeroizing::new(ps.stdout);
+
         let clients = output.split(|byte| *byte == b'\n').filter_map(|line| {
             let mut words = line.trim_ascii_start().split(|byte| *byte == b' ');
             let pid = parse_pid(words.next()?)?;

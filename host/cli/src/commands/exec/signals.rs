@@ -2,7 +2,7 @@
 
 use std::io::{self, Read, Write};
 use std::os::unix::process::CommandExt;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::Sender;
 use std::time::{Duration, Instant};
@@ -22,15 +22,18 @@ const DELIVERY_TIMEOUT: Duration = Duration::from_millis(200);
 pub(super) fn listen(events: Sender<Event>) -> anyhow::Result<()> {
     let mut signals = intercept()?;
     background::start(move || {
-        let mut named = signals.forever().filter_map(Signal::from_named_raw);
-        named.try_for_each(|signal| events.send(Event::Signal(signal)))
+        for signal in signals.forever().filter_map(Signal::from_named_raw) {
+            if events.send(Event::Signal(signal)).is_err() {
+                break;
+            }
+        }
     })
 }
 
 /// Keeps the forwarded signals from terminating this process.
 pub(super) fn ignore() -> anyhow::Result<()> {
     let mut signals = intercept()?;
-    background::start(move || signals.forever().for_each(drop))
+    background::start(move || for _ in signals.forever() {})
 }
 
 /// A child process in keyhost's process group that blocks the forwarded signals. If a signal that
@@ -50,20 +53,20 @@ pub(super) struct SignalProbe {
 
 impl SignalProbe {
     pub(super) fn start(socket: Option<PathBuf>) -> Self {
-        let program = std::env::current_exe();
-        let started = program.and_then(|program| {
-            let mut command = Command::new(program);
-            block_signals(&mut command);
-            command
-                .args(["exec", "--witness"])
-                .arg("--")
-                .args(&socket)
-                .stdin(Stdio::piped())
-                .stdout(Stdio::piped())
-                .stderr(Stdio::null())
-                .spawn()
-        });
-        let process = started.ok();
+        let process = std::env::current_exe()
+            .and_then(|program| {
+                let mut command = Command::new(program);
+                block_signals(&mut command);
+                command
+                    .args(["exec", "--witness"])
+                    .arg("--")
+                    .args(&socket)
+                    .stdin(Stdio::piped())
+                    .stdout(Stdio::piped())
+                    .stderr(Stdio::null())
+                    .spawn()
+            })
+            .ok();
         Self { process, socket }
     }
 
@@ -83,6 +86,7 @@ impl SignalProbe {
         let Some(probe) = &mut self.process else {
             return false;
         };
+
         let deadline = Instant::now() + DELIVERY_TIMEOUT;
         loop {
             let is_last = Instant::now() >= deadline;
@@ -112,6 +116,7 @@ impl Drop for SignalProbe {
 fn ask(probe: &mut Child, signal: Signal) -> Option<bool> {
     // A stopped probe would never answer.
     kill_process(Pid::from_child(probe), Signal::CONT).ok()?;
+
     let mut byte = [u8::try_from(signal.as_raw()).ok()?];
     probe.stdin.as_mut()?.write_all(&byte).ok()?;
     probe.stdout.as_mut()?.read_exact(&mut byte).ok()?;
@@ -121,15 +126,24 @@ fn ask(probe: &mut Child, signal: Signal) -> Option<bool> {
 /// The entry point of the probe process. It answers [`ask`] until its pipes close. The parent has
 /// then died, so it removes `socket`.
 pub(crate) fn run_signal_probe(socket: Option<PathBuf>) -> anyhow::Result<()> {
-    let mut output = io::stdout().lock();
-    let _ = io::stdin().lock().bytes().try_for_each(|signal| {
-        output.write_all(&[take_pending(signal?.into()).into()])?;
-        output.flush()
-    });
-    if let Some(directory) = socket.as_deref().and_then(Path::parent) {
-        let _ = socket.as_ref().map(fs::remove_file);
+    let _ = answer_parent();
+
+    if let Some(socket) = &socket
+        && let Some(directory) = socket.parent()
+    {
+        let _ = fs::remove_file(socket);
         let _ = fs::remove_file(directory.join(keyhost::tofu::terraform::NAME));
         let _ = fs::remove_dir(directory);
+    }
+    Ok(())
+}
+
+fn answer_parent() -> io::Result<()> {
+    let mut output = io::stdout().lock();
+    for signal in io::stdin().lock().bytes() {
+        let was_pending = take_pending(signal?.into());
+        output.write_all(&[was_pending.into()])?;
+        output.flush()?;
     }
     Ok(())
 }
@@ -153,6 +167,7 @@ fn take_pending(signal: i32) -> bool {
     let wanted = set_of(&[signal]);
     let mut pending = set_of(&[]);
     let mut taken = 0;
+
     // SAFETY: every pointer refers to an initialized local variable.
     unsafe {
         libc::sigpending(&raw mut pending) == 0

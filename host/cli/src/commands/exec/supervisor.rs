@@ -4,8 +4,8 @@
 use std::env;
 use std::io::{self, BufRead, BufReader, ErrorKind, Write};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
-use std::process::{self, Child, Command, Stdio};
-use std::sync::mpsc::{self, RecvTimeoutError, Sender};
+use std::process::{self, Child, ChildStdout, Command, Stdio};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::thread;
 use std::time::Duration;
 
@@ -80,6 +80,7 @@ impl Supervisor {
             .stdout(Stdio::piped())
             // Signals from the terminal, such as Ctrl-C, must not reach the supervisor.
             .process_group(0);
+
         let mut child = command
             .spawn()
             .context("failed to start the lease supervisor")?;
@@ -87,24 +88,14 @@ impl Supervisor {
             .stdout
             .take()
             .context("the lease supervisor has no standard output")?;
+
         if let Some(input) = &mut child.stdin {
             let mut line = Zeroizing::new(serde_json::to_vec(variables)?);
             line.push(b'\n');
             input.write_all(&line)?;
         }
-        background::start(move || {
-            let mut output = BufReader::new(output);
-            loop {
-                let mut line = Zeroizing::new(Vec::new());
-                let read = output.read_until(b'\n', &mut line);
-                let update = read.ok().and_then(|_| serde_json::from_slice(&line).ok());
-                // Ignore a failure, which only means that `exec` has stopped receiving events.
-                let _ = events.send(update.map_or(Event::SupervisorExited, Event::LeaseUpdate));
-                if line.is_empty() {
-                    return;
-                }
-            }
-        })?;
+
+        background::start(move || forward_updates(output, &events))?;
         Ok(Self(child))
     }
 
@@ -141,6 +132,25 @@ impl Supervisor {
     }
 }
 
+/// Turns the supervisor's output into events, until it ends.
+fn forward_updates(output: ChildStdout, events: &Sender<Event>) {
+    let mut output = BufReader::new(output);
+    loop {
+        let mut line = Zeroizing::new(Vec::new());
+        let event = output
+            .read_until(b'\n', &mut line)
+            .ok()
+            .and_then(|_| serde_json::from_slice(&line).ok())
+            .map_or(Event::SupervisorExited, Event::LeaseUpdate);
+
+        // Ignore a failure, which only means that `exec` has stopped receiving events.
+        let _ = events.send(event);
+        if line.is_empty() {
+            return;
+        }
+    }
+}
+
 /// The time to finish a running call, and then to close each resource.
 pub(super) fn shutdown_timeout(config: &Config, addresses: &[Address]) -> Duration {
     let timeouts = addresses
@@ -159,25 +169,20 @@ pub(super) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
     let mut variables = Zeroizing::new(Vec::new());
     io::stdin().lock().read_until(b'\n', &mut variables)?;
     let variables = serde_json::from_slice(&variables)?;
-    let (shutdown_sender, shutdown) = mpsc::channel::<()>();
+
     let (timeout_sender, timeout) = mpsc::channel();
-    background::start(move || {
-        // Discard further input: only its end matters.
-        let _ = io::copy(&mut io::stdin().lock(), &mut io::sink());
-        drop(shutdown_sender);
-        // Exit even if the main thread hangs, for example while reading the configuration.
-        thread::sleep(Duration::from_secs(CLOSE_SECONDS));
-        thread::sleep(timeout.try_recv().unwrap_or_default());
-        process::exit(1);
-    })?;
+    let shutdown = watch_parent(timeout)?;
     let config = global.load_config_with(Some(variables))?;
     timeout_sender.send(shutdown_timeout(&config, &command.addresses))?;
+
     let providers = global.key_providers(&config);
     let resources = EphemeralResources::new(providers, global.storage(&config)?);
-    let loaded = command.addresses.iter();
-    let loaded = loaded
+    let loaded = command
+        .addresses
+        .iter()
         .map(|address| resources.load(address))
         .collect::<Result<Vec<_>, _>>()?;
+
     let mut values = Values::default();
     for resource in &loaded {
         values.declare(resource);
@@ -185,32 +190,69 @@ pub(super) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
     for (_, output) in &command.env {
         values.find(output)?;
     }
-    let report = Box::new(|error: &keyhost::Error| {
-        // The parent reports expired leases, so that they are reported even if this process hangs.
-        if !matches!(error, keyhost::Error::Ended { .. }) {
-            stderr::warning(&error);
-        }
-    });
-    let mut leases = Leases::new(WallClock::system(), report);
+
+    let mut leases = Leases::new(WallClock::system(), Box::new(report));
     for resource in loaded {
         if shutdown.try_recv() == Err(mpsc::TryRecvError::Disconnected) {
             // The parent no longer waits for the values. Dropping `leases` closes the open ones.
             return Err(CommandEnded(1).into());
         }
+
         values.insert(leases.open(resource)?)?;
         send(&Update {
             values: None,
             leases: snapshot(&leases),
         })?;
     }
-    let mut last_sent = snapshot(&leases);
+
+    serve(&mut leases, values, &shutdown)?;
+
+    let errors = leases.close_all();
+    for error in &errors {
+        stderr::warning(&error);
+    }
+    if !errors.is_empty() {
+        return Err(CommandEnded(1).into());
+    }
+    Ok(())
+}
+
+/// Returns a channel that disconnects when standard input ends. From then on, the process has
+/// [`CLOSE_SECONDS`] plus the time that was sent to `timeout`.
+fn watch_parent(timeout: Receiver<Duration>) -> anyhow::Result<Receiver<()>> {
+    let (shutdown_sender, shutdown) = mpsc::channel::<()>();
+    background::start(move || {
+        // Discard further input: only its end matters.
+        let _ = io::copy(&mut io::stdin().lock(), &mut io::sink());
+        drop(shutdown_sender);
+
+        // Exit even if the main thread hangs, for example while reading the configuration.
+        thread::sleep(Duration::from_secs(CLOSE_SECONDS));
+        thread::sleep(timeout.try_recv().unwrap_or_default());
+        process::exit(1);
+    })?;
+    Ok(shutdown)
+}
+
+fn report(error: &keyhost::Error) {
+    // The parent reports expired leases, so that they are reported even if this process hangs.
+    if !matches!(error, keyhost::Error::Ended { .. }) {
+        stderr::warning(&error);
+    }
+}
+
+/// Sends the values to the parent, and then renews the leases until the shutdown.
+fn serve(leases: &mut Leases, values: Values, shutdown: &Receiver<()>) -> anyhow::Result<()> {
+    let mut last_sent = snapshot(leases);
     send(&Update {
         values: Some(values),
         leases: last_sent.clone(),
     })?;
+
     while shutdown.recv_timeout(TICK) == Err(RecvTimeoutError::Timeout) {
         leases.renew_due();
-        let current = snapshot(&leases);
+
+        let current = snapshot(leases);
         if current != last_sent {
             last_sent.clone_from(&current);
             send(&Update {
@@ -219,34 +261,28 @@ pub(super) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
             })?;
         }
     }
-    let errors = leases.close_all();
-    for error in &errors {
-        stderr::warning(&error);
-    }
-    if errors.is_empty() {
-        Ok(())
-    } else {
-        Err(CommandEnded(1).into())
-    }
+    Ok(())
 }
 
 fn snapshot(leases: &Leases) -> Vec<LeaseState> {
-    let open = leases.open_resources();
-    open.map(|resource| {
-        let lease = resource.lease();
-        LeaseState {
-            address: resource.address().to_string(),
-            private: lease.private.clone(),
-            renew_at: lease.renew_at,
-            ends_at: lease.ends_at,
-        }
-    })
-    .collect()
+    leases
+        .open_resources()
+        .map(|resource| {
+            let lease = resource.lease();
+            LeaseState {
+                address: resource.address().to_string(),
+                private: lease.private.clone(),
+                renew_at: lease.renew_at,
+                ends_at: lease.ends_at,
+            }
+        })
+        .collect()
 }
 
 fn send(update: &Update) -> anyhow::Result<()> {
     let mut line = Zeroizing::new(serde_json::to_vec(update)?);
     line.push(b'\n');
+
     match io::stdout().write_all(&line) {
         // The parent has exited. Standard input then ends too, which closes the leases.
         Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(()),

@@ -23,18 +23,21 @@ pub(super) fn own_method(config: &Path) -> Option<String> {
 /// Returns the report for the user.
 pub(crate) fn install_chosen(config: &Path, guards: &Guards) -> anyhow::Result<String> {
     let is_wanted = own_method(config).is_none() && !guards.no_guard;
+
     let mut report = String::new();
     if guards.all_guards {
         let directory = files::parent(config);
         let roots = find_root_modules(directory)?;
         let unused = guard::find_unused_modules(directory);
         let is_empty = roots.is_empty() && unused.is_empty();
+
         if is_wanted && (is_empty || Outline::read(directory, &Inputs::default()).is_module) {
             report += &install(config)?;
         }
         for module in unguarded(&roots) {
             report += &install(&module.join(guard::FILE_NAME))?;
         }
+
         report += &report_unused(&unused);
         for stack in guard::unguarded_stacks(files::parent(config)) {
             let stack = stack.strip_prefix(".").unwrap_or(&stack).to_owned();
@@ -51,19 +54,21 @@ pub(crate) fn install_chosen(config: &Path, guards: &Guards) -> anyhow::Result<S
 /// The modules in which `tofu` can still write an unencrypted state. Units under
 /// `.terragrunt-stack` are left out, because they are generated copies.
 fn unguarded(modules: &[PathBuf]) -> impl Iterator<Item = &Path> {
-    let is_unguarded = |module: &&PathBuf| {
-        let path = module.join(guard::FILE_NAME);
-        !path.exists()
-            && own_method(&path).is_none()
-            && module.iter().all(|part| part != ".terragrunt-stack")
-    };
-    let modules = modules.iter().filter(is_unguarded);
-    modules.map(|module| module.strip_prefix(".").unwrap_or(module))
+    modules
+        .iter()
+        .filter(|module| {
+            let path = module.join(guard::FILE_NAME);
+            !path.exists()
+                && own_method(&path).is_none()
+                && module.iter().all(|part| part != ".terragrunt-stack")
+        })
+        .map(|module| module.strip_prefix(".").unwrap_or(module))
 }
 
 fn report_missing(modules: &[PathBuf]) -> String {
-    let line = |module| format!("{} has no guard yet\n", files::shown(module));
-    let lines: String = unguarded(modules).map(line).collect();
+    let lines: String = unguarded(modules)
+        .map(|module| format!("{} has no guard yet\n", files::shown(module)))
+        .collect();
     if lines.is_empty() {
         lines
     } else {
@@ -74,8 +79,9 @@ fn report_missing(modules: &[PathBuf]) -> String {
 /// These modules are only named, because a guard would make `team retire` expect a state in a
 /// child module.
 fn report_unused(modules: &[PathBuf]) -> String {
-    let line = |module| format!("{} has no guard, backend or state\n", files::shown(module));
-    let lines: String = unguarded(modules).map(line).collect();
+    let lines: String = unguarded(modules)
+        .map(|module| format!("{} has no guard, backend or state\n", files::shown(module)))
+        .collect();
     if lines.is_empty() {
         lines
     } else {
@@ -88,10 +94,13 @@ fn report_unused(modules: &[PathBuf]) -> String {
 
 /// Lists the modules below `directory` that lack a guard.
 pub(crate) fn report_below(directory: &Path) -> String {
-    let below =
-        |modules: Vec<PathBuf>| Vec::from_iter(modules.into_iter().filter(|it| it != directory));
-    report_missing(&below(find_root_modules(directory).unwrap_or_default()))
-        + &report_unused(&below(guard::find_unused_modules(directory)))
+    let mut roots = find_root_modules(directory).unwrap_or_default();
+    roots.retain(|module| module != directory);
+
+    let mut unused = guard::find_unused_modules(directory);
+    unused.retain(|module| module != directory);
+
+    report_missing(&roots) + &report_unused(&unused)
 }
 
 /// Writes the guard file beside `config` unless one is already there, and returns a report.
@@ -100,6 +109,7 @@ fn install(config: &Path) -> anyhow::Result<String> {
     if path.symlink_metadata().is_ok() {
         return Ok(String::new());
     }
+
     files::create(&path, guard::CONTENTS.as_bytes(), 0o644)?;
     let report = format!(
         "wrote {}: commit it, so that tofu fails without `keyhost exec`\n",

@@ -37,11 +37,13 @@ pub(super) fn create(config: &Path, advice: &Advice) -> anyhow::Result<String> {
             advice.command(&format!("keyhost init -- cat {FILE}"))
         )
     );
+
     // Add the file to .gitignore before creating it, so that it can never be committed by accident.
     let ignored = ignore(config)?;
     let bytes = Secret::new(random::bytes(LENGTH)?);
     let text = Zeroizing::new(hex::encode(bytes.expose()) + "\n");
     files::create(&secret, text.as_bytes(), 0o600)?;
+
     let name = files::shown(&secret);
     Ok(format!(
         "wrote {name}: back it up, since the state cannot be decrypted without it\n{ignored}"
@@ -61,6 +63,7 @@ fn ignore(config: &Path) -> anyhow::Result<String> {
             files::in_shell(&secret)
         )
     );
+
     let path = config.with_file_name(".gitignore");
     ensure!(
         !path.is_symlink(),
@@ -76,19 +79,19 @@ fn ignore(config: &Path) -> anyhow::Result<String> {
             .with_context(|| format!("{} cannot be read", files::shown(&path)))?
             .to_vec(),
     };
-    let mut report = String::new();
+
     // The entry must be last, because a later pattern could negate it.
     let entry = format!("{FILE}\n");
-    if ignored != entry.as_bytes() && !ignored.ends_with(format!("\n{entry}").as_bytes()) {
-        if ignored.last().is_some_and(|last| *last != b'\n') {
-            ignored.push(b'\n');
-        }
-        ignored.extend_from_slice(FILE.as_bytes());
-        ignored.push(b'\n');
-        files::replace(&path, &ignored, Access::Kept(0o644))?;
-        report = format!("added {FILE} to {}\n", files::shown(&path));
+    if ignored == entry.as_bytes() || ignored.ends_with(format!("\n{entry}").as_bytes()) {
+        return Ok(String::new());
     }
-    Ok(report)
+
+    if ignored.last().is_some_and(|last| *last != b'\n') {
+        ignored.push(b'\n');
+    }
+    ignored.extend_from_slice(entry.as_bytes());
+    files::replace(&path, &ignored, Access::Kept(0o644))?;
+    Ok(format!("added {FILE} to {}\n", files::shown(&path)))
 }
 
 /// Keeps the passphrase file out of git, if it exists.

@@ -34,6 +34,7 @@ pub(super) fn update(directory: &Path) -> anyhow::Result<bool> {
             help = "restore it from version control, or update keyhost"
         )
     })?;
+
     let mut outdated = Vec::new();
     let mut edited = Vec::new();
     for name in BTreeSet::from_iter(old.keys().chain(new.keys())) {
@@ -53,6 +54,7 @@ pub(super) fn update(directory: &Path) -> anyhow::Result<bool> {
             help = "move each of these files out of {DIRECTORY}, and try again"
         )
     );
+
     // The manifest goes last, so that another run can finish an interrupted one.
     outdated.sort_by_key(|name| *name == MANIFEST);
     for name in &outdated {
@@ -66,13 +68,17 @@ pub(super) fn update(directory: &Path) -> anyhow::Result<bool> {
             None => fs::remove_file(&path).with_context(failed)?,
         }
     }
+
     Ok(!outdated.is_empty())
 }
 
 /// Reads a file, if it exists. A symbolic link could lead to the author's files, so it is an error.
 fn read(directory: &Path, name: &str) -> anyhow::Result<Option<Vec<u8>>> {
     let path = directory.join(name);
-    for part in path.ancestors().take_while(|it| it.starts_with(directory)) {
+    for part in path
+        .ancestors()
+        .take_while(|part| part.starts_with(directory))
+    {
         ensure!(
             !part.is_symlink(),
             message!(
@@ -82,6 +88,7 @@ fn read(directory: &Path, name: &str) -> anyhow::Result<Option<Vec<u8>>> {
             )
         );
     }
+
     match file::read(&path, MAXIMUM_SIZE) {
         Ok(bytes) => Ok(Some(bytes.to_vec())),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),

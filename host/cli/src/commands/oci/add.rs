@@ -9,7 +9,7 @@ use std::path::Path;
 
 use anyhow::{Context, ensure};
 use keyhost::key_provider::kms::Upgrade;
-use keyhost_config::components::{ComponentSource, Signer, store_directory};
+use keyhost_config::components::{ComponentConfig, ComponentSource, Signer, store_directory};
 use keyhost_config::lookup;
 use keyhost_oci::{Artifact, Credentials, ErrorKind, GrantPlan, Policy, Reference, Store};
 use keyhost_policy::limits::Limit;
@@ -44,6 +44,7 @@ pub(super) fn run(global: &Global, command: &Add) -> anyhow::Result<()> {
         verify_signer(&mut artifact, &policy)?;
     }
     let source = ComponentSource::new(artifact.reference().to_string(), policy.signer().cloned());
+
     let bytes = artifact.component(
         limits.get(Limit::ComponentSize),
         download_bar(&reference.name()),
@@ -51,17 +52,15 @@ pub(super) fn run(global: &Global, command: &Add) -> anyhow::Result<()> {
     let staged = Staged::new(&bytes)?;
     let component = Described::load(global, &staged.path, &reference.to_string(), &limits)?;
     let sha256 = component.contents.digest;
-    let name = match command
-        .name
-        .as_ref()
-        .or(previous.map(|previous| &previous.name))
-    {
-        Some(name) => name,
-        None => target.unused_name(&component.descriptor.id)?,
+    let name = match (&command.name, previous) {
+        (Some(name), _) => name,
+        (None, Some(previous)) => &previous.name,
+        (None, None) => target.unused_name(&component.descriptor.id)?,
     };
 
     let summary = Summary::new(Some(&source), Some(sha256), Some(&component));
     files::print(summary.render(name, &artifact))?;
+
     let mut grants = GrantPlan::new(&component.required_grants());
     let installed =
         previous.and_then(|previous| Installed::load(global, previous, target.directory()));
@@ -70,29 +69,22 @@ pub(super) fn run(global: &Global, command: &Add) -> anyhow::Result<()> {
         files::print(summary.changes_since(&Summary::new(previous_source, previous.sha256, old)))?;
         grants.inherit(previous, &source, sha256);
     }
+
     let replaced = previous.filter(|previous| previous.sha256 != Some(sha256));
-    let mut kms = None;
-    if let (Some(config), Some(replaced), Some(new)) = (&target.config, replaced, component.kms()) {
-        let old = old.and_then(Described::kms);
-        files::print(
-            &kms.insert(
-                Upgrade::new(config, replaced, old.as_ref(), &new).context(AMBIGUOUS_KMS_GRANTS)?,
-            )
-            .summary,
-        )?;
+    let kms = review_kms_upgrade(&target, replaced, old, &component)?;
+    for grant in &command.grant {
+        grants.confirm(grant)?;
     }
-    command
-        .grant
-        .iter()
-        .try_for_each(|grant| grants.confirm(grant))?;
+
     if command.skip_compliance {
         stderr::warning("the compliance suite was skipped");
     } else {
         checks::run_suite(global, command, &mut artifact, &staged, &component, &grants)?;
     }
     if let Some(replaced) = replaced {
-        kms.iter()
-            .try_for_each(|kms| checks::check_earlier_values(command, kms))?;
+        if let Some(kms) = &kms {
+            checks::check_earlier_values(command, kms)?;
+        }
         let candidate = Candidate {
             artifact: &mut artifact,
             staged: &staged,
@@ -102,10 +94,12 @@ pub(super) fn run(global: &Global, command: &Add) -> anyhow::Result<()> {
             global,
             command,
             &target,
-            (replaced, installed.as_ref()),
+            replaced,
+            installed.as_ref(),
             candidate,
         )?;
     }
+
     if command.dry_run {
         return files::print("Dry run: nothing was added.\n");
     }
@@ -119,11 +113,48 @@ pub(super) fn run(global: &Global, command: &Add) -> anyhow::Result<()> {
     }
     store.insert(&bytes)?;
     target.save(&editor.finish())?;
+
     files::print(format!(
         "Pinned component \"{name}\" in {}.\n",
         files::shown(&target.path)
     ))?;
-    if kms.as_ref().is_some_and(|kms| kms.needs_edit) {
+    suggest_pin(name, &target, previous, &component, kms.as_ref());
+    Ok(())
+}
+
+/// If a KMS component replaces another release, shows how its requests change.
+fn review_kms_upgrade(
+    target: &Target,
+    replaced: Option<&ComponentConfig>,
+    old: Option<&Described>,
+    new: &Described,
+) -> anyhow::Result<Option<Upgrade>> {
+    let Some(new) = new.kms() else {
+        return Ok(None);
+    };
+    let Some(config) = &target.config else {
+        return Ok(None);
+    };
+    let Some(replaced) = replaced else {
+        return Ok(None);
+    };
+
+    let old = old.and_then(Described::kms);
+    let upgrade =
+        Upgrade::new(config, replaced, old.as_ref(), &new).context(AMBIGUOUS_KMS_GRANTS)?;
+    files::print(&upgrade.summary)?;
+    Ok(Some(upgrade))
+}
+
+/// Suggests `keyhost pin` if the component's KMS requests are not granted yet.
+fn suggest_pin(
+    name: &str,
+    target: &Target,
+    previous: Option<&ComponentConfig>,
+    component: &Described,
+    kms: Option<&Upgrade>,
+) {
+    if kms.is_some_and(|kms| kms.needs_edit) {
         stderr::help(&format!(
             "adapt the key_provider \"{name}\" blocks to the new release, then run `keyhost pin {name}`"
         ));
@@ -134,7 +165,7 @@ pub(super) fn run(global: &Global, command: &Add) -> anyhow::Result<()> {
     } else if component.contents.interface.is_kms()
         && previous.is_none_or(|previous| previous.kms_grants.is_empty())
     {
-        stderr::help(&if target.has_key_provider(name) {
+        let help = if target.has_key_provider(name) {
             format!(
                 "run `keyhost pin {name}` to grant the KMS requests of the key_provider \"{name}\" blocks"
             )
@@ -142,9 +173,9 @@ pub(super) fn run(global: &Global, command: &Add) -> anyhow::Result<()> {
             format!(
                 "once a key_provider \"{name}\" block names your key, run `keyhost pin {name}` to grant its KMS requests"
             )
-        });
+        };
+        stderr::help(&help);
     }
-    Ok(())
 }
 
 /// The signature policy for the signer that the flags name, or else for the signer in the existing
@@ -157,27 +188,24 @@ fn signer_policy(
     if let Some(path) = &command.key {
         return Ok(Policy::from_key_file(path)?);
     }
+
     let recorded = previous.and_then(|source| source.signer.as_ref());
-    if let (Some(identity), Some(issuer)) = (
-        &command.certificate_identity,
-        &command.certificate_oidc_issuer,
-    ) {
+    if let Some(identity) = &command.certificate_identity
+        && let Some(issuer) = &command.certificate_oidc_issuer
+    {
         let trusted_root = match (&command.trusted_root, recorded) {
             (Some(path), _) => Some(portable_path(directory, path)?),
             (None, Some(Signer::Keyless { trusted_root, .. })) => trusted_root.clone(),
             (None, _) => None,
         };
-        let identity = identity.clone();
-        let issuer = issuer.clone();
-        return Ok(Policy::new(
-            &Signer::Keyless {
-                identity,
-                issuer,
-                trusted_root,
-            },
-            directory,
-        )?);
+        let signer = Signer::Keyless {
+            identity: identity.clone(),
+            issuer: issuer.clone(),
+            trusted_root,
+        };
+        return Ok(Policy::new(&signer, directory)?);
     }
+
     match recorded {
         Some(_) if command.allow_unsigned => {
             let message = message!(
@@ -215,6 +243,7 @@ fn portable_path(directory: &Path, path: &Path) -> anyhow::Result<String> {
     };
     let directory = resolve(&directory.join("."))?;
     let file = resolve(path)?;
+
     let path = if path.is_absolute() && !file.starts_with(&directory) {
         path.to_owned()
     } else {
@@ -231,7 +260,9 @@ fn portable_path(directory: &Path, path: &Path) -> anyhow::Result<String> {
 fn confirm_grants(name: &str, plan: &mut GrantPlan) -> anyhow::Result<()> {
     let unconfirmed = plan.unconfirmed();
     let mut missing: Vec<_> = unconfirmed.iter().map(ToString::to_string).collect();
-    missing.extend(plan.needs_host().then(|| "network=HOST".to_owned()));
+    if plan.needs_host() {
+        missing.push("network=HOST".to_owned());
+    }
     if !missing.is_empty() && !is_interactive() {
         return Err(UsageError::new(message!(
             "the grants for \"{name}\" need confirmation",
@@ -240,6 +271,7 @@ fn confirm_grants(name: &str, plan: &mut GrantPlan) -> anyhow::Result<()> {
         ))
         .into());
     }
+
     for grant in unconfirmed {
         ensure!(
             confirm(&format!("Grant {grant} to \"{name}\"?"))?,
@@ -247,6 +279,7 @@ fn confirm_grants(name: &str, plan: &mut GrantPlan) -> anyhow::Result<()> {
         );
         plan.confirm(&grant)?;
     }
+
     if plan.needs_host() {
         let reply = ask(&format!(
             "Hosts that \"{name}\" may contact, separated by spaces: "
@@ -259,10 +292,10 @@ fn confirm_grants(name: &str, plan: &mut GrantPlan) -> anyhow::Result<()> {
             "no host was granted, so nothing was added"
         );
     }
+
     let granted: Vec<_> = plan.all().map(ToString::to_string).collect();
     if granted.is_empty() {
-        Ok(())
-    } else {
-        files::print(format!("Granted: {}\n", granted.join(", ")))
+        return Ok(());
     }
+    files::print(format!("Granted: {}\n", granted.join(", ")))
 }

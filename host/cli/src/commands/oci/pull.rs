@@ -1,6 +1,7 @@
 //! `keyhost pull`.
 
-use keyhost_config::components::store_directory;
+use keyhost_config::Config;
+use keyhost_config::components::{ComponentConfig, store_directory};
 use keyhost_config::source::ConfigError;
 use keyhost_oci::{Credentials, ErrorKind, Policy, Store};
 use keyhost_policy::limits::Limit;
@@ -21,9 +22,11 @@ pub(super) fn run(global: &Global, command: &Pull) -> anyhow::Result<()> {
         );
         return Err(UsageError::new(message).into());
     }
+
     let config = global.load_config()?;
     let store = Store::new(store_directory()?);
     let credentials = Credentials::from_environment();
+
     let mut downloads = Vec::new();
     let mut report = String::new();
     let components = config.chosen_components(&command.components)?;
@@ -41,22 +44,7 @@ pub(super) fn run(global: &Global, command: &Pull) -> anyhow::Result<()> {
                 "already downloaded".to_owned()
             }
             Some(source) => {
-                let pulled = keyhost_oci::pull(
-                    component,
-                    config.directory(),
-                    &credentials,
-                    download_bar(name),
-                );
-                downloads.push(pulled.map_err(|error| {
-                    let error = match error.kind() {
-                        ErrorKind::InvalidInput => ConfigError::from(error.explain()).into(),
-                        _ => anyhow::Error::from(error),
-                    };
-                    error.context(format!(
-                        "{}: cannot pull \"{name}\"",
-                        config.place(component)
-                    ))
-                })?);
+                downloads.push(download(&config, component, &credentials)?);
                 format!(
                     "downloaded; signer: {}",
                     Policy::describe(source.signer.as_ref())
@@ -65,20 +53,44 @@ pub(super) fn run(global: &Global, command: &Pull) -> anyhow::Result<()> {
         };
         report += &format!("{name}: {}\n", shown_text::sanitize(&status));
     }
+
     // Nothing is stored unless every download succeeded.
-    downloads
-        .iter()
-        .try_for_each(|component| store.insert(component))?;
+    for bytes in &downloads {
+        store.insert(bytes)?;
+    }
+
     if report.is_empty() {
         report += "nothing to pull: no component block has a source\n";
     }
     files::print(report)?;
+
     #[cfg(feature = "compiler")]
-    for component in components.iter().filter(|it| it.source.is_some()) {
+    for component in &components {
         // Only a warning, because the download succeeded and another keyhost may run the component.
-        if let Err(error) = crate::commands::precompile::ensure_cached(global, component) {
+        if component.source.is_some()
+            && let Err(error) = crate::commands::precompile::ensure_cached(global, component)
+        {
             crate::stderr::warning(&format!("\"{}\" was not compiled: {error}", component.name));
         }
     }
     Ok(())
+}
+
+fn download(
+    config: &Config,
+    component: &ComponentConfig,
+    credentials: &Credentials,
+) -> anyhow::Result<Vec<u8>> {
+    let name = &component.name;
+    let bar = download_bar(name);
+    keyhost_oci::pull(component, config.directory(), credentials, bar).map_err(|error| {
+        let error = match error.kind() {
+            ErrorKind::InvalidInput => ConfigError::from(error.explain()).into(),
+            _ => anyhow::Error::from(error),
+        };
+        error.context(format!(
+            "{}: cannot pull \"{name}\"",
+            config.place(component)
+        ))
+    })
 }

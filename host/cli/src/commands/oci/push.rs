@@ -27,6 +27,7 @@ pub(super) fn run(global: &Global, command: &Push) -> anyhow::Result<()> {
         descriptor,
         ..
     } = Described::load(global, &command.path, &name, &Limits::default())?;
+
     let component =
         file::read(&command.path, contents.size).with_context(|| format!("cannot read {name}"))?;
     ensure!(
@@ -47,9 +48,11 @@ pub(super) fn run(global: &Global, command: &Push) -> anyhow::Result<()> {
     package
         .annotations
         .extend([version].into_iter().chain(command.annotation.clone()));
+
     let credentials = Credentials::from_environment();
     let published = published_version(&reference, &credentials);
     let digest = package.push(&reference, &credentials)?;
+
     if let Some(replaced) = published.filter(|published| *published != digest) {
         stderr::warning(&message!(
             "{reference} already existed, and was replaced",
@@ -68,7 +71,10 @@ fn published_version(reference: &Reference, credentials: &Credentials) -> Option
     let text = reference.to_string();
     let tag = text.rsplit([':', '/']).next()?;
     let (major, rest) = tag.trim_start_matches('v').split_once('.')?;
-    major.parse::<u64>().ok().filter(|_| rest.contains('.'))?;
+    if major.parse::<u64>().is_err() || !rest.contains('.') {
+        return None;
+    }
+
     let artifact = Artifact::resolve(reference, credentials).ok()?;
     artifact.reference().digest()
 }
@@ -84,6 +90,7 @@ fn cases(command: &Push) -> anyhow::Result<Option<Vec<u8>>> {
         ));
         return Ok(None);
     }
+
     let bytes = file::read(path, MAX_CASES_SIZE).with_context(|| format!("cannot read {name}"))?;
     let text = str::from_utf8(&bytes).with_context(|| format!("{name} is not UTF-8"))?;
     CaseFile::parse(&name, &mock::expand(text, None))?;
@@ -93,13 +100,10 @@ fn cases(command: &Push) -> anyhow::Result<Option<Vec<u8>>> {
 /// The creation time: `SOURCE_DATE_EPOCH`, or else the file's modification time. The current time
 /// would give every push a new digest, which earlier signatures do not cover.
 fn created(path: &Path) -> anyhow::Result<i64> {
-    match env::var("SOURCE_DATE_EPOCH")
-        .ok()
-        .filter(|seconds| !seconds.is_empty())
-    {
-        Some(seconds) => seconds.parse().map_err(|_| {
+    match env::var("SOURCE_DATE_EPOCH") {
+        Ok(seconds) if !seconds.is_empty() => seconds.parse().map_err(|_| {
             UsageError::new("SOURCE_DATE_EPOCH must be a number of seconds since 1970").into()
         }),
-        None => Ok(fs::metadata(path)?.mtime()),
+        _ => Ok(fs::metadata(path)?.mtime()),
     }
 }

@@ -60,21 +60,30 @@ impl<'a> Batch<'a> {
     ) -> anyhow::Result<()> {
         match format {
             Format::Text => {
-                let texts = results.iter().flatten().map(|(text, _)| text.as_str());
-                let texts: Vec<_> = texts.collect();
+                let texts: Vec<_> = results
+                    .iter()
+                    .flatten()
+                    .map(|(text, _)| text.as_str())
+                    .collect();
                 files::print(texts.join(separator))?;
             }
             Format::Json => {
-                let entries = self.files.iter().zip(&results);
-                let entries = entries.map(|(path, result)| match result {
-                    Ok((_, entry)) => entry.clone(),
-                    Err(error) => {
-                        json!({ "file": path.display().to_string(), "error": error::one_line(error) })
-                    }
-                });
-                files::print_json(&entries.collect::<Value>())?;
+                let entries: Value = self
+                    .files
+                    .iter()
+                    .zip(&results)
+                    .map(|(path, result)| match result {
+                        Ok((_, entry)) => entry.clone(),
+                        Err(error) => json!({
+                            "file": path.display().to_string(),
+                            "error": error::one_line(error),
+                        }),
+                    })
+                    .collect();
+                files::print_json(&entries)?;
             }
         }
+
         self.finish(results)
     }
 
@@ -83,7 +92,9 @@ impl<'a> Batch<'a> {
     pub(super) fn finish<T>(&self, results: Vec<anyhow::Result<T>>) -> anyhow::Result<()> {
         let mut errors: Vec<_> = results.into_iter().filter_map(Result::err).collect();
         if self.len() > 1 && !errors.is_empty() {
-            errors.iter().for_each(stderr::error);
+            for error in &errors {
+                stderr::error(error);
+            }
             return Err(SeveralFailed::of(&errors, self.len()).into());
         }
         errors.pop().map_or(Ok(()), Err)
@@ -136,16 +147,23 @@ pub(super) fn check(
     if let Some(config) = config {
         batch.tune_for(config);
     }
+
     let results = batch.map(check);
-    let checked = files.files.iter().zip(&results);
-    let changed = checked.filter(|(_, result)| matches!(result, Ok(false)));
-    let names: Vec<_> = changed.map(|(path, _)| files::shown(path) + "\n").collect();
+    let names: Vec<_> = files
+        .files
+        .iter()
+        .zip(&results)
+        .filter(|(_, result)| matches!(result, Ok(false)))
+        .map(|(path, _)| files::shown(path) + "\n")
+        .collect();
     files::print(names.concat())?;
+
     let unknown = results.iter().filter(|result| result.is_err()).count();
     let finished = batch.finish(results);
     if names.is_empty() {
         return finished;
     }
+
     let summary = CheckFailed {
         changed: names.len(),
         unknown,

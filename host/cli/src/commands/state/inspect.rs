@@ -22,9 +22,10 @@ pub(crate) fn run(command: &StateInspect) -> anyhow::Result<()> {
             Format::Text => Inspection::with_recipients,
             Format::Json => Inspection::of,
         };
-        let inspection = Contents::of(bytes).and_then(|contents| inspect(&contents));
-        let inspection =
-            inspection.with_context(|| format!("{} cannot be inspected", files::name(path)))?;
+
+        let inspection = Contents::of(bytes)
+            .and_then(|contents| inspect(&contents))
+            .with_context(|| format!("{} cannot be inspected", files::name(path)))?;
         Ok((text(path, size, &inspection), json(path, size, &inspection)))
     });
     batch.report(command.format, "\n", results)
@@ -37,16 +38,22 @@ fn text(path: &Path, size: usize, inspection: &Inspection) -> String {
     };
     let mut text = format!("{}: {}, {state}\n", files::name(path), inspection.kind);
     let mut row = |label: &str, value: &str| text += &format!("  {label:<14}  {value}\n");
+
     row("size", &format!("{size} bytes"));
     if let Some(identity) = &inspection.identity {
         let serial = identity.serial.map(|serial| serial.to_string());
         row("serial", serial.as_deref().unwrap_or("none"));
-        let lineage = Some(sanitize(&identity.lineage)).filter(|lineage| !lineage.is_empty());
-        row("lineage", lineage.as_deref().unwrap_or("none"));
+        let lineage = sanitize(&identity.lineage);
+        row(
+            "lineage",
+            if lineage.is_empty() { "none" } else { &lineage },
+        );
     }
+
     if let Some(facts) = &inspection.envelope {
         row("version", VERSION);
         row("encrypted data", &format!("{} bytes", facts.encrypted_data));
+
         for entry in &facts.metadata {
             let parameters = match &entry.parameters {
                 Ok(parameters) => parameters_text(parameters),
@@ -80,19 +87,27 @@ fn parameters_text(Parameters { values, more }: &Parameters) -> String {
             .map(|(index, key)| format!("\n    {:9}  {key}", role(index)))
             .collect();
     }
-    let values = values.iter().map(|(name, value)| (sanitize(name), value));
-    let values: Vec<_> = values.collect();
-    let lengths = values.iter().map(|(name, _)| name.chars().count());
+
+    let values: Vec<_> = values
+        .iter()
+        .map(|(name, value)| (sanitize(name), value))
+        .collect();
     // Cap the width, so that one long name does not widen every row.
-    let width = lengths.max().unwrap_or(0).min(20);
-    let lines = values.iter().map(|(name, value)| match value {
-        Value::String(text) => format!("\n    {name:width$}  {}", sanitize(text)),
-        other => {
-            let text = shown_text::lines(&other.to_string());
-            format!("\n    {name:width$}  {text}")
-        }
-    });
-    let mut text: String = lines.collect();
+    let width = values
+        .iter()
+        .map(|(name, _)| name.chars().count())
+        .max()
+        .unwrap_or(0)
+        .min(20);
+
+    let mut text = String::new();
+    for (name, value) in values {
+        let shown = match value {
+            Value::String(string) => sanitize(string),
+            other => shown_text::lines(&other.to_string()),
+        };
+        text += &format!("\n    {name:width$}  {shown}");
+    }
     if *more > 0 {
         text += &format!("\n    and {more} more");
     }
@@ -110,9 +125,11 @@ fn json(path: &Path, size: usize, inspection: &Inspection) -> Value {
         entry["serial"] = json!(identity.serial);
         entry["lineage"] = json!(identity.lineage);
     }
+
     if let Some(facts) = &inspection.envelope {
         entry["encryption_version"] = json!(VERSION);
         entry["encrypted_data_size"] = json!(facts.encrypted_data);
+
         let metadata = facts.metadata.iter().map(|entry| {
             let mut shown = json!({ "key": entry.key, "size": entry.length });
             match &entry.parameters {

@@ -6,6 +6,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
+use keyhost::envelope::Kind;
 use keyhost::file::LockedFile;
 use keyhost::key_provider::metadata::StoredMetadata;
 use keyhost::state::Sealed;
@@ -42,11 +43,13 @@ pub(super) fn run(
     if !destination.in_place && files.files.len() > 1 {
         return Err(UsageError::new("multiple files require --in-place").into());
     }
+
     let paths = without_duplicates(&files.files);
     let mut batch = Batch::new(&paths, files.jobs)?;
     let config = global.load_config()?;
     batch.tune_for(&config);
     let targets = Targets::new(global, &config, files);
+
     let outputs = if destination.in_place {
         &paths
     } else {
@@ -55,51 +58,75 @@ pub(super) fn run(
     // A named configuration applies to every file.
     let states = (global.named_config().is_none() && !outputs.is_empty())
         .then(|| StatePaths::new(&global.config_path(), outputs));
+
     let failure = format!("cannot be {verb}");
     let results = batch.map(|path| {
         rewrite_file(path, destination, &failure, |bytes| {
             let (sealed, outcome) = change(&targets, bytes)?;
+
             let written = if destination.in_place {
                 outcome.changed.then_some(path)
             } else {
                 destination.output.as_deref()
             };
-            if let (Some(states), Some(file)) = (&states, written) {
+            if let Some(states) = &states
+                && let Some(file) = written
+            {
                 states.check_write(file, &config, &global.workspace())?;
-                if let (Sealed::Envelope(new), Some(module)) = (&sealed, states.module_of(file)) {
-                    let metadata = outcome.metadata.as_ref().zip(Some(&new.metadata));
+                if let Sealed::Envelope(new) = &sealed
+                    && let Some(module) = states.module_of(file)
+                {
+                    let metadata = outcome.metadata.as_ref().map(|old| (old, &new.metadata));
                     targets.providers.check_rotation_in(module, metadata)?;
                 }
             }
             if outcome.changed
                 && let Sealed::Envelope(envelope) = &sealed
             {
-                ensure!(
-                    !files::parent(path).ends_with(".terraform"),
-                    message!(
-                        "the file holds tofu's backend settings, not a state",
-                        help = "leave out the files in .terraform"
-                    )
-                );
-                if let Some(replaced) = written.filter(|path| path.is_file())
-                    && let Some(reason) = targets.encrypt_only_reason(envelope.kind())
-                {
-                    let name = files::shown(replaced);
-                    stderr::warning(&format!(
-                        "replacing {name} with a file that you cannot decrypt\n  {reason}"
-                    ));
-                }
+                check_encryption(&targets, path, written, envelope.kind())?;
             }
-            if let (false, Some(fallback)) = (destination.in_place, &outcome.fallback) {
+
+            if !destination.in_place
+                && let Some(fallback) = &outcome.fallback
+            {
                 stderr::note(&format!("decrypted by the fallback {fallback}"));
             }
             Ok((sealed, outcome))
         })
     });
+
     if destination.in_place {
         stderr::note(&summary(&results, verb));
     }
     batch.finish(results)
+}
+
+/// Refuses to encrypt `tofu`'s own files, and warns before `output` is replaced with a file that
+/// the user cannot decrypt.
+fn check_encryption(
+    targets: &Targets<'_>,
+    input: &Path,
+    output: Option<&Path>,
+    kind: Kind,
+) -> anyhow::Result<()> {
+    ensure!(
+        !files::parent(input).ends_with(".terraform"),
+        message!(
+            "the file holds tofu's backend settings, not a state",
+            help = "leave out the files in .terraform"
+        )
+    );
+
+    if let Some(replaced) = output
+        && replaced.is_file()
+        && let Some(reason) = targets.encrypt_only_reason(kind)
+    {
+        let name = files::shown(replaced);
+        stderr::warning(&format!(
+            "replacing {name} with a file that you cannot decrypt\n  {reason}"
+        ));
+    }
+    Ok(())
 }
 
 fn rewrite_file(
@@ -110,6 +137,7 @@ fn rewrite_file(
 ) -> anyhow::Result<Outcome> {
     let in_place = destination.in_place;
     let output = destination.output.as_deref();
+
     // If `--output` is the input file, lock it and replace it. If the two paths are different hard
     // links to that file, only the output path gets the new contents.
     let same = output.filter(|output| files::is_same_file(path, output));
@@ -117,6 +145,7 @@ fn rewrite_file(
         return replace(same.unwrap_or(path), in_place, change)
             .with_context(|| format!("{} {failure}", files::name(path)));
     }
+
     let (sealed, outcome) = with_bytes(path, failure, change)?;
     let content = |writer: &mut dyn Write| sealed.write(writer);
     match output {
@@ -146,6 +175,7 @@ fn replace(
     if in_place && !outcome.changed {
         return Ok(outcome);
     }
+
     let content = |writer: &mut dyn Write| sealed.write(writer);
     let name = files::name(path);
     if in_place && matches!(sealed, Sealed::Unencrypted(_)) {
@@ -158,6 +188,7 @@ fn replace(
     } else {
         files::warn(path, &original.replace(&content, access(&sealed))?);
     }
+
     if in_place && original.has_hard_links() {
         stderr::warning(&format!(
             "{name} has other hard links, which keep the old contents"
@@ -168,11 +199,16 @@ fn replace(
 
 fn summary(results: &[anyhow::Result<Outcome>], verb: &str) -> String {
     let count = |predicate: fn(&Outcome) -> bool| {
-        let outcomes = results.iter().flatten();
-        outcomes.filter(|outcome| predicate(outcome)).count()
+        results
+            .iter()
+            .flatten()
+            .filter(|outcome| predicate(outcome))
+            .count()
     };
+
     let changed = count(|outcome| outcome.changed);
     let mut summary = format!("{changed} of {} files {verb}", results.len());
+
     let by_fallback = count(|outcome| outcome.fallback.is_some());
     let failed = results.iter().filter(|result| result.is_err()).count();
     for (number, label) in [
@@ -191,9 +227,12 @@ fn summary(results: &[anyhow::Result<Outcome>], verb: &str) -> String {
 /// is changed only once.
 fn without_duplicates(paths: &[PathBuf]) -> Vec<PathBuf> {
     let mut seen = BTreeSet::new();
-    let unique = paths.iter().filter(|path| match fs::canonicalize(path) {
-        Ok(canonical) => seen.insert(canonical),
-        Err(_) => true,
-    });
-    unique.cloned().collect()
+    paths
+        .iter()
+        .filter(|path| match fs::canonicalize(path) {
+            Ok(canonical) => seen.insert(canonical),
+            Err(_) => true,
+        })
+        .cloned()
+        .collect()
 }

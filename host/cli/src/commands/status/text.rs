@@ -24,9 +24,15 @@ const ACCESS_LIMITS: [&str; 4] = [
     "states and key files that exist only on other branches, or that an outdated branch writes",
 ];
 
-/// The keys of the states that were described without them: each key's rows, and its states.
+/// The keys of the states that were described without them.
 #[derive(Default)]
-pub(super) struct Keys(Vec<(String, Vec<String>)>);
+pub(super) struct Keys(Vec<Key>);
+
+struct Key {
+    rows: String,
+    /// The names of the states that have this key.
+    states: Vec<String>,
+}
 
 impl Keys {
     /// Describes a state. Among several states, one that matches gets a single line, and all keys
@@ -41,12 +47,19 @@ impl Keys {
         if status.exists && (place.is_alone || !status.problems.is_empty()) {
             text += &format_row("location", &status.location);
         }
-        let key = key_rows(status);
-        match self.0.iter_mut().find(|(known, _)| *known == key) {
-            _ if place.is_alone || key.is_empty() => text += &key,
-            Some((_, states)) => states.push(place.name()),
-            None => self.0.push((key, vec![place.name()])),
+
+        let rows = key_rows(status);
+        if place.is_alone || rows.is_empty() {
+            text += &rows;
+        } else if let Some(key) = self.0.iter_mut().find(|key| key.rows == rows) {
+            key.states.push(place.name());
+        } else {
+            self.0.push(Key {
+                rows,
+                states: vec![place.name()],
+            });
         }
+
         let advice = advice::current().about(place.directory, place.workspace);
         for problem in &status.problems {
             text += &format_row("problem", &advice.complete_help(problem));
@@ -56,23 +69,28 @@ impl Keys {
 
     /// Describes each key once.
     pub(super) fn summary(&self) -> String {
-        let describe = |(key, states): &(String, Vec<String>)| {
+        let mut text = String::new();
+        for Key { rows, states } in &self.0 {
             let (named, others) = states.split_at(states.len().min(NAMED_STATES));
             let others = match others.len() {
                 0 => String::new(),
                 count => format!(" and {count} more"),
             };
-            format!("\nthe key of {}{others}\n{key}", named.join(", "))
-        };
-        self.0.iter().map(describe).collect()
+            text += &format!("\nthe key of {}{others}\n{rows}", named.join(", "));
+        }
+        text
     }
 }
 
 /// Removes the general advice for retired data from the problems of a retired state.
 pub(super) fn drop_retired_advice(status: &mut Status) {
-    let Some(team) = status.team.as_ref().filter(|_| status.is_retired()) else {
+    let Some(team) = &status.team else {
         return;
     };
+    if !status.is_retired() {
+        return;
+    }
+
     for advice in TeamError::Retired(team.generation).explain().advice() {
         for problem in &mut status.problems {
             *problem = problem.replace(&format!("\n{}", help_line(advice)), "");
@@ -82,54 +100,60 @@ pub(super) fn drop_retired_advice(status: &mut Status) {
 
 fn heading(place: &Place<'_>, status: &Status, is_drill: bool) -> String {
     let name = place.name();
+    if !status.exists {
+        return format!("{name}: no state\n");
+    }
+
     let encrypted = if status.encrypted {
         "encrypted"
     } else {
         "not encrypted"
     };
-    let verdict = match (is_drill, status.problems.is_empty()) {
-        (false, false) if status.is_only_undecryptable() => "could not be decrypted",
-        (false, true) => "matches the configuration",
-        (false, false) => "does not match the configuration",
-        (true, true) => "the recovery identity decrypts it",
-        (true, false) => "the recovery identity does not decrypt it",
-    };
-    if status.exists {
-        format!("{name}: {encrypted}, {verdict}\n")
+    let matches = status.problems.is_empty();
+    let verdict = if is_drill && matches {
+        "the recovery identity decrypts it"
+    } else if is_drill {
+        "the recovery identity does not decrypt it"
+    } else if matches {
+        "matches the configuration"
+    } else if status.is_only_undecryptable() {
+        "could not be decrypted"
     } else {
-        format!("{name}: no state\n")
-    }
+        "does not match the configuration"
+    };
+    format!("{name}: {encrypted}, {verdict}\n")
 }
 
 /// The key providers and readers of a state.
 fn key_rows(status: &Status) -> String {
     let mut text = String::new();
     let mut row = |label: &str, value: &str| text += &format_row(label, value);
+
     for provider in &status.providers {
         let version = status.key_versions.get(provider);
         if version.is_some() || status.unrecorded_versions.contains(provider) {
-            row("provider", &with_version(provider, version))
+            row("provider", &with_version(provider, version));
         } else {
-            row("provider", provider)
+            row("provider", provider);
         }
     }
+
     if let Some(team) = &status.team {
         row(
             "team key",
             &format!("{}, generation {}", team.file, team.generation),
         );
         for provider in &team.providers {
-            let versions = team
+            let lines: Vec<_> = team
                 .member_versions
                 .iter()
-                .filter(|it| it.member == *provider);
-            let lines: Vec<_> = versions
-                .map(|it| with_version(&it.subject(), it.version.as_ref()))
+                .filter(|entry| entry.member == *provider)
+                .map(|entry| with_version(&entry.subject(), entry.version.as_ref()))
                 .collect();
             if lines.is_empty() {
-                row("member", provider)
+                row("member", provider);
             } else {
-                row("member", &lines.join("\n"))
+                row("member", &lines.join("\n"));
             }
         }
     } else if !status.providers.is_empty() && status.readers.recipients.is_empty() {
@@ -138,6 +162,7 @@ fn key_rows(status: &Status) -> String {
             "anyone with access to the provider's passphrase or key",
         );
     }
+
     for (role, reader) in status.readers.roles() {
         row(role, &reader.to_string());
     }
@@ -167,22 +192,31 @@ pub(super) fn describe_access(
     if !report.who.is_empty() {
         text += &format!("\naccess of {}\n", report.who);
     }
-    text.extend(report.keys.iter().map(|it| format_row("key", it)));
-    text.extend(report.findings.iter().map(|it| format_row("access", it)));
+    for key in &report.keys {
+        text += &format_row("key", key);
+    }
+    for finding in &report.findings {
+        text += &format_row("access", finding);
+    }
+
     text += "\nkeyhost cannot judge\n";
     let limits = report
         .limits
         .iter()
         .map(String::as_str)
         .chain(ACCESS_LIMITS);
-    text.extend(limits.map(|it| format!("  {it}\n")));
+    for limit in limits {
+        text += &format!("  {limit}\n");
+    }
+
     if !report.steps.is_empty() {
         text += "\nThese steps remain:\n";
         if named_directories(global, command).is_some() {
             text += "  # If other directories use this configuration too, first repeat this check with all of them.\n";
         }
-        let lines = report.steps.iter().map(|it| line(global, command, it));
-        text.extend(lines.map(|it| format!("  {it}\n")));
+        for step in &report.steps {
+            text += &format!("  {}\n", line(global, command, step));
+        }
     }
     text
 }
@@ -196,6 +230,7 @@ fn line(global: &Global, command: &cli::Status, step: &Step) -> String {
         line if line.starts_with("cd ") => format!("({line})"),
         line => line,
     };
+
     // `rekey` has to cover what `retire` examines.
     let named = named_directories(global, command);
     let top = [Retirement::repository(
@@ -204,6 +239,7 @@ fn line(global: &Global, command: &cli::Status, step: &Step) -> String {
     )];
     let advice = advice::current().searching(named.unwrap_or(&top));
     let retired = paths(named.unwrap_or_default());
+
     match step {
         Step::Manual(text) => format!("# {text}"),
         Step::Team(selector, arguments) => team(selector, words(arguments)),
@@ -230,12 +266,12 @@ fn named_directories<'a>(global: &Global, command: &'a cli::Status) -> Option<&'
 
 fn words(all: &[impl AsRef<str>]) -> String {
     all.iter()
-        .map(|it| format!(" {}", shell_word(it.as_ref())))
+        .map(|word| format!(" {}", shell_word(word.as_ref())))
         .collect()
 }
 
 fn paths(all: &[PathBuf]) -> String {
     all.iter()
-        .map(|it| format!(" {}", files::in_shell(it)))
+        .map(|path| format!(" {}", files::in_shell(path)))
         .collect()
 }

@@ -31,8 +31,8 @@ impl<'a> Editable<'a> {
 
     pub(super) fn read(path: &'a Path) -> anyhow::Result<Self> {
         Self::check(path)?;
-        let text = String::from_utf8(files::read(path)?.to_vec());
-        let text = text.context("the configuration is not UTF-8")?;
+        let text = String::from_utf8(files::read(path)?.to_vec())
+            .context("the configuration is not UTF-8")?;
         Ok(Self { path, text })
     }
 

@@ -38,6 +38,7 @@ pub(super) fn init(global: &Global, team: &Team, command: &TeamInit) -> anyhow::
         members: members(&command.members)?,
         recovery: members(&command.recovery)?,
     };
+
     let own = own_config(global);
     let nearest = global.config_path();
     let global = &if own.exists() {
@@ -45,10 +46,16 @@ pub(super) fn init(global: &Global, team: &Team, command: &TeamInit) -> anyhow::
     } else {
         global.clone()
     };
-    let config = nearest.exists().then(|| global.load_config_without_state());
-    let config = config.transpose()?;
+    let config = if nearest.exists() {
+        Some(global.load_config_without_state()?)
+    } else {
+        None
+    };
+
     let providers = config.as_ref().map(|config| providers(global, config));
-    if let Some(providers) = providers.as_ref().filter(|it| TeamKey::is_configured(it)) {
+    if let Some(providers) = &providers
+        && TeamKey::is_configured(providers)
+    {
         let key = TeamKey::find(providers, team.key.as_ref())?;
         // Use the configured team key if the configuration is this directory's own, or if the key
         // file is missing. Otherwise the key is inherited, and this directory gets a new one below.
@@ -57,6 +64,7 @@ pub(super) fn init(global: &Global, team: &Team, command: &TeamInit) -> anyhow::
             return files::print(advice::current().complete(&report));
         }
     }
+
     let mut report = match &config {
         Some(config) if own.exists() => extend_config(global, &own, config, &keys)?,
         _ => write_config(global, &own, &keys)?,
@@ -67,6 +75,7 @@ pub(super) fn init(global: &Global, team: &Team, command: &TeamInit) -> anyhow::
             files::shown(&nearest)
         );
     }
+
     report += &guard::install_chosen(&own, &command.guards)?;
     report += &next_steps(&own);
     files::print(advice::current().beside(&own).complete(&report))
@@ -81,6 +90,7 @@ fn create_configured(
 ) -> anyhow::Result<String> {
     let may_be_lost = !key.path().exists() && !key.varies();
     let own = own_config(global);
+
     let mut report = create(key, keys)?;
     if own.exists() {
         report += &guard::install_chosen(&own, &command.guards)?;
@@ -106,6 +116,7 @@ fn extend_config(
             help = "run `keyhost team convert`"
         )
     );
+
     let file = Editable::read(path)?;
     let text = Setup::new(&providers(global, config), &file.text, &key_file(path))?.text;
     let report = create_for(global, path, &text, keys)?;
@@ -122,6 +133,7 @@ fn write_config(global: &Global, path: &Path, keys: &Keys) -> anyhow::Result<Str
             help = "add a `key_provider \"team\"` block to it, and pass `--config keyhost.json`"
         )
     );
+
     let text = TEMPLATE.replace("FILE", &key_file(path));
     let report = create_for(global, path, &text, keys)?;
     files::create(path, text.as_bytes(), 0o644)?;
@@ -147,6 +159,7 @@ pub(super) fn convert(global: &Global, arguments: &[PathBuf]) -> anyhow::Result<
             help = "unset it, so that the file's own key is converted"
         )
     );
+
     let file = Editable::read(&path)?;
     let mut setup = Setup::new(&providers, &file.text, &key_file(&path))?;
     let fallback = setup.fallback.ok_or_else(|| {
@@ -163,31 +176,19 @@ pub(super) fn convert(global: &Global, arguments: &[PathBuf]) -> anyhow::Result<
             help = "pass the members' public keys"
         )
     );
+
     let keys = Keys {
         members: setup.members,
         recovery: Vec::new(),
     };
     let mut report = create_for(global, &path, &setup.text, &keys)?;
-    // The second sentence of the comment that `init` writes says who can decrypt.
-    let [old, new] = [AGE_TEMPLATE, TEMPLATE].map(|text| {
-        let comment = text.lines().next().unwrap_or_default();
-        comment.split_once(". ").map_or(comment, |(_, rest)| rest)
-    });
-    file.replace(&setup.text.replacen(old, new, 1))?;
+    file.replace(&with_team_comment(&setup.text))?;
+
     report += &format!("changed {name}, where {fallback} is now the fallback: commit it\n");
-    for module in find_root_modules(files::parent(&path)).unwrap_or_default() {
-        if own_method(&Outline::read(&module, &Inputs::default())).is_some() {
-            let short = module
-                .strip_prefix(".")
-                .ok()
-                .filter(|it| !it.as_os_str().is_empty());
-            report += &format!(
-                "the module in {} has its own `encryption` block: regenerate it with `keyhost init --print hcl`\n",
-                files::shown(short.unwrap_or(&module))
-            );
-        }
+    report += &report_own_blocks(files::parent(&path));
+    for note in consequences(&path) {
+        report += &format!("{note}\n");
     }
-    report.extend(consequences(&path).iter().map(|note| format!("{note}\n")));
     report += "
 Once that is merged, move the states to the team key:
   keyhost rekey
@@ -195,6 +196,33 @@ Until you then remove the fallback, it still accepts states from outside the tea
   keyhost team retire --remove-fallbacks
 ";
     files::print(advice::current().covering(&path, None).complete(&report))
+}
+
+/// Replaces the second sentence of the comment that `init` writes, which says who can decrypt.
+fn with_team_comment(config: &str) -> String {
+    let [old, new] = [AGE_TEMPLATE, TEMPLATE].map(|text| {
+        let comment = text.lines().next().unwrap_or_default();
+        comment.split_once(". ").map_or(comment, |(_, rest)| rest)
+    });
+    config.replacen(old, new, 1)
+}
+
+/// Lists the root modules below `directory` that have their own `encryption` block.
+fn report_own_blocks(directory: &Path) -> String {
+    let mut report = String::new();
+    for module in find_root_modules(directory).unwrap_or_default() {
+        if own_method(&Outline::read(&module, &Inputs::default())).is_some() {
+            let short = module
+                .strip_prefix(".")
+                .ok()
+                .filter(|path| !path.as_os_str().is_empty());
+            report += &format!(
+                "the module in {} has its own `encryption` block: regenerate it with `keyhost init --print hcl`\n",
+                files::shown(short.unwrap_or(&module))
+            );
+        }
+    }
+    report
 }
 
 /// The key file's name as a quoted HCL string. It is derived from the configuration's name, so that
@@ -212,8 +240,9 @@ fn create_for(global: &Global, path: &Path, text: &str, keys: &Keys) -> anyhow::
         ..global.inputs()?
     };
     let source = Source::new(files::shown(path), text);
-    let directory = path.parent();
-    let config = Config::parse(source, Syntax::Hcl, directory.unwrap_or(path), &inputs)?;
+    let directory = path.parent().unwrap_or(path);
+    let config = Config::parse(source, Syntax::Hcl, directory, &inputs)?;
+
     let providers = providers(global, &config);
     let key = TeamKey::find(&providers, None)?;
     let report = create(&key, keys)?;
@@ -225,6 +254,7 @@ fn create_for(global: &Global, path: &Path, text: &str, keys: &Keys) -> anyhow::
 
 fn create(key: &TeamKey<'_>, keys: &Keys) -> anyhow::Result<String> {
     let outcome = key.create(&keys.members, &keys.recovery)?;
+
     let file = files::shown(key.path());
     let verb = if outcome.changes.is_empty() {
         "kept the existing"

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{anyhow, bail, ensure};
 use keyhost::key_provider::kms::Upgrade;
-use keyhost::unit;
+use keyhost::unit::{self, Evaluated};
 use keyhost_compliance::Report;
 use keyhost_compliance::check::{Finding, Outcome};
 use keyhost_compliance::report::Responses;
@@ -43,33 +43,42 @@ pub(super) fn run_suite(
         })?;
         staged.save_cases(&cases)?;
     }
+
     let mut options = Compliance::with_defaults(&staged.path)?;
     options.cases.clone_from(&command.cases);
     options.allows_gaps = command.cases.is_some();
     options.mock.clone_from(&command.mock);
-    let relevant = grants
+    options.grant = grants
         .all()
-        .filter(|grant| matches!(grant, Grant::Secrets | Grant::ChooseKeys));
-    options.grant = relevant.map(ToString::to_string).collect();
+        .filter(|grant| matches!(grant, Grant::Secrets | Grant::ChooseKeys))
+        .map(ToString::to_string)
+        .collect();
+    let interface = &component.contents.interface;
+    if interface.imports_network() && command.mock.is_none() {
+        options.grant.push("network".to_owned());
+    }
+
     let mut help = match command.cases {
         Some(_) => "check your case file, or report this to the publisher",
         None => "report this to the publisher",
     };
-    let interface = &component.contents.interface;
     if interface.may_choose_keys(component.contents.kind)
         && !grants.all().any(|grant| *grant == Grant::ChooseKeys)
     {
         help = "if you trust it to supply its own encryption keys, pass --grant choose_keys";
     }
-    if interface.imports_network() && command.mock.is_none() {
-        options.grant.push("network".to_owned());
-    }
+
     for tested in compliance::test(global, &options)? {
         files::print(report(&tested)?)?;
         if let Some(recipe) = tested.verdict.recipe() {
-            let whose = command.cases.as_ref().map_or("the publisher's", |_| "your");
+            let whose = if command.cases.is_some() {
+                "your"
+            } else {
+                "the publisher's"
+            };
             files::print(format!("Key for {whose} test block: {recipe}\n"))?;
         }
+
         if tested.needs_mock {
             help = "pass --mock URL to test it against a local server";
         }
@@ -77,29 +86,38 @@ pub(super) fn run_suite(
             tested.verdict.passed(false),
             message!("the component failed the compliance suite", help = "{help}")
         );
+
         if tested.responses == Some(Responses::Examples) {
-            let author = if command.cases.is_some() {
-                "your case file"
-            } else {
-                "the publisher"
-            };
-            files::print(format!(
-                "No real service was used: {author} supplied both the responses and the expected results.\n"
-            ))?;
-            if interface.imports_network() {
-                files::print("Passing does not make the component safe to trust with secrets.\n")?;
-            }
+            note_simulation(command, component)?;
         }
+    }
+    Ok(())
+}
+
+/// Says how little a test proves whose responses came from the case file.
+fn note_simulation(command: &Add, component: &Described) -> anyhow::Result<()> {
+    let author = if command.cases.is_some() {
+        "your case file"
+    } else {
+        "the publisher"
+    };
+    files::print(format!(
+        "No real service was used: {author} supplied both the responses and the expected results.\n"
+    ))?;
+
+    if component.contents.interface.imports_network() {
+        files::print("Passing does not make the component safe to trust with secrets.\n")?;
     }
     Ok(())
 }
 
 /// What went wrong in a finding, followed by the block if it is a generated one.
 fn with_block(finding: &Finding) -> Option<String> {
-    let block = finding
-        .case
-        .contains('\n')
-        .then(|| finding.case.replace('\n', "\n    "))?;
+    if !finding.case.contains('\n') {
+        return None;
+    }
+
+    let block = finding.case.replace('\n', "\n    ");
     Some(format!("{}\n    {block}", finding.actual))
 }
 
@@ -109,24 +127,19 @@ fn report(report: &Report) -> anyhow::Result<String> {
         .result
         .as_ref()
         .map_err(|cause| anyhow!("cannot run the compliance suite: {cause}"))?;
-    let mut counts = [
-        ("passed", 0),
-        ("warned", 0),
-        ("failed", 0),
-        ("skipped", 0),
-        ("not applicable", 0),
-    ];
+
+    let mut labels = Vec::new();
     let mut details = String::new();
     for result in results {
-        let (index, findings): (_, &[_]) = match &result.outcome {
-            Outcome::Passed(_) => (0, &[]),
-            Outcome::Warned(findings) => (1, findings),
-            Outcome::Failed(findings) => (2, findings.get(..1).unwrap_or_default()),
-            outcome if outcome.is_not_applicable() => (4, &[]),
-            Outcome::Skipped(_) => (3, &[]),
+        let (label, findings): (_, &[_]) = match &result.outcome {
+            Outcome::Passed(_) => ("passed", &[]),
+            Outcome::Warned(findings) => ("warned", findings),
+            Outcome::Failed(findings) => ("failed", findings.get(..1).unwrap_or_default()),
+            outcome if outcome.is_not_applicable() => ("not applicable", &[]),
+            Outcome::Skipped(_) => ("skipped", &[]),
         };
-        let (label, count) = &mut counts[index];
-        *count += 1;
+        labels.push(label);
+
         for finding in findings {
             let check = result.check.id;
             let Finding {
@@ -142,6 +155,7 @@ fn report(report: &Report) -> anyhow::Result<String> {
             };
         }
     }
+
     // The line about the key summarizes the notes of that check.
     for note in report
         .notes
@@ -156,14 +170,20 @@ fn report(report: &Report) -> anyhow::Result<String> {
             "These attributes select the key, so changing one makes existing data unreadable: {names}\n"
         );
     }
-    let counts = counts.iter().filter(|(_, count)| *count > 0);
-    let counts: Vec<_> = counts
-        .map(|(label, count)| format!("{count} {label}"))
-        .collect();
-    Ok(format!(
-        "Compliance checks: {}\n{details}",
-        counts.join(", ")
-    ))
+
+    Ok(format!("Compliance checks: {}\n{details}", tally(&labels)))
+}
+
+/// Counts the outcomes, as in `12 passed, 1 skipped`.
+fn tally(labels: &[&str]) -> String {
+    let mut counts = Vec::new();
+    for label in ["passed", "warned", "failed", "skipped", "not applicable"] {
+        let count = labels.iter().filter(|other| **other == label).count();
+        if count > 0 {
+            counts.push(format!("{count} {label}"));
+        }
+    }
+    counts.join(", ")
 }
 
 /// The release that is being replaced.
@@ -186,9 +206,11 @@ impl Installed {
                 Described::load(global, &staged.path, &previous.name, &previous.limits).ok()?;
             Some(Self { staged, described })
         };
+
         if let Some(official) = previous.official {
             return load(official.bytes);
         }
+
         let sha256 = previous.sha256?;
         match files::read(&previous.path) {
             Ok(bytes) if Digest::of(&bytes) == sha256 => load(&bytes),
@@ -208,11 +230,11 @@ impl Installed {
             return (previous.official.is_none() && beside.is_file() && !beside.is_symlink())
                 .then_some(beside);
         };
-        let artifact = Artifact::resolve(
-            &source.reference.parse().ok()?,
-            &Credentials::from_environment(),
-        );
-        self.staged.save_cases(&artifact.ok()?.cases().ok()??).ok()
+
+        let reference = source.reference.parse().ok()?;
+        let mut artifact = Artifact::resolve(&reference, &Credentials::from_environment()).ok()?;
+        let cases = artifact.cases().ok().flatten()?;
+        self.staged.save_cases(&cases).ok()
     }
 }
 
@@ -237,29 +259,37 @@ pub(super) fn check_earlier_values(command: &Add, upgrade: &Upgrade) -> anyhow::
     Ok(())
 }
 
+/// Fails if the new release cannot read what the installed one wrote.
 pub(super) fn check_metadata(
     global: &Global,
     command: &Add,
     target: &Target,
-    (previous, installed): (&ComponentConfig, Option<&Installed>),
+    previous: &ComponentConfig,
+    installed: Option<&Installed>,
     new: Candidate<'_>,
 ) -> anyhow::Result<()> {
     let name = &previous.name;
     let old = installed.map(|installed| &installed.described);
     let is_found = global.named_config().is_none();
     let environments = unit::environments(&global.config_path(), is_found, &global.inputs()?);
-    let configs = environments.iter().flat_map(|it| &it.configs).flatten();
-    let is_used = configs.chain(&target.config).any(|config| {
-        config
-            .addresses(PluginKind::KeyProvider)
-            .any(|address| address.kind() == name)
-    });
+
+    let is_used = environments
+        .iter()
+        .flat_map(|environment| &environment.configs)
+        .flatten()
+        .chain(&target.config)
+        .any(|config| {
+            config
+                .addresses(PluginKind::KeyProvider)
+                .any(|address| address.kind() == name)
+        });
     // Compare two releases of the same provider even if no block uses it, because `TF_ENCRYPTION`
     // may add such a block.
     let is_same_provider = old.is_some_and(|old| {
         old.contents.kind != PluginKind::CredentialsHelper
             && old.descriptor.id == new.described.descriptor.id
     });
+
     if !is_used && !is_same_provider {
         return Ok(());
     }
@@ -267,56 +297,114 @@ pub(super) fn check_metadata(
         stderr::warning("the upgrade check was skipped; run `keyhost status` before you commit");
         return Ok(());
     }
+
     let outcome = match installed {
         None => Outcome::Skipped("the installed release is unavailable".to_owned()),
         Some(installed) => {
-            let cases = match &command.cases {
-                Some(path) => Some(path.clone()),
-                None => new
-                    .artifact
-                    .cases()
-                    .ok()
-                    .flatten()
-                    .map(|cases| new.staged.save_cases(&cases))
-                    .transpose()?,
-            };
-            let old_cases = installed.cases(previous).or(cases.clone());
-            let mut flags = Compliance::with_defaults(&new.staged.path)?;
-            flags.mock.clone_from(&command.mock);
-            flags.grant.extend(
-                previous
-                    .grants
-                    .choose_keys
-                    .then(|| "choose_keys".to_owned()),
-            );
-            let mut harness = compliance::harness(global, &flags)?;
-            for path in cases.iter().chain(&old_cases) {
-                harness = harness.with_cases(path).map_err(|error| message!(
-                    "cannot read a case file for the upgrade check, so nothing was added",
-                    cause = error.to_string(),
-                    help = "the file may need a newer keyhost; otherwise pass --skip-upgrade-check, then run `keyhost status` before you commit"
-                ))?;
-            }
-            let (outcome, notes) = harness.check_upgrade(
-                (&installed.staged.path, old_cases.as_deref()),
-                (&new.staged.path, cases.as_deref()),
-                (&environments, previous),
-            );
-            notes.iter().for_each(|note| stderr::warning(&note.text));
-            let workspaces =
-                BTreeSet::from_iter(environments.iter().flat_map(|it| it.workspace.as_deref()));
-            if is_used && !workspaces.is_empty() {
-                stderr::warning(&message!(
-                    "the blocks may depend on the workspace, and were compared only for: {}",
-                    shown_text::sanitize(&Vec::from_iter(workspaces).join(", ")),
-                    help = "declare any other workspaces in the `states` block"
-                ));
+            let outcome =
+                compare_releases(global, command, &environments, previous, installed, new)?;
+            if is_used {
+                warn_about_workspaces(&environments);
             }
             outcome
         }
     };
-    let is_resource =
-        !is_used && old.is_some_and(|old| old.contents.kind == PluginKind::EphemeralResource);
+
+    let replacement = Replacement {
+        is_used,
+        is_same_provider,
+        is_resource: !is_used
+            && old.is_some_and(|old| old.contents.kind == PluginKind::EphemeralResource),
+    };
+    judge_upgrade(command, name, replacement, outcome)
+}
+
+/// Runs the suite's upgrade check on the cases of both releases, and on the configured blocks.
+fn compare_releases(
+    global: &Global,
+    command: &Add,
+    environments: &[Evaluated],
+    previous: &ComponentConfig,
+    installed: &Installed,
+    new: Candidate<'_>,
+) -> anyhow::Result<Outcome> {
+    let cases = match &command.cases {
+        Some(path) => Some(path.clone()),
+        None => new
+            .artifact
+            .cases()
+            .ok()
+            .flatten()
+            .map(|cases| new.staged.save_cases(&cases))
+            .transpose()?,
+    };
+    let old_cases = installed.cases(previous).or(cases.clone());
+
+    let mut flags = Compliance::with_defaults(&new.staged.path)?;
+    flags.mock.clone_from(&command.mock);
+    if previous.grants.choose_keys {
+        flags.grant.push("choose_keys".to_owned());
+    }
+
+    let mut harness = compliance::harness(global, &flags)?;
+    for path in cases.iter().chain(&old_cases) {
+        harness = harness.with_cases(path).map_err(|error| {
+            message!(
+                "cannot read a case file for the upgrade check, so nothing was added",
+                cause = error.to_string(),
+                help = "the file may need a newer keyhost; otherwise pass --skip-upgrade-check, then run `keyhost status` before you commit"
+            )
+        })?;
+    }
+
+    let (outcome, notes) = harness.check_upgrade(
+        (&installed.staged.path, old_cases.as_deref()),
+        (&new.staged.path, cases.as_deref()),
+        (environments, previous),
+    );
+    for note in &notes {
+        stderr::warning(&note.text);
+    }
+    Ok(outcome)
+}
+
+fn warn_about_workspaces(environments: &[Evaluated]) {
+    let workspaces: BTreeSet<_> = environments
+        .iter()
+        .filter_map(|environment| environment.workspace.as_deref())
+        .collect();
+    if !workspaces.is_empty() {
+        stderr::warning(&message!(
+            "the blocks may depend on the workspace, and were compared only for: {}",
+            shown_text::sanitize(&Vec::from_iter(workspaces).join(", ")),
+            help = "declare any other workspaces in the `states` block"
+        ));
+    }
+}
+
+/// What is being replaced, which decides how strict the upgrade check is.
+#[derive(Clone, Copy)]
+struct Replacement {
+    /// Whether a `key_provider` block uses the component.
+    is_used: bool,
+    is_same_provider: bool,
+    /// Whether it is an ephemeral resource.
+    is_resource: bool,
+}
+
+/// Reports the outcome of the upgrade check, and fails if it forbids the replacement.
+fn judge_upgrade(
+    command: &Add,
+    name: &str,
+    replacement: Replacement,
+    outcome: Outcome,
+) -> anyhow::Result<()> {
+    let Replacement {
+        is_used,
+        is_same_provider,
+        is_resource,
+    } = replacement;
+
     match outcome {
         _ if is_resource && outcome.is_not_applicable() => Ok(()),
         Outcome::Passed(blocks) if is_resource => files::print(format!(
@@ -334,20 +422,22 @@ pub(super) fn check_metadata(
             Ok(())
         }
         Outcome::Failed(findings) | Outcome::Warned(findings) => {
-            let causes = findings.iter().map(|finding| {
-                let plain = || format!("{}: {}", finding.case, finding.actual);
-                format!("\n  {}", with_block(finding).unwrap_or_else(plain))
-            });
+            let causes: String = findings
+                .iter()
+                .map(|finding| match with_block(finding) {
+                    Some(text) => format!("\n  {text}"),
+                    None => format!("\n  {}: {}", finding.case, finding.actual),
+                })
+                .collect();
+
             if is_resource {
                 bail!(message!(
-                    "the new release changes a deterministic output, so nothing was added{}",
-                    causes.collect::<String>(),
+                    "the new release changes a deterministic output, so nothing was added{causes}",
                     help = "report this to the publisher; if nothing depends on the old value, pass --skip-upgrade-check"
                 ));
             }
             bail!(message!(
-                "the new release cannot read the metadata of the installed one, so nothing was added{}",
-                causes.collect::<String>(),
+                "the new release cannot read the metadata of the installed one, so nothing was added{causes}",
                 help = "report this to the publisher, or add it with another --name, keep \"{name}\" as a fallback and run `keyhost rekey`"
             ))
         }
@@ -357,6 +447,7 @@ pub(super) fn check_metadata(
             } else {
                 "cannot check that the new release reads existing metadata"
             };
+
             if is_used && !command.skip_compliance {
                 bail!(message!(
                     "{message}, so nothing was added\n  {reason}",

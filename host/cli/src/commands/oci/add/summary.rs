@@ -2,6 +2,7 @@
 
 use keyhost_config::components::ComponentSource;
 use keyhost_oci::{Artifact, Policy};
+use keyhost_sandbox::component::Contents;
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::shown_text;
 
@@ -22,10 +23,16 @@ impl Summary {
         component: Option<&Described>,
     ) -> Self {
         let mut origin = Vec::new();
-        origin.extend(source.map(|source| line("source", &source.reference)));
-        origin.extend(sha256.map(|digest| line("sha256", &digest.to_string())));
-        origin
-            .extend(source.map(|source| line("signer", &Policy::describe(source.signer.as_ref()))));
+        if let Some(source) = source {
+            origin.push(line("source", &source.reference));
+        }
+        if let Some(digest) = sha256 {
+            origin.push(line("sha256", &digest.to_string()));
+        }
+        if let Some(source) = source {
+            origin.push(line("signer", &Policy::describe(source.signer.as_ref())));
+        }
+
         Self {
             origin,
             details: component.map(details).unwrap_or_default(),
@@ -34,14 +41,13 @@ impl Summary {
 
     pub(super) fn render(&self, name: &str, artifact: &Artifact) -> String {
         let claims = [("code", "source"), ("licence", "licenses")].map(|(label, key)| {
-            let claim = artifact.annotation(&format!("org.opencontainers.image.{key}"));
-            line(
-                label,
-                claim
-                    .filter(|it| !it.trim().is_empty())
-                    .unwrap_or("not stated"),
-            )
+            let claim = artifact
+                .annotation(&format!("org.opencontainers.image.{key}"))
+                .filter(|claim| !claim.trim().is_empty())
+                .unwrap_or("not stated");
+            line(label, claim)
         });
+
         let lines = [&self.origin[..], &claims, &self.details].concat();
         format!("Component \"{name}\":\n  {}\n", lines.join("\n  "))
     }
@@ -52,9 +58,12 @@ impl Summary {
         } else {
             diff(&old.details, &self.details)
         };
-        match diff(&old.origin, &self.origin) + &details {
-            changes if changes.is_empty() => "Changes: none\n".to_owned(),
-            changes => format!("Changes:\n{changes}"),
+
+        let changes = diff(&old.origin, &self.origin) + &details;
+        if changes.is_empty() {
+            "Changes: none\n".to_owned()
+        } else {
+            format!("Changes:\n{changes}")
         }
     }
 }
@@ -75,17 +84,14 @@ fn line(label: &str, value: &str) -> String {
     format!("{label:<11}{}", shown_text::sanitize(value.trim_end()))
 }
 
-fn details(
-    Described {
-        contents,
-        descriptor,
-        ..
-    }: &Described,
-) -> Vec<String> {
+fn details(component: &Described) -> Vec<String> {
+    let contents = &component.contents;
+    let descriptor = &component.descriptor;
     let mut lines = vec![
         line("type", &format!("{} {}", contents.kind, descriptor.id)),
         line("version", &descriptor.version),
     ];
+
     for attribute in &descriptor.attributes {
         let name = &attribute.name;
         let kind = attribute.kind;
@@ -99,6 +105,7 @@ fn details(
             ),
         ));
     }
+
     for output in &descriptor.outputs {
         let visibility = if output.is_secret { ", secret" } else { "" };
         lines.push(line(
@@ -109,30 +116,31 @@ fn details(
             ),
         ));
     }
+
+    lines.extend(grant_lines(contents));
+    lines
+}
+
+fn grant_lines(contents: &Contents) -> Vec<String> {
     let interface = &contents.interface;
-    let grants = [
-        interface
-            .imports_secrets()
-            .then_some("secrets: it sees the secret attributes of its blocks"),
-        interface
-            .imports_storage()
-            .then_some("storage: it stores values between calls"),
-        interface
-            .imports_network()
-            .then_some("network: it sends requests to the hosts that you name"),
-        interface
-            .is_kms()
-            .then_some("kms: keyhost sends keys to the KMS endpoint that you pin"),
-    ];
-    if grants.iter().all(Option::is_none) {
-        lines.push(line("needs", "no grants"));
+    let mut needs = Vec::new();
+    if interface.imports_secrets() {
+        needs.push("secrets: it sees the secret attributes of its blocks");
     }
-    lines.extend(
-        grants
-            .into_iter()
-            .flatten()
-            .map(|grant| line("needs", grant)),
-    );
+    if interface.imports_storage() {
+        needs.push("storage: it stores values between calls");
+    }
+    if interface.imports_network() {
+        needs.push("network: it sends requests to the hosts that you name");
+    }
+    if interface.is_kms() {
+        needs.push("kms: keyhost sends keys to the KMS endpoint that you pin");
+    }
+    if needs.is_empty() {
+        needs.push("no grants");
+    }
+
+    let mut lines: Vec<_> = needs.iter().map(|grant| line("needs", grant)).collect();
     if interface.may_choose_keys(contents.kind) {
         lines.push(line(
             "may need",

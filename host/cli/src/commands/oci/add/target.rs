@@ -29,6 +29,7 @@ impl Target {
             // new file here does not silently shadow it.
             keyhost::unit::find_config(Path::new(""))?;
         }
+
         let path = own_file(&global.config_path())?;
         if files::is_standard_stream(&path) || path.exists() && !path.is_file() {
             return Err(UsageError::new(
@@ -43,6 +44,7 @@ impl Target {
                 text: Zeroizing::default(),
             });
         }
+
         let config = Some(global.load_config()?);
         let bytes = files::read(&path)?;
         let text = str::from_utf8(&bytes).context("the configuration is not UTF-8")?;
@@ -59,10 +61,10 @@ impl Target {
 
     /// Whether the configuration has a `key_provider` block of this type.
     pub(super) fn has_key_provider(&self, kind: &str) -> bool {
-        let configs = self.config.iter();
-        configs
-            .flat_map(|it| it.addresses(PluginKind::KeyProvider))
-            .any(|it| it.kind() == kind)
+        self.config
+            .iter()
+            .flat_map(|config| config.addresses(PluginKind::KeyProvider))
+            .any(|address| address.kind() == kind)
     }
 
     fn components(&self) -> impl Iterator<Item = &ComponentConfig> {
@@ -85,6 +87,7 @@ impl Target {
                     .is_ok_and(|old: Reference| old.name() == reference.name()),
                 (None, None) => false,
             });
+
         match (found.next(), found.next()) {
             (Some(first), Some(second)) => Err(UsageError::new(message!(
                 "the components \"{}\" and \"{}\" both come from this repository",
@@ -103,13 +106,14 @@ impl Target {
         let is_built_in = keyhost_components::named(id).is_some()
             || keyhost_native::named(id).is_some()
             || matches!(id, "external" | "team");
-        let owner = match is_built_in {
-            true => "a built-in provider",
-            false if self.components().any(|component| component.name == id) => {
-                "another component block"
-            }
-            false => return Ok(id),
+        let owner = if is_built_in {
+            "a built-in provider"
+        } else if self.components().any(|component| component.name == id) {
+            "another component block"
+        } else {
+            return Ok(id);
         };
+
         Err(UsageError::new(message!(
             "the component's type \"{id}\" is already used by {owner}",
             help = "choose another type with --name, or pass --name {id} to replace it"
@@ -124,6 +128,7 @@ impl Target {
         if self.config.is_none() {
             return files::create(&self.path, text.as_bytes(), 0o644);
         }
+
         ensure!(
             *files::read(&self.path)? == self.text.as_bytes(),
             message!(
@@ -132,6 +137,7 @@ impl Target {
                 help = "run the command again"
             )
         );
+
         if text == *self.text {
             return Ok(());
         }
