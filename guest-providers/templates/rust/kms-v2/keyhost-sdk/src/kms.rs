@@ -1,1 +1,0 @@
-//! Key providers for a key management service (KMS). Start with [`v2`].
