@@ -42,12 +42,14 @@ pub(crate) fn files(name: &ProjectName, language: Language, kind: Kind) -> Files
         text.replace("{{name}}", name.as_str())
             .replace("{{identifier}}", &name.identifier())
     };
-    let own = templates(language, kind, "").into_iter();
-    let mut files: Files = own
+
+    let mut files: Files = templates(language, kind, "")
+        .into_iter()
         .map(|(path, text)| (expand(path), expand(text)))
         .collect();
-    let generated = sdk::files(language, kind).into_iter();
-    files.extend(generated.map(|(path, text)| (format!("{}/{path}", sdk::DIRECTORY), text)));
+    for (path, text) in sdk::files(language, kind) {
+        files.insert(format!("{}/{path}", sdk::DIRECTORY), text);
+    }
     files
 }
 
@@ -61,6 +63,7 @@ fn templates(language: Language, kind: Kind, directory: &str) -> Files {
             // directory with a Cargo.toml out of keyhost's package.
             .replace("{{cargo}}", "Cargo")
     };
+
     let folder = language.to_string().to_lowercase();
     let layers = [
         kind.name(),
@@ -69,6 +72,7 @@ fn templates(language: Language, kind: Kind, directory: &str) -> Files {
         &format!("{folder}/{}", kind.name()),
     ];
     let network = kind.has_handles().then(|| format!("{folder}/network"));
+
     let mut files = Files::new();
     for layer in layers.into_iter().chain(network.as_deref()) {
         for (path, text) in embedded::template_layer(&format!("{layer}/{directory}")) {
@@ -116,10 +120,12 @@ impl FromStr for ProjectName {
             let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
             !part.is_empty() && part.bytes().all(is_allowed)
         };
+
         // These names are reserved for the SDK crate, which every Rust project depends on.
         if matches!(text, "keyhost-guest" | "keyhost_guest") {
             return Err(InvalidName);
         }
+
         let starts_with_letter = text.starts_with(|first: char| first.is_ascii_lowercase());
         if starts_with_letter
             && text.len() <= MAXIMUM_LENGTH

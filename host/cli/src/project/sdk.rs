@@ -77,11 +77,12 @@ pub(crate) fn parse(bytes: &[u8]) -> Option<(BTreeMap<String, String>, Files)> {
     let manifest: Manifest = serde_json::from_slice(bytes).ok()?;
     let language = Language::from_str(&manifest.language, false).ok()?;
     let kind = Kind::from_str(&manifest.kind, false).ok()?;
-    let mut parts = manifest
+
+    let is_inside = manifest
         .sha256
         .keys()
-        .flat_map(|it| Path::new(it).components());
-    let is_inside = parts.all(|part| matches!(part, Component::Normal(_)));
+        .flat_map(|path| Path::new(path).components())
+        .all(|part| matches!(part, Component::Normal(_)));
     is_inside.then(|| (manifest.sha256, files(language, kind.latest())))
 }
 
