@@ -453,6 +453,15 @@ impl Advice {
         self.pipeline(arguments)
     }
 
+    /// Like [`Self::command`], for a script whose next line must start in the same directory.
+    pub(crate) fn script_line(&self, plain: &str) -> String {
+        let line = self.command(plain);
+        match self.entered {
+            Some(_) => format!("({line})"),
+            None => line,
+        }
+    }
+
     fn pipeline(&self, arguments: &str) -> String {
         // Only a decrypted state is piped. In other commands, a `|` is part of a quoted name.
         let count = if arguments.starts_with("state decrypt ") {

@@ -19,6 +19,22 @@ use crate::cli::{Exec, Global};
 use crate::global::unwrap_config_error;
 use crate::{advice, files, stderr};
 
+/// The value of `TF_ENCRYPTION`.
+pub(super) enum Variable {
+    /// Makes `tofu` call the agent.
+    Settings(Zeroizing<String>),
+    /// Only makes `tofu` fail.
+    Refusal(Zeroizing<String>),
+}
+
+impl Variable {
+    pub(super) fn as_str(&self) -> &str {
+        match self {
+            Self::Settings(text) | Self::Refusal(text) => text,
+        }
+    }
+}
+
 /// How the command's states are encrypted.
 pub(super) struct Setup {
     pub(super) agent: Arc<Agent>,
@@ -28,8 +44,7 @@ pub(super) struct Setup {
     pub(super) migration: Migration,
     /// Whether the command inherits the variables that hold secrets.
     pub(super) keeps_environment: bool,
-    /// The value of `TF_ENCRYPTION`.
-    pub(super) variable: Option<Zeroizing<String>>,
+    pub(super) variable: Option<Variable>,
 }
 
 impl Setup {
@@ -146,8 +161,7 @@ impl Setup {
     /// the agent check modules (`Encryption::probe`), or only makes `tofu` fail
     /// ([`tofu::refusal`]).
     fn provides_keys(&self) -> bool {
-        let is_refusal = |text: &Zeroizing<String>| text.starts_with("keyhost_error");
-        self.module.has_targets() && self.variable.as_ref().is_some_and(|text| !is_refusal(text))
+        self.module.has_targets() && matches!(self.variable, Some(Variable::Settings(_)))
     }
 
     /// Whether the purpose of the command is to run `tofu` on a state.
@@ -161,14 +175,15 @@ impl Setup {
         global: &Global,
         command: &Exec,
         access: Access,
-    ) -> anyhow::Result<Option<Zeroizing<String>>> {
+    ) -> anyhow::Result<Option<Variable>> {
         let config = self.module.config();
         let is_tofu = self.invocation.is_tofu();
         let is_migrating = self.migration != Migration::None;
 
         if config.targets().all(|name| name == TargetName::Storage) && !is_migrating {
             if self.invocation.mode == Mode::Wrapper {
-                return Ok(global.tofu_encryption()?.probe(&self.agent)?);
+                let probe = global.tofu_encryption()?.probe(&self.agent)?;
+                return Ok(probe.map(Variable::Settings));
             }
             if !is_tofu || !command.addresses.is_empty() {
                 return Ok(None);
@@ -193,14 +208,15 @@ impl Setup {
             .access(access);
         Ok(match encryption.render(&self.agent, &self.invocation) {
             Ok(text) if self.migration.uses_module_method() => {
-                Some(global.inputs()?.encryption_with(&text)?.into())
+                let merged = global.inputs()?.encryption_with(&text)?;
+                Some(Variable::Settings(merged.into()))
             }
-            Ok(text) => Some(text),
+            Ok(text) => Some(Variable::Settings(text)),
             Err(_) if self.invocation.mode == Mode::Terraform => None,
             Err(error) if is_tofu || is_migrating => return Err(error.into()),
             // The command may need no key, so let it run. If it does start `tofu`, this value makes
             // `tofu` fail instead of writing an unencrypted state.
-            Err(error) => Some(tofu::refusal(&error.to_string())?.into()),
+            Err(error) => Some(Variable::Refusal(tofu::refusal(&error.to_string())?.into())),
         })
     }
 }

@@ -223,12 +223,10 @@ pub(super) fn describe_access(
 
 /// A step as a line of a shell script.
 fn line(global: &Global, command: &cli::Status, step: &Step) -> String {
-    let team = |selector: &Selector, arguments: String| match advice::current()
-        .select(selector)
-        .command(&format!("keyhost team{arguments}"))
-    {
-        line if line.starts_with("cd ") => format!("({line})"),
-        line => line,
+    let team = |selector: &Selector, arguments: String| {
+        advice::current()
+            .select(selector)
+            .script_line(&format!("keyhost team{arguments}"))
     };
 
     // `rekey` has to cover what `retire` examines.
