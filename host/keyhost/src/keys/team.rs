@@ -24,7 +24,7 @@ use std::sync::{Arc, Mutex};
 
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
-use keyhost_native::Error::Metadata;
+use keyhost_native::Error::{AccessDenied, Metadata};
 use keyhost_policy::descriptor::{Attribute, AttributeType};
 use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::secret::Secret;
@@ -370,7 +370,7 @@ impl TeamBlock {
                     match key.unwrap_secret(providers, &member.secret) {
                         Ok(secret) => return Ok(secret),
                         Err(error) => {
-                            has_unusable_key |= is_about_unusable_key(&error);
+                            has_unusable_key |= is_about_unusable_key(&providers.blocks, &error);
                             causes.push(with_address(key, error.explain()));
                         }
                     }
@@ -455,8 +455,16 @@ fn age_files<'a>(members: &[&'a Member]) -> Vec<&'a [u8]> {
 }
 
 /// Whether a provider member, such as an `age` block, could not use one of the user's private keys.
-fn is_about_unusable_key(error: &Error) -> bool {
-    error.to_string().contains(" cannot use ")
+fn is_about_unusable_key(blocks: &ProviderBlocks<'_>, error: &Error) -> bool {
+    match error {
+        Error::Native {
+            address,
+            cause: AccessDenied(_),
+        } => blocks
+            .configured_native(address)
+            .is_some_and(|provider| provider.inner.has_unusable_key()),
+        _ => false,
+    }
 }
 
 fn with_address(key: &ProviderKey, cause: Message) -> Message {

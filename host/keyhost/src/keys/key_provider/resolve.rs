@@ -245,7 +245,7 @@ impl<'a> ProviderBlocks<'a> {
     }
 
     /// The provider of a native block, if [`ProviderBlocks::node`] has configured it.
-    pub(super) fn configured_native(&self, address: &Address) -> Option<Arc<NativeProvider>> {
+    pub(crate) fn configured_native(&self, address: &Address) -> Option<Arc<NativeProvider>> {
         self.natives.get_or_try_insert(address, || Err(())).ok()
     }
 
