@@ -398,7 +398,8 @@ pub(super) fn read_file<'a>(
     origin: &Origin,
 ) -> Result<(), ConfigError> {
     let mut sources = Sources::new(shown_text::path(path));
-    let body = Syntax::of(path).parse(sources.add(context.read(path)?), &VARIABLES_FILE)?;
+    let source = sources.add(context.read(path)?);
+    let body = Syntax::of_variables(path, source).parse(source, &VARIABLES_FILE)?;
     let evaluator = Evaluator::new(&sources, scope);
 
     // Ignore undeclared variables, because a file may serve several configurations.

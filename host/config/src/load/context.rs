@@ -124,7 +124,8 @@ impl Context {
     /// The variables that a variables file sets.
     #[doc(hidden)]
     pub fn variables_in(&self, path: &Path) -> Result<Vec<String>, ConfigError> {
-        let body = Syntax::of(path).parse(&self.read(path)?, &VARIABLES_FILE)?;
+        let source = self.read(path)?;
+        let body = Syntax::of_variables(path, &source).parse(&source, &VARIABLES_FILE)?;
         Ok(body
             .attributes
             .into_iter()

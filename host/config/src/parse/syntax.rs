@@ -25,6 +25,16 @@ impl Syntax {
         }
     }
 
+    /// The syntax of a variables file. As in OpenTofu, the text decides if the name does not, as
+    /// for a pipe.
+    pub(crate) fn of_variables(path: &Path, source: &Source) -> Self {
+        let is_tfvars = path.as_os_str().as_encoded_bytes().ends_with(b".tfvars");
+        if !is_tfvars && source.text().trim_start().starts_with('{') {
+            return Self::Json;
+        }
+        Self::of(path)
+    }
+
     /// Parses a source, and validates it against `layout`.
     pub(crate) fn parse(self, source: &Source, layout: &Layout) -> Result<Body, ConfigError> {
         let body = match self {
