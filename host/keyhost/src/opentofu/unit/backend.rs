@@ -48,8 +48,9 @@ const BACKENDS: [(&str, &str, &str); 10] = [
     (
         "azurerm",
         "storage_account_name container_name key",
-        "access_key client_* msi_endpoint oidc_* resource_group_name sas_token snapshot \
-         subscription_id tenant_id timeout_seconds use_*",
+        "access_key ado_service_connection_id client_* customer_provided_key encryption_scope \
+         msi_endpoint oidc_* resource_group_name sas_token snapshot subscription_id tenant_id \
+         timeout_seconds use_*",
     ),
     (
         "consul",
@@ -602,6 +603,12 @@ mod tests {
                 true,
             ),
             ("azurerm", json!({"environment": "china"}), json!({}), false),
+            (
+                "azurerm",
+                json!({"ado_service_connection_id": "a", "encryption_scope": "b"}),
+                json!({"customer_provided_key": "c"}),
+                true,
+            ),
             (
                 "new_backend",
                 json!({"name": "a"}),
