@@ -48,7 +48,10 @@ fn check_written_files(
     let command = &caller.command;
     // `tofu state` never encrypts such a file. Other commands ignore it with a remote backend.
     let is_plain = command.words().first() == Some(&"state");
-    let writes = !command.only_reads_state() && command.flag("dry-run") != Some(true);
+    // OpenTofu 1.12 writes a new workspace's state to the file that it was meant to copy.
+    let creates_workspace = matches!(command.words()[..], ["workspace", "new", ..]);
+    let writes =
+        creates_workspace || !command.only_reads_state() && command.flag("dry-run") != Some(true);
     if !writes || !(is_plain || site.backend.is_local()) {
         return Ok(());
     }
@@ -63,7 +66,8 @@ fn check_written_files(
         let target = config.target(&TargetName::State);
         target.is_ok_and(|it| !matches!(it.methods[0].method, Method::Unencrypted))
     };
-    let own = site.backend.state_path(caller.workspace());
+    let workspace = site.workspace(caller);
+    let own = site.backend.state_path(workspace);
     for option in ["state", "state-out", "backup", "backup-out"] {
         let is_only_read = option == "state" && file("state-out").is_some();
         let is_checked = |path: &_| is_plain || !is_only_read && Some(path) != own.as_ref();
@@ -76,7 +80,7 @@ fn check_written_files(
         if is_plain && option.starts_with("state") && exposes() && encrypts() {
             return Err(UnitError::PlaintextStateFile { option }.into());
         }
-        if let Some(mismatch) = paths.mismatch(&path, config, caller.workspace())? {
+        if let Some(mismatch) = paths.mismatch(&path, config, workspace)? {
             let subject = mismatch.subject;
             return Err(UnitError::OtherStateFile { subject, option }.into());
         }

@@ -334,7 +334,7 @@ impl Explain for UnitError {
             ),
             Self::OtherStateFile { subject, option } => message!(
                 "the key depends on the {subject}, but -{option} names a file that belongs to another one",
-                help = "remove -{option}, and switch to the {subject} instead"
+                help = "remove -{option}, and switch to the {subject} instead; to copy a state there, use `tofu state push`"
             ),
             Self::PlaintextStateFile { option } => message!(
                 "`tofu state` would not encrypt the file that -{option} names",
