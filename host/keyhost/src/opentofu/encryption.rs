@@ -230,6 +230,7 @@ impl Encryption {
             invocation,
             agent,
             loaded: &unit.loaded,
+            providers: session.providers(),
             known_keys: known_keys(agent, unit),
             own_keys: &survey.own_keys,
             other_sources: &other_sources,

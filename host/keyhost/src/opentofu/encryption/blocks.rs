@@ -2,7 +2,6 @@
 
 use hcl::expr::{Traversal, Variable};
 use hcl::{Block, Body, Expression, Identifier};
-use keyhost_config::Config;
 use keyhost_config::decode::KeySource;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
@@ -11,6 +10,7 @@ use keyhost_secrets::message::message;
 use serde_json::{Map, Value};
 
 use crate::error::{Error, Result, failure, plain_failure};
+use crate::keys::key_provider::KeyProviders;
 
 /// The built-in key providers of OpenTofu 1.11. Version 1.10 lacks `azure_vault`.
 pub(super) const BUILT_IN: [&str; 6] = [
@@ -83,7 +83,12 @@ impl Blocks {
 
     /// Declares the key provider `last`, and the providers that it depends on, as blocks for
     /// OpenTofu's built-in providers. The blocks include their secrets.
-    pub(super) fn export(&mut self, config: &Config, last: &Address) -> Result<Expression> {
+    pub(super) fn export(
+        &mut self,
+        providers: &KeyProviders<'_>,
+        last: &Address,
+    ) -> Result<Expression> {
+        let config = providers.config;
         let name = |address: &Address| format!("keyhost-{}", address.to_string().replace('.', "-"));
         let copy = |address: &Address| {
             reference(&format!(
@@ -94,6 +99,7 @@ impl Blocks {
         };
         config.order(last, |address| {
             let mut block = config.export(address)?;
+            convert_types(providers, address, &mut block.attributes);
             adapt_for_export(address, &mut block.attributes)?;
             let mut attributes = vec![(
                 METADATA_ALIAS_ATTRIBUTE,
@@ -183,6 +189,26 @@ pub(super) fn reference(address: &str) -> Result<Expression> {
 
 pub(super) fn format(body: Body) -> Result<String> {
     keyhost_config::template::format(body).map_err(plain_failure)
+}
+
+/// Gives each attribute the type that its provider declares, because OpenTofu can crash on another,
+/// such as a number in a string. A block that keyhost cannot decode is left for `tofu` to judge.
+fn convert_types(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+    attributes: &mut Map<String, Value>,
+) {
+    let Ok(mut converted) = providers.blocks.plain_attributes(address) else {
+        return;
+    };
+    for (name, value) in attributes {
+        match converted.remove(name) {
+            Some(plain) => *value = plain,
+            // The other attributes are secrets, which are strings.
+            None if value.is_number() => *value = value.to_string().into(),
+            None => {}
+        }
+    }
 }
 
 /// Removes the attributes that OpenTofu does not know, and adds those that it requires.

@@ -12,6 +12,7 @@ use super::targets::{AesGcm, Target, TofuMethod};
 use super::{Access, Encryption};
 use crate::error::{Result, failure};
 use crate::keys::external_key_provider::names::{self, COMMON_KEY};
+use crate::keys::key_provider::KeyProviders;
 use crate::keys::migration::{Migration, OtherMethod};
 use crate::opentofu::agent::Agent;
 use crate::opentofu::agent::invocation::Invocation;
@@ -28,6 +29,7 @@ pub(super) struct Writer<'a> {
     pub(super) invocation: &'a Invocation,
     pub(super) agent: &'a Agent,
     pub(super) loaded: &'a Loaded,
+    pub(super) providers: &'a KeyProviders<'a>,
     pub(super) known_keys: BTreeSet<String>,
     /// The metadata keys that the modules' own `encryption` blocks use.
     pub(super) own_keys: &'a BTreeSet<String>,
@@ -250,7 +252,7 @@ impl Writer<'_> {
                 let methods = methods.filter(|method| BUILT_IN.contains(&method.provider.kind()));
                 let mut copies = Vec::new();
                 for method in methods {
-                    let keys = self.blocks.export(&self.loaded.config, &method.provider)?;
+                    let keys = self.blocks.export(self.providers, &method.provider)?;
                     let name = self.blocks.unique_name();
                     copies.push(self.blocks.aes_gcm(&name, keys, &method.aad)?);
                 }
