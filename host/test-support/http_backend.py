@@ -4,7 +4,7 @@ Usage: http_backend.py PORT DIRECTORY [LATENCY_SECONDS]
 
 The state at /NAME is the file DIRECTORY/NAME and its lock is NAME.lock, so tests can inspect
 both. Writes fail while NAME.readonly exists. While NAME.pause exists, a write creates
-NAME.paused and waits.
+NAME.paused and waits. While NAME.private exists, a read without credentials finds no state.
 """
 
 import json
@@ -38,7 +38,8 @@ class Backend(BaseHTTPRequestHandler):
         self.wfile.write(body)
 
     def do_GET(self):
-        if self.file().exists():
+        is_hidden = self.file(".private").exists() and "Authorization" not in self.headers
+        if self.file().exists() and not is_hidden:
             self.respond(200, self.file().read_bytes())
         else:
             self.respond(404)

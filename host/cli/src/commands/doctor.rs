@@ -438,6 +438,8 @@ fn version(client: &str) -> String {
     };
 
     let mut command = Command::new(client);
+    // On GitHub, a wrapper would replace the step's outputs.
+    command.env("GITHUB_OUTPUT", "/dev/null");
     // In its own process group, the client can be killed together with its children.
     command.arg("version").stdin(Stdio::null()).process_group(0);
 

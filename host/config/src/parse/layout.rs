@@ -219,7 +219,14 @@ static VARIABLE: Layout = Layout {
 };
 
 static MODULE_VARIABLE: Layout = Layout {
-    attributes: Attributes::Only(&["type", "default", "nullable", "sensitive", "ephemeral"]),
+    attributes: Attributes::Only(&[
+        "type",
+        "default",
+        "nullable",
+        "sensitive",
+        "ephemeral",
+        "const",
+    ]),
     blocks: &[],
 };
 

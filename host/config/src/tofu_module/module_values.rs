@@ -6,13 +6,14 @@ use std::path::Path;
 use serde_json::{Map, Value};
 
 use crate::blocks::assemble;
-use crate::language::names::{Symbols, locals};
+use crate::language::names::{Symbols, Uses, locals};
 use crate::language::variable::{is_marked, variables};
 use crate::load;
 use crate::load::context::Context;
 use crate::load::inputs::Inputs;
 use crate::load::module::ModuleFiles;
 use crate::load::source_map::Sources;
+use crate::load::tf_encryption;
 use crate::parse::document::{Block, Body};
 use crate::parse::layout::MODULE_FILE;
 use crate::parse::scanner;
@@ -106,17 +107,75 @@ fn top_level_blocks(path: &Path) -> Option<Vec<(String, String)>> {
 /// # Errors
 /// [`ConfigError`] if the module's files are invalid.
 pub fn encryption_variables(directory: &Path) -> Result<BTreeSet<String>, ConfigError> {
-    let (sources, body) = read(directory, &Context::default())?;
-    let symbols = Symbols {
-        locals: locals(&sources, &body)?,
-        ..Symbols::default()
-    };
-    let blocks = body.blocks("encryption");
-    let expressions = Vec::from_iter(blocks.flat_map(|block| block.body.expressions()));
-    let names = body.blocks("variable").map(|block| block.labels.concat());
-    Ok(names
-        .filter(|name| expressions.iter().any(|it| symbols.has_variable(it, name)))
-        .collect())
+    Ok(VariableRoles::read(directory, &Inputs::default())?.encryption)
+}
+
+/// The names of a module's variables, by how `tofu` treats them.
+#[derive(Default)]
+#[non_exhaustive]
+pub struct VariableRoles {
+    /// Those that are `sensitive` or `ephemeral`.
+    pub secret: BTreeSet<String>,
+    /// Those that are `const`, which every command evaluates.
+    pub constant: BTreeSet<String>,
+    /// Those that the module's `encryption` block or `TF_ENCRYPTION` depends on.
+    pub encryption: BTreeSet<String>,
+}
+
+impl VariableRoles {
+    /// Reads the module's files, and the `TF_ENCRYPTION` of `inputs`.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if the module's files are invalid.
+    pub fn read(directory: &Path, inputs: &Inputs) -> Result<Self, ConfigError> {
+        let (sources, body) = read(directory, &Context::default())?;
+        let symbols = Symbols {
+            locals: locals(&sources, &body)?,
+            ..Symbols::default()
+        };
+        let inherited = inherited_encryption(inputs);
+        let expressions: Vec<_> = body
+            .blocks("encryption")
+            .flat_map(|block| block.body.expressions())
+            .chain(inherited.expressions())
+            .collect();
+
+        let mut roles = Self::default();
+        for block in body.blocks("variable") {
+            let name = block.labels.concat();
+            if is_marked(block) {
+                roles.secret.insert(name.clone());
+            }
+            if let Some(constant) = block.body.attribute("const")
+                && constant.value.expression.as_bool() != Some(false)
+            {
+                roles.constant.insert(name.clone());
+            }
+            if expressions
+                .iter()
+                .any(|expression| symbols.has_variable(expression, &name))
+            {
+                roles.encryption.insert(name);
+            }
+        }
+        Ok(roles)
+    }
+}
+
+/// Whether the `TF_ENCRYPTION` of `inputs` refers to a module's variables or local values.
+pub fn encryption_needs_module(inputs: &Inputs) -> bool {
+    inherited_encryption(inputs)
+        .expressions()
+        .into_iter()
+        .map(Uses::of)
+        .any(|uses| uses.any_variable || !uses.variables.is_empty() || !uses.locals.is_empty())
+}
+
+/// The blocks of `TF_ENCRYPTION`. Empty if it is absent or invalid.
+fn inherited_encryption(inputs: &Inputs) -> Body {
+    tf_encryption::source(inputs.encryption.as_ref())
+        .and_then(|source| tf_encryption::parse(&source).ok())
+        .unwrap_or_default()
 }
 
 /// The values that `inputs` give to those of `names` that the module declares. Its declarations

@@ -1,6 +1,6 @@
 //! Entry points for fuzzing.
 
-use super::rekey::snapshot::find_state;
+use super::runner::messages::find_state;
 use super::unit::command_line::CommandLine;
 use super::unit::survey::DataSources;
 use crate::keys::state::fields::Fields;

@@ -11,10 +11,9 @@
 //! `state pull` followed by `state push` is not safe. No lock is held in between, and `push` skips
 //! its serial check if the stored state is empty, so it would undo a concurrent `destroy`.
 
-pub(super) mod snapshot;
-
 mod error;
 mod local_copy;
+mod snapshot;
 mod spare_copy;
 
 use std::path::Path;

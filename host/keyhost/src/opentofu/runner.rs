@@ -1,6 +1,7 @@
 //! Runs `tofu` and Terragrunt for commands such as `status` and `rekey`.
 
 pub(super) mod alias;
+pub(super) mod command;
 pub(crate) mod error;
 pub(super) mod messages;
 pub(super) mod module;
@@ -8,10 +9,11 @@ pub(super) mod process;
 pub(super) mod relay;
 pub(super) mod scratch;
 pub(super) mod terragrunt;
+pub(super) mod version;
 
 mod variables;
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 use std::path::Path;
 use std::process::Command;
 
@@ -27,11 +29,6 @@ use super::unit::resolver::Unit;
 use crate::error::Result;
 use crate::keys::key_provider::key_version::CurrentVersions;
 use crate::keys::migration::Migration;
-
-const GO_GC: &str = "GOGC";
-
-/// The leading zero distinguishes keyhost's setting from a user's when Terragrunt passes it on.
-const RARE_GO_GC: &str = "0400";
 
 /// The settings shared by all `tofu` and Terragrunt commands of one operation, such as `rekey`.
 #[derive(Clone)]
@@ -78,45 +75,28 @@ impl Runner<'_> {
         program::chosen(self.program.as_deref(), self.agent().environment())
     }
 
-    /// Builds a command to run in `unit`, with a `TF_ENCRYPTION` through which it obtains the
-    /// unit's keys. The agent's secrets are removed from the command's environment, unless the
-    /// migration uses a method that the module declares, which may need them. `module` is the
-    /// directory whose files `tofu` reads.
-    pub(super) fn command(
+    /// Gives a command a `TF_ENCRYPTION` through which it obtains the keys of `unit`. `module` is
+    /// the directory whose files `tofu` reads.
+    ///
+    /// The agent's secrets are removed from the command's environment, unless the migration uses a
+    /// method of the module, which may need them.
+    pub(super) fn connect_to_agent(
         &self,
-        program: &OsStr,
-        environment: impl Iterator<Item = (OsString, OsString)>,
+        command: &mut Command,
         encryption: &Encryption,
         unit: &Unit,
         module: &Path,
-    ) -> Result<Command> {
+    ) -> Result<()> {
         let agent = self.agent();
         let mut text = encryption.render_state_command(agent, unit, module)?;
-        let mut command = Command::new(program);
-        command
-            .current_dir(&unit.site.working)
-            .env_clear()
-            .envs(environment);
         if self.migration.uses_module_method() {
             text = agent.environment().inputs().encryption_with(&text)?.into();
         } else {
-            agent.remove_secrets(&mut command);
+            agent.remove_secrets(command);
         }
-        // Without a log file, `tofu` logs to standard error, where the log would hide the
-        // diagnostics.
-        if agent.environment().get("TF_LOG_PATH").is_none() {
-            command.env_remove("TF_LOG").env_remove("TF_LOG_CORE");
-        }
-        command.env(TF_ENCRYPTION, &*text).env("TF_INPUT", "0");
-        agent.configure(&mut command);
-        Ok(command)
-    }
-}
 
-/// Has a Go program collect garbage less often, unless its environment has a setting. That shortens
-/// its start by about a fifth, but would nearly double the memory for a large state.
-fn start_quickly(command: &mut Command) {
-    if command.get_envs().all(|(name, _)| name != GO_GC) {
-        command.env(GO_GC, RARE_GO_GC);
+        command.env(TF_ENCRYPTION, &*text);
+        agent.configure(command);
+        Ok(())
     }
 }

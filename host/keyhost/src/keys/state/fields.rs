@@ -15,9 +15,6 @@ const CONTAINERS: [(&str, &str); 3] = [
     ("resources", "instances"),
 ];
 
-/// Fields of Terraform 0.12 that no later version uses.
-const OBSOLETE: [(&str, &str); 2] = [("resources", "each"), ("instances", "depends_on")];
-
 /// The values that an omitted field stands for, besides empty lists and objects.
 const EMPTY: [&str; 4] = ["null", "false", "0", "\"\""];
 
@@ -27,7 +24,10 @@ type Object<'a> = BTreeMap<String, &'a RawValue>;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Fields {
     counts: BTreeMap<(&'static str, String), usize>,
+    /// The version of the format.
     version: u64,
+    /// The version of the program that wrote the state.
+    writer: String,
 }
 
 impl Fields {
@@ -35,7 +35,14 @@ impl Fields {
     pub(crate) fn of(state: &[u8]) -> Option<Self> {
         let root: Object<'_> = serde_json::from_slice(state).ok()?;
         let mut fields = Self {
-            version: root.get("version").and_then(|it| parse(it)).unwrap_or(0),
+            version: root
+                .get("version")
+                .and_then(|value| parse(value))
+                .unwrap_or(0),
+            writer: root
+                .get("terraform_version")
+                .and_then(|value| parse(value))
+                .unwrap_or_default(),
             ..Self::default()
         };
         fields.add("", root);
@@ -52,10 +59,25 @@ impl Fields {
                     .into_iter()
                     .flatten()
                     .for_each(|it| self.add(inner, it));
-            } else if !OBSOLETE.contains(&place) && !is_empty(value) {
+            } else if !self.is_obsolete(place) && !is_empty(value) {
                 *self.counts.entry((container, name)).or_default() += 1;
             }
         }
+    }
+
+    /// Whether a field is left over from Terraform 0.12, and has no effect.
+    fn is_obsolete(&self, place: (&str, &str)) -> bool {
+        match place {
+            ("resources", "each") => true,
+            // OpenTofu 1.13 uses this name again.
+            ("instances", "depends_on") => self.writer.starts_with("0."),
+            _ => false,
+        }
+    }
+
+    /// Whether both states name the same version of the program that wrote them.
+    pub(crate) fn has_same_writer(&self, other: &Self) -> bool {
+        self.writer == other.writer
     }
 
     /// The names of the fields that `rewritten` has less often. The upgrade of an older format

@@ -1,29 +1,29 @@
 //! Reads a state as `tofu` would rewrite it, and refuses if that loses anything.
 
 use std::fs;
-use std::ops::Range;
 use std::time::Duration;
 
 use keyhost_config::requirements::required_versions;
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::{file, shown_text};
-use serde::de::IgnoredAny;
-use serde_json::{Deserializer, json};
+use serde_json::json;
 
 use super::RekeyError;
 use crate::error::Result;
 use crate::keys::envelope::Contents;
 use crate::keys::key_provider::metadata::StoredMetadata;
-use crate::keys::migration::OtherMethod;
 use crate::keys::readers::Readers;
 use crate::keys::state::fields::Fields;
 use crate::opentofu::agent::journal::Watch;
 use crate::opentofu::agent::protocol::MAXIMUM_SIZE;
 use crate::opentofu::encryption::Encryption;
+use crate::opentofu::paths::module_name;
 use crate::opentofu::runner::error::TofuError;
-use crate::opentofu::runner::messages::UNSUPPORTED_VERSION;
+use crate::opentofu::runner::messages::find_state;
 use crate::opentofu::runner::module::Module;
 use crate::opentofu::runner::process::Observed;
+use crate::opentofu::runner::version::warn_about_other_version;
 
 const READ_FAILED: &str = "tofu failed to read the state";
 
@@ -64,7 +64,15 @@ pub(super) fn take_snapshot(
         return Ok(None);
     };
 
-    match decrypted.or_else(|| unencrypted_fields(module, workspace)) {
+    let stored = decrypted.or_else(|| unencrypted_fields(module, workspace));
+    let keeps_version = stored
+        .as_ref()
+        .is_some_and(|stored| stored.has_same_writer(&snapshot.fields));
+    if !keeps_version {
+        warn_about_other_version(module);
+    }
+
+    match stored {
         Some(stored) => refuse_loss(&stored, &snapshot.fields, snapshot.may_be_encrypted)?,
         None => check_required_version(module, workspace)?,
     }
@@ -91,11 +99,8 @@ pub(super) fn pull(
     if !pull.process.succeeded {
         return Err(error(pull).into());
     }
-    // The agent does not see a state that `tofu` decrypts with another method.
-    let method = module.runner.migration.method();
-    let has_other_method = method.is_some_and(|it| *it != OtherMethod::Unencrypted);
     // For a missing state, `state pull` prints either nothing or an empty state.
-    let snapshot = parse(&pull, pull.reached_agent() || has_other_method);
+    let snapshot = parse(&pull, pull.reached_agent() || pull.has_other_method);
     if !snapshot.as_ref().is_some_and(|it| it.fields.has_lineage()) {
         let list = ["state", "list", "-no-color"];
         let list = module.observe(workspace, encryption, &list, timeout)?;
@@ -127,30 +132,59 @@ fn check_required_version(module: &Module<'_>, workspace: &str) -> Result<()> {
     if required.is_empty() || module.has_module_code() {
         return Ok(());
     }
-    let module = module.with_temporary_backend()?;
-    for (number, (extension, constraint)) in required.iter().enumerate() {
-        // The extension is kept, because later versions ignore the setting in `.tf` files.
-        let path = module
-            .directory()
-            .join(format!("required_version_{number}.{extension}.json"));
-        let code = json!({ "terraform": { "required_version": constraint } });
-        fs::write(path, code.to_string()).map_err(TofuError::temporary)?;
+
+    let in_tofu_files: Vec<_> = required
+        .iter()
+        .map(|(_, constraint)| ("tofu", constraint.clone()))
+        .collect();
+    if load_constraints(module, workspace, &in_tofu_files).is_ok() {
+        return Ok(());
     }
+
+    let constraints: Vec<_> = required
+        .iter()
+        .map(|(_, constraint)| constraint.as_str())
+        .collect();
+    let constraints = shown_text::sanitize(&constraints.join(", "));
+
+    // Since 1.12, a constraint in a `.tf` file is meant for Terraform, so it is no reason to refuse.
+    if load_constraints(module, workspace, &required).is_ok() {
+        let warning = message!(
+            "this tofu ignores the version constraint ({constraints}) in the .tf files of {}, and might drop fields of the state",
+            module_name(module.location.site.source()),
+            help =
+                "if the constraint is meant for OpenTofu, move `required_version` to a .tofu file"
+        );
+        module.runner.agent().warn_once(&warning.to_string());
+        return Ok(());
+    }
+
+    // The constraints are the cause only if `tofu` works without them.
+    load_constraints(module, workspace, &[])?;
+    Err(RekeyError::RequiredVersion(constraints).into())
+}
+
+/// Runs `tofu` in a module that has only these constraints, each in a file with its extension.
+fn load_constraints(
+    module: &Module<'_>,
+    workspace: &str,
+    constraints: &[(&str, String)],
+) -> Result<()> {
+    let module = module.with_temporary_backend()?;
+    for (number, (extension, constraint)) in constraints.iter().enumerate() {
+        let name = format!("required_version_{number}.{extension}.json");
+        let code = json!({ "terraform": { "required_version": constraint } });
+        fs::write(module.directory().join(name), code.to_string()).map_err(TofuError::temporary)?;
+    }
+
     let pull = ["state", "pull", "-no-color"];
     let check = module.observe(workspace, &module.read_only(), &pull, Duration::ZERO)?;
-    if check.process.failed_with(UNSUPPORTED_VERSION) {
-        let constraints = Vec::from_iter(required.iter().map(|(_, it)| it.as_str()));
-        return Err(
-            RekeyError::RequiredVersion(shown_text::sanitize(&constraints.join(", "))).into(),
-        );
-    }
-    if check.process.succeeded {
-        Ok(())
-    } else {
-        Err(check
+    if !check.process.succeeded {
+        return Err(check
             .error("tofu failed to check the module's required_version")
-            .into())
+            .into());
     }
+    Ok(())
 }
 
 pub(super) fn refuse_loss(stored: &Fields, rewritten: &Fields, is_encrypted: bool) -> Result<()> {
@@ -175,16 +209,4 @@ fn parse(pull: &Observed, may_be_encrypted: bool) -> Option<Snapshot> {
         own_metadata: matches!(pull.method, Some((_, true))).then(|| pull.stored.clone()),
         may_be_encrypted,
     })
-}
-
-/// The first JSON object that starts a line. A wrapper of `tofu` may print other lines around it.
-pub(crate) fn find_state(output: &[u8]) -> Option<Range<usize>> {
-    let start = if output.starts_with(b"{") {
-        0
-    } else {
-        memchr::memmem::find(output, b"\n{")? + 1
-    };
-    let mut values = Deserializer::from_slice(&output[start..]).into_iter::<IgnoredAny>();
-    values.next()?.ok()?;
-    Some(start..start + values.byte_offset())
 }

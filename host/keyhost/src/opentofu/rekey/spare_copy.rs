@@ -55,6 +55,7 @@ impl SpareCopy {
         let push = process::run_with_input(&mut command, snapshot.plaintext.expose())?;
         if !push.succeeded {
             return Err(push
+                .redacting(module.secrets())
                 .error("tofu failed to write a copy of the state with the new method")
                 .into());
         }

@@ -2,7 +2,7 @@
 //! different accounts even in one environment.
 
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use keyhost_config::inputs::TF_ENCRYPTION;
@@ -12,14 +12,16 @@ use keyhost_native::Error::AccessDenied;
 use keyhost_secrets::file;
 use serde_json::json;
 
-use super::scratch::{Scratch, make_absolute};
-use super::{process, start_quickly};
+use super::command::{self, start_quickly};
+use super::process;
+use super::scratch::Scratch;
 use crate::error::Error;
 use crate::keys::envelope::Contents;
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::selection::is_secret;
 use crate::opentofu::agent::difference::Comparison;
 use crate::opentofu::unit::backend::MAXIMUM_STATE_SIZE;
+use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::program;
 
 const TIMEOUT: Duration = Duration::from_secs(15);
@@ -41,24 +43,13 @@ pub(crate) fn is_same_key(
     let providers = comparison.providers;
     let theirs = comparison.theirs;
     let encryption = encryption(providers, address)?;
-    let mut environment = Vec::new();
-    for (name, value) in theirs.iter() {
-        let text = name.to_string_lossy();
-        // A leased identity is not meant for the key.
-        if text.starts_with("AWS_") && theirs.is_leased(&text) {
-            return None;
-        }
-        if text == "TF_CLI_CONFIG_FILE" || !text.starts_with("TF_") && !text.starts_with("KEYHOST_")
-        {
-            environment.push((name, make_absolute(value, module)));
-        }
-    }
+    let environment = environment(theirs)?;
+
     let scratch = Scratch::without_backend(module).ok()?;
     let plan = scratch.empty_directory().join("plan");
-    let mut command = Command::new(program::chosen(None, theirs));
-    command.current_dir(module).env_clear().envs(environment);
+    let program = program::chosen(None, theirs);
+    let mut command = command::tofu(&program, &environment, module, Some(&scratch));
     command.env(TF_ENCRYPTION, encryption);
-    command.arg(scratch.chdir_option());
     start_quickly(command.args(["plan", "-out"]).arg(&plan));
     process::start(&mut command, Stdio::null())
         .ok()?
@@ -77,6 +68,24 @@ pub(crate) fn is_same_key(
         }) if providers.config.has_value(address, "encryption_context") => None,
         Err(_) => providers.new_key(address).is_ok().then_some(false),
     }
+}
+
+/// The client's environment, without input variables and other settings of `tofu` or keyhost.
+/// `None` if it has a leased identity, which is not meant for the key.
+fn environment(theirs: &Environment) -> Option<Environment> {
+    let mut kept = Vec::new();
+    for (name, value) in theirs.iter() {
+        let text = name.to_string_lossy();
+        if text.starts_with("AWS_") && theirs.is_leased(&text) {
+            return None;
+        }
+
+        let is_setting = text.starts_with("TF_") || text.starts_with("KEYHOST_");
+        if !is_setting || text == "TF_CLI_CONFIG_FILE" {
+            kept.push((name, value));
+        }
+    }
+    Some(kept.into_iter().collect())
 }
 
 /// The block as a `TF_ENCRYPTION`. `None` if it names a file, or may hold a secret, which a program

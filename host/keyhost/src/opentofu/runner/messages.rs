@@ -1,12 +1,16 @@
 //! The phrases that keyhost recognizes in the output of `tofu` and Terragrunt, which report these
 //! conditions only as text.
 
+use std::ops::Range;
+
+use serde::de::IgnoredAny;
+use serde_json::Deserializer;
+
 /// The first words of two errors. Anywhere else, they could be a quotation from the state.
 pub(super) const NO_STATE: &str = "No state file was found";
 pub(crate) const NO_MATCH: &str = "Invalid target address No matching objects found";
 
 pub(crate) const UNENCRYPTED: &str = "encountered unencrypted payload";
-pub(crate) const UNSUPPORTED_VERSION: &str = "Unsupported OpenTofu Core version";
 pub(super) const NO_WORKSPACES: &str = "workspaces not supported";
 pub(super) const NOT_INITIALIZED: &str = "Backend initialization required";
 
@@ -70,10 +74,31 @@ pub(super) const NO_PROVIDERS: [&str; 2] = [
 /// credentials.
 pub(super) const BACKEND_FILE: &str = "backend.tf.json";
 
-/// Whether a line of a diagnostic names or quotes [`BACKEND_FILE`]. Such lines are dropped from
-/// errors, because they can show credentials.
+/// Whether a trimmed line of a diagnostic quotes source code or an expression's value, or names
+/// [`BACKEND_FILE`]. Such lines are dropped from errors, because they can show secrets.
 pub(super) fn is_source_snippet(line: &str) -> bool {
-    line.contains(BACKEND_FILE) || line.contains(r#"{"terraform":{"backend":"#)
+    let is_numbered = line
+        .split_once(':')
+        .is_some_and(|(number, _)| number.parse::<u32>().is_ok());
+    let is_value =
+        line.starts_with("├─") || line.starts_with("│ var.") || line.starts_with("│ local.");
+
+    is_numbered
+        || is_value
+        || line.contains(BACKEND_FILE)
+        || line.contains(r#"{"terraform":{"backend":"#)
+}
+
+/// The first JSON object that starts a line. A wrapper of `tofu` may print other lines around it.
+pub(crate) fn find_state(output: &[u8]) -> Option<Range<usize>> {
+    let start = if output.starts_with(b"{") {
+        0
+    } else {
+        memchr::memmem::find(output, b"\n{")? + 1
+    };
+    let mut values = Deserializer::from_slice(&output[start..]).into_iter::<IgnoredAny>();
+    values.next()?.ok()?;
+    Some(start..start + values.byte_offset())
 }
 
 /// The names in the output of `tofu workspace list`.

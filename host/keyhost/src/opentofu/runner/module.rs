@@ -1,28 +1,29 @@
 //! Accesses the states in one backend location through `tofu`, which supports every backend.
 
-use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use std::{fs, mem, thread};
+use std::{fs, thread};
 
 use keyhost_config::inputs::Inputs;
+use keyhost_config::module_values::encryption_needs_module;
 use keyhost_config::outline::Outline;
 use keyhost_config::target::TargetName;
 use keyhost_config::workspace;
-use keyhost_secrets::message::message;
-use keyhost_secrets::shown_text;
+use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::shown_text::{self, Redactions};
 use memchr::memmem;
-use tempfile::TempDir;
 use zeroize::Zeroizing;
 
+use super::command::{self, start_quickly};
 use super::error::TofuError;
 use super::messages::{self, LISTING_DENIED, NO_PROVIDERS, NO_WORKSPACES, NOT_INITIALIZED};
 use super::process::{self, Finished, Observed};
-use super::scratch::{OVERRIDE_FILE, Scratch, make_absolute};
-use super::variables::{VARIABLES_FILE, variables_file};
-use super::{Launch, Runner, start_quickly};
+use super::scratch::{OVERRIDE_FILE, Scratch};
+use super::variables::Variables;
+use super::version::warn_about_other_version;
+use super::{Launch, Runner};
 use crate::error::{Error, Result};
 use crate::keys::cache::lock;
 use crate::keys::key_provider::metadata::StoredMetadata;
@@ -31,6 +32,7 @@ use crate::opentofu::agent::BackendType;
 use crate::opentofu::agent::journal::{EventKind, Refusals};
 use crate::opentofu::agent::protocol::Expected;
 use crate::opentofu::encryption::{Access, Encryption, Scope};
+use crate::opentofu::paths::module_name;
 use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::backend::Backend;
 use crate::opentofu::unit::gap::{Gap, Sign};
@@ -55,9 +57,11 @@ pub struct Module<'a> {
     pub(crate) launch: Launch,
     pub(crate) lock_timeout: Duration,
     /// `None` if `tofu` runs in the module itself.
-    scratch: Option<Scratch>,
-    /// See [`variables_file`].
-    variables: Option<Arc<TempDir>>,
+    pub(super) scratch: Option<Scratch>,
+    /// Empty unless `tofu` reads the real module's files.
+    variables: Arc<Variables>,
+    /// Why the backend lacks the credentials and options that `tofu init` saved.
+    unconfirmed: Option<Message>,
 }
 
 impl<'a> Module<'a> {
@@ -67,34 +71,45 @@ impl<'a> Module<'a> {
             let kind = site.backend.kind.clone();
             return Err(UnitError::PlaintextBackend { kind }.into());
         }
-        // A scratch module cannot be used with a method that the module declares, because only the
-        // module has the variables and files that the method refers to.
-        let needs_module = matches!(runner.migration.method(), Some(OtherMethod::Module(address))
-            if Outline::read(&site.working, &Inputs::default()).methods.contains(address));
-        let scratch = (!needs_module).then(|| Scratch::new(site)).transpose()?;
+
+        let scratch = if migration_needs_module(&runner, &site.working) {
+            None
+        } else {
+            Some(Scratch::new(site)?)
+        };
         let mut module = Self {
             scratch,
-            variables: None,
+            variables: Arc::default(),
+            unconfirmed: None,
             lock_timeout: Duration::from_secs(60),
             runner,
             location,
             launch,
         };
         module.register();
-        if needs_module {
-            module.variables = variables_file(&module)?.map(Arc::new);
+        if module.runs_in_place() {
+            module.variables = Arc::new(Variables::of(&module)?);
         }
+
         if module.location.may_be_stale {
             module.confirm_saved_backend()?;
         }
         if let Some(backend) = module.location.with_saved.take()
-            && module.scratch.is_some()
-            && module.confirm_saved_backend().is_ok()
+            && !module.runs_in_place()
         {
-            let mut location = module.location.clone();
-            location.site.backend = backend;
-            return Self::at(module.runner.clone(), location, module.launch.clone());
+            let Err(error) = module.confirm_saved_backend() else {
+                let mut location = module.location.clone();
+                location.site.backend = backend;
+                return Self::at(module.runner.clone(), location, module.launch.clone());
+            };
+            // The environment may have credentials that work.
+            module.unconfirmed = Some(message!(
+                "keyhost did not use the backend settings that `tofu init` saved in {}",
+                module_name(module.location.site.source()),
+                cause = error
+            ));
         }
+
         module.initialize()?;
         Ok(module)
     }
@@ -116,6 +131,7 @@ impl<'a> Module<'a> {
             lock_timeout: self.lock_timeout,
             scratch: Some(scratch),
             variables: self.variables.clone(),
+            unconfirmed: None,
         };
         module.register();
         if let Some(mirror) = module.scratch.as_ref().filter(|it| it.is_mirror) {
@@ -156,22 +172,63 @@ impl<'a> Module<'a> {
     /// Fails if the `backend` block has changed since `tofu init`. Only `tofu` can detect that, so
     /// this runs `tofu workspace list` in the module.
     fn confirm_saved_backend(&self) -> Result<()> {
+        // The module's own values come first, because `tofu init` may not have had keyhost's.
+        let result = self.open_saved_backend(&self.variables);
+        if result.is_ok() || self.runs_in_place() {
+            return result;
+        }
+        self.open_saved_backend(&Variables::of(self)?)
+    }
+
+    fn open_saved_backend(&self, variables: &Variables) -> Result<()> {
         let site = &self.location.site;
         let workspace = workspace::DEFAULT;
-        let mut command = self.command_in(None, workspace, &self.read_only(), &LIST_WORKSPACES)?;
-        let list = process::run(&mut command, Stdio::null())?;
+        let mut command = self.command_in(None, workspace, self.read_only())?;
+        command.args(LIST_WORKSPACES).args(variables.option());
+
+        let list = process::run(&mut command, Stdio::null())?.redacting(&variables.secrets);
         self.take_refusals(&site.working, workspace)?;
-        let mut later_errors = NO_PROVIDERS.iter().chain([&NO_WORKSPACES]);
+
         if list.failed_with(NOT_INITIALIZED) {
             let location = site.backend.describe(workspace, &self.launch.environment);
             return Err(UnitError::StaleBackend { location }.into());
         }
-        if list.succeeded || later_errors.any(|phrase| list.failed_with(phrase)) {
-            Ok(())
-        } else {
-            Err(list
-                .error("tofu failed to confirm the module's backend")
-                .into())
+        if list.succeeded || list.failed_with(NO_WORKSPACES) || list.failed_with_any(&NO_PROVIDERS)
+        {
+            return Ok(());
+        }
+        Err(list
+            .error("tofu failed to confirm the module's backend")
+            .into())
+    }
+
+    /// Keeps a failed read from counting as "no state", because a server may hide a state from a
+    /// client that lacks the saved credentials. A backend that lists other workspaces does not.
+    fn check_failed_read(&self, read: &Observed) -> Result<()> {
+        let Some(unconfirmed) = &self.unconfirmed else {
+            return Ok(());
+        };
+        if read.reached_agent() || read.has_unencrypted_state() {
+            return Ok(());
+        }
+        if !read.has_no_state() {
+            self.warn_if_unconfirmed();
+            return Ok(());
+        }
+
+        let listed = self.ask_for_workspaces()?;
+        if listed.is_some_and(|(names, _)| names.len() > 1) {
+            return Ok(());
+        }
+        let cause = unconfirmed.clone().or_help(Some(
+            "make `keyhost exec -- tofu init` work in the module, and give keyhost the same variables with --var or --var-file",
+        ));
+        Err(TofuError::failed("cannot tell whether the state exists", cause).into())
+    }
+
+    fn warn_if_unconfirmed(&self) {
+        if let Some(unconfirmed) = &self.unconfirmed {
+            self.runner.agent().warn_once(&unconfirmed.to_string());
         }
     }
 
@@ -185,7 +242,11 @@ impl<'a> Module<'a> {
         // the state if there is one.
         let init = self.run_for_backend(&mut command, Stdio::null())?;
         match scratch.saved_backend() {
-            None => Err(init.error("tofu failed to configure the backend").into()),
+            None => {
+                self.warn_if_unconfirmed();
+                warn_about_other_version(self);
+                Err(init.error("tofu failed to configure the backend").into())
+            }
             Some(saved) if scratch.is_mirror && !saved.covers(&self.location.site.backend) => {
                 let cause = message!(
                     "an override file of the module, or a wrapper of tofu, replaces the temporary backend",
@@ -228,7 +289,7 @@ impl<'a> Module<'a> {
 
     /// Runs a command that was prepared for the default workspace, but needs no state.
     fn run_for_backend(&self, command: &mut Command, stdout: Stdio) -> Result<Finished> {
-        let finished = process::run(command, stdout)?;
+        let finished = process::run(command, stdout)?.redacting(self.secrets());
         self.take_refusals(&self.directory(), workspace::DEFAULT)?;
         Ok(finished)
     }
@@ -293,6 +354,11 @@ impl<'a> Module<'a> {
         encryption.access(access).migration(migration)
     }
 
+    /// The secret variables of the module's commands.
+    pub(crate) fn secrets(&self) -> &Redactions {
+        &self.variables.secrets
+    }
+
     /// The directory in which `tofu` runs.
     pub(crate) fn directory(&self) -> PathBuf {
         let scratch = self.scratch.as_ref().map(Scratch::module);
@@ -332,62 +398,48 @@ impl<'a> Module<'a> {
         if !self.has_module_code() {
             encryption.scope = scope;
         }
-        self.command_in(self.scratch.as_ref(), workspace, &encryption, arguments)
+        let mut command = self.command_in(self.scratch.as_ref(), workspace, encryption)?;
+
+        // Options have to follow the subcommand, and precede the operands.
+        let words = arguments.iter().take_while(|word| !word.starts_with('-'));
+        let (subcommand, rest) = arguments.split_at(words.count());
+        command
+            .args(subcommand)
+            .args(self.variables.option())
+            .args(rest);
+        Ok(command)
     }
 
+    /// A `tofu` without a subcommand, which works in `scratch` or else in the real module.
     fn command_in(
         &self,
         scratch: Option<&Scratch>,
         workspace: &str,
-        encryption: &Encryption,
-        arguments: &[&str],
+        mut encryption: Encryption,
     ) -> Result<Command> {
         let unit = self.unit(workspace)?;
-        let working: &Path = &unit.site.working;
-        let directory = scratch
-            .filter(|it| !it.is_mirror)
-            .map_or_else(|| working.to_owned(), Scratch::module);
-        // The `TF_CLI_ARGS` variables are removed, because their arguments could turn off locking,
-        // or make the `state rm` of a rekey remove a real resource.
-        let environment = self
-            .launch
-            .environment
-            .iter()
-            .filter(|(name, _)| !name.as_encoded_bytes().starts_with(b"TF_CLI_ARGS"))
-            .map(|(name, value)| (name, make_absolute(value, working)));
-        let program = &self.launch.program;
-        let mut encryption = encryption.clone();
-        let own_data = || self.launch.environment.data_directory(working);
+        let working = &unit.site.working;
+        let environment = &self.launch.environment;
+
+        let (directory, data_directory) = match scratch {
+            Some(scratch) => (scratch.module(), scratch.data_directory()),
+            None => (working.clone(), environment.data_directory(working)),
+        };
         encryption.expected = Some(Box::new(Expected {
-            directory: scratch
-                .map_or_else(|| working.to_owned(), Scratch::module)
-                .into(),
-            data_directory: scratch
-                .map_or_else(own_data, Scratch::data_directory)
-                .into(),
+            directory: directory.into(),
+            data_directory: data_directory.into(),
             workspace: workspace.to_owned(),
             has_state: encryption.scope != Scope::Backend,
         }));
-        let mut command =
-            self.runner
-                .command(program, environment, &encryption, &unit, &directory)?;
-        // With `-chdir`, the process still starts in the real module, where a version manager looks
-        // for its settings.
-        if let Some(scratch) = scratch {
-            command
-                .arg(scratch.chdir_option())
-                .env_remove("TF_DATA_DIR");
-        }
+
+        let code_directory = match scratch {
+            Some(scratch) if !scratch.is_mirror => scratch.module(),
+            _ => working.clone(),
+        };
+        let mut command = command::tofu(&self.launch.program, environment, working, scratch);
+        self.runner
+            .connect_to_agent(&mut command, &encryption, &unit, &code_directory)?;
         command.env("TF_WORKSPACE", workspace);
-        // Options have to follow the subcommand, and precede the operands.
-        let words = arguments.iter().take_while(|word| !word.starts_with('-'));
-        let (subcommand, rest) = arguments.split_at(words.count());
-        let variables = self
-            .variables
-            .iter()
-            .map(|directory| directory.path().join(VARIABLES_FILE))
-            .map(|file| OsString::from_iter(["-var-file=".as_ref(), file.as_os_str()]));
-        command.args(subcommand).args(variables).args(rest);
         Ok(command)
     }
 
@@ -450,6 +502,7 @@ impl<'a> Module<'a> {
         }
         let names = messages::workspaces(&String::from_utf8_lossy(&list.stdout));
         if !list.succeeded || names.is_empty() {
+            self.warn_if_unconfirmed();
             return Err(list.error("tofu failed to list the workspaces").into());
         }
         let log = log.and_then(|path| fs::read(path).ok()).unwrap_or_default();
@@ -539,7 +592,8 @@ impl<'a> Module<'a> {
             // Ctrl-C reaches the whole process group, but work on a state that has already begun
             // must finish, so an interrupted command is retried once. A separate process group is
             // not an option, because `tofu` could not prompt for a backend's credentials there.
-            if process.was_interrupted() && !mem::replace(&mut is_repeated, true) {
+            if process.was_interrupted() && !is_repeated {
+                is_repeated = true;
                 continue;
             }
             if !process.was_locked_on_opening() || start.elapsed() >= lock_timeout {
@@ -548,7 +602,11 @@ impl<'a> Module<'a> {
             thread::sleep(LOCK_RETRY_DELAY);
         };
         let mut observed = Observed {
-            process,
+            process: process.redacting(self.secrets()),
+            has_other_method: matches!(
+                encryption.migration.method(),
+                Some(OtherMethod::OpenTofu | OtherMethod::Module(_))
+            ),
             stored: StoredMetadata::new(),
             method: None,
             failure: None,
@@ -566,6 +624,10 @@ impl<'a> Module<'a> {
                 EventKind::Failed(reason) => observed.failure = Some(reason),
                 _ => {}
             }
+        }
+
+        if !observed.process.succeeded {
+            self.check_failed_read(&observed)?;
         }
         Ok(observed)
     }
@@ -602,4 +664,15 @@ impl Drop for Module<'_> {
             agent.journal.forget(&directory);
         }
     }
+}
+
+/// Whether the migration's method refers to variables or files that a scratch module lacks.
+fn migration_needs_module(runner: &Runner<'_>, module: &Path) -> bool {
+    let Some(OtherMethod::Module(address)) = runner.migration.method() else {
+        return false;
+    };
+    Outline::read(module, &Inputs::default())
+        .methods
+        .contains(address)
+        || encryption_needs_module(&runner.agent().environment().inputs())
 }

@@ -7,7 +7,8 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use keyhost_secrets::shown_text;
+use keyhost_secrets::message::Message;
+use keyhost_secrets::shown_text::{self, Redactions};
 use rustix::process::{Pid, Signal, kill_process};
 use zeroize::Zeroizing;
 
@@ -39,6 +40,8 @@ pub(crate) struct Finished {
     signal: Option<i32>,
     pub(crate) stdout: Zeroizing<Vec<u8>>,
     stderr: String,
+    /// The secrets that the program was given, which an error must not quote.
+    secrets: Redactions,
 }
 
 pub(crate) fn run(command: &mut Command, stdout: Stdio) -> Result<Finished, TofuError> {
@@ -60,6 +63,10 @@ pub(crate) fn start(command: &mut Command, stdout: Stdio) -> Result<Running, Tof
 }
 
 fn spawn(command: &mut Command, stdout: Stdio) -> Result<Running, TofuError> {
+    // The wrappers of setup-opentofu and tenv copy all output, such as a decrypted state, to this
+    // file. Without the variable, the first appends that copy to standard output instead.
+    command.env("GITHUB_OUTPUT", "/dev/null");
+
     let program = shown_text::path(command.get_program().as_ref());
     let stderr = tempfile::tempfile().map_err(TofuError::temporary)?;
     let copy = stderr.try_clone().map_err(TofuError::temporary)?;
@@ -105,6 +112,7 @@ impl Running {
                 succeeded: output.status.success(),
                 signal: output.status.signal(),
                 stdout: output.stdout.into(),
+                secrets: Redactions::default(),
                 stderr: match stderr.is_empty() {
                     true if output.status.success() => String::new(),
                     // On a full disk, the program's message is lost too.
@@ -124,6 +132,12 @@ impl Running {
 }
 
 impl Finished {
+    /// Keeps these secrets out of the errors that quote the program.
+    pub(crate) fn redacting(mut self, secrets: &Redactions) -> Self {
+        self.secrets = secrets.clone();
+        self
+    }
+
     /// Whether standard error has this phrase, even if the program succeeded.
     pub(crate) fn printed(&self, phrase: &str) -> bool {
         self.stderr.contains(phrase)
@@ -165,7 +179,7 @@ impl Finished {
         self.failed_with(LOCK_ADVICE) && !self.failed_with_any(&LOCK_IS_HELD)
     }
 
-    fn failed_with_any(&self, phrases: &[&str]) -> bool {
+    pub(super) fn failed_with_any(&self, phrases: &[&str]) -> bool {
         phrases.iter().any(|phrase| self.failed_with(phrase))
     }
 
@@ -181,15 +195,8 @@ impl Finished {
 
     /// Like [`Self::error`], for a state that is known to be encrypted.
     fn quoted_error(&self, summary: &'static str) -> TofuError {
-        let before_advice = self.stderr.split_once(LOCK_ADVICE).map(|(text, _)| text);
-        let text = before_advice.unwrap_or(&self.stderr);
-        let lines = text[text.find("\nError: ").unwrap_or(0)..].lines();
-        let lines = lines
-            .map(str::trim)
-            .filter(|line| !line.is_empty() && !is_source_snippet(line));
-        let diagnostic =
-            Vec::from_iter(lines.take(MAXIMUM_LINES).map(shown_text::sanitize)).join("\n  ");
-        let is_locked = before_advice.is_some() && !self.blames_free_lock();
+        let diagnostic = self.diagnostic().join("\n  ");
+        let is_locked = self.printed(LOCK_ADVICE) && !self.blames_free_lock();
         if is_locked || self.was_locked_on_opening() {
             TofuError::Locked {
                 summary,
@@ -198,6 +205,20 @@ impl Finished {
         } else {
             TofuError::failed(summary, diagnostic)
         }
+    }
+
+    /// The lines of the program's error, without source code and secrets.
+    fn diagnostic(&self) -> Vec<String> {
+        let end = self.stderr.find(LOCK_ADVICE).unwrap_or(self.stderr.len());
+        let start = self.stderr[..end].find("\nError: ").unwrap_or(0);
+
+        self.stderr[start..end]
+            .lines()
+            .map(str::trim)
+            .filter(|line| !line.is_empty() && !is_source_snippet(line))
+            .take(MAXIMUM_LINES)
+            .map(|line| self.secrets.sanitize(line))
+            .collect()
     }
 }
 
@@ -213,6 +234,8 @@ pub(crate) struct Observed {
     /// Why no method could decrypt the state.
     pub(crate) failure: Option<String>,
     pub(crate) refusals: Refusals,
+    /// Whether `tofu` could also decrypt with a migration's method, which the agent does not see.
+    pub(crate) has_other_method: bool,
 }
 
 impl Observed {
@@ -236,6 +259,9 @@ impl Observed {
     pub(crate) fn error(self, summary: &'static str) -> TofuError {
         let is_encrypted = self.reached_agent();
         match (self.failure, self.refusals.rekey) {
+            (Some(failure), _) if self.has_other_method => {
+                TofuError::Undecryptable(with_diagnostic(&failure, &self.process).to_string())
+            }
             (Some(failure), _) => TofuError::Undecryptable(failure),
             // `tofu` backs up a local state while it takes the lock, and needs a key for that.
             (None, Some(refusal)) if self.process.blames_free_lock() => {
@@ -252,4 +278,13 @@ impl Observed {
         self.process
             .error("tofu failed to read the rewritten state")
     }
+}
+
+/// Adds the error of `tofu` to the agent's `failure`, without the lines that only repeat it.
+fn with_diagnostic(failure: &str, process: &Finished) -> Message {
+    let known = format!("error: {}", unwrapped(failure.lines()));
+    let mut lines = process.diagnostic();
+    lines.retain(|line| !known.contains(line));
+
+    Message::parse(failure).cause(&format!("tofu reported: {}", lines.join("\n  ")))
 }

@@ -18,9 +18,9 @@ use rustix::fs::{Access, access};
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 
+use super::command::{GO_GC, RARE_GO_GC};
 use super::error::TofuError;
 use super::process::{self, Finished};
-use super::{GO_GC, RARE_GO_GC};
 use crate::error::{Result, failure};
 use crate::opentofu::agent::protocol::{self, Callback, Payload, Response, SOCKET_NAME, listen};
 use crate::opentofu::encryption::Encryption;

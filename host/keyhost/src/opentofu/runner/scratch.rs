@@ -38,6 +38,9 @@ const PLUGIN_PATH: &str = "plugin_path";
 /// The entries that `tofu` keeps in its data directory.
 const DATA_ENTRIES: [&str; 4] = ["environment", "modules", PLUGIN_PATH, "providers"];
 
+/// The files in which version managers find the version of `tofu`.
+const VERSION_FILES: [&str; 2] = [".opentofu-version", ".tool-versions"];
+
 static DISPOSABLE: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
 
 pub(crate) struct Scratch {
@@ -70,7 +73,26 @@ impl Scratch {
         link_entries(real, &scratch.module, |name| {
             is_module_file(name) || is_written_by_tofu(name) || name.contains(".tfvars")
         })?;
+        scratch
+            .link_version_files(real)
+            .map_err(TofuError::temporary)?;
         Ok(scratch)
+    }
+
+    /// Links the nearest [`VERSION_FILES`] above the real module into this module's parent, because
+    /// tenv starts its search at `-chdir`.
+    fn link_version_files(&self, real: &Path) -> io::Result<()> {
+        for name in VERSION_FILES {
+            let nearest = real
+                .ancestors()
+                .skip(1)
+                .map(|parent| parent.join(name))
+                .find(|path| path.is_file());
+            if let Some(path) = nearest {
+                symlink(path, self.directory.path().join(name))?;
+            }
+        }
+        Ok(())
     }
 
     /// A module with links to all files of the real one, but with its states in its own directory.
@@ -130,7 +152,7 @@ impl Scratch {
         self.module.join(DATA_DIRECTORY)
     }
 
-    pub(crate) fn chdir_option(&self) -> OsString {
+    pub(super) fn chdir_option(&self) -> OsString {
         let mut option = OsString::from("-chdir=");
         option.push(self.module());
         option
@@ -205,14 +227,4 @@ fn link_entries(from: &Path, to: &Path, is_omitted: impl Fn(&str) -> bool) -> Re
         }
     }
     Ok(())
-}
-
-/// Makes an environment variable's value absolute if it names a file above the module, so that it
-/// also works in the scratch directory.
-pub(crate) fn make_absolute(value: OsString, module: &Path) -> OsString {
-    if Path::new(&value).starts_with("..") && module.join(&value).exists() {
-        module.join(value).into()
-    } else {
-        value
-    }
 }

@@ -20,12 +20,13 @@ use memchr::memmem;
 use serde::Deserialize;
 use serde_json::Value;
 
+use super::command::{self, start_quickly};
 use super::error::TofuError;
 use super::messages::{self, NO_OUTPUTS, NO_VALUES, NOT_INITIALIZED, UNKNOWN_VARIABLE};
 use super::module::Module;
 use super::process::{self, Finished};
 use super::relay::{Call, FINAL_CALL, PROGRAM, Relay};
-use super::{Launch, Runner, start_quickly};
+use super::{Launch, Runner};
 use crate::error::{Error, Result, failure};
 use crate::keys::cache::lock;
 use crate::opentofu::agent::protocol::Payload;
@@ -350,18 +351,15 @@ impl<'a> Terragrunt<'a> {
                 .or(name.strip_prefix("TERRAGRUNT_"));
             name.is_some_and(|name| IGNORED_SETTINGS.contains(&name))
         };
-        let environment = agent.environment().iter();
-        let environment = environment.filter(|(name, _)| !name.to_str().is_some_and(is_ignored));
-        let mut command = runner.command(
-            "terragrunt".as_ref(),
-            environment,
-            &encryption,
-            &unit,
-            &self.directory,
-        )?;
-        command
-            .current_dir(&self.directory)
-            .env("PWD", &self.directory);
+        let environment = agent
+            .environment()
+            .iter()
+            .filter(|(name, _)| !name.to_str().is_some_and(is_ignored))
+            .collect();
+
+        let mut command = command::terragrunt(&environment, &self.directory);
+        runner.connect_to_agent(&mut command, &encryption, &unit, &self.directory)?;
+        command.env("PWD", &self.directory);
         start_quickly(&mut command);
         command.env("TG_NO_FILTERS_FILE", "true");
         command

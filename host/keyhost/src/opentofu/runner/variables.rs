@@ -1,13 +1,15 @@
-//! Passes keyhost's variables on to a `tofu` that evaluates a method of the module.
+//! Passes keyhost's variables on to a `tofu` that reads the module's own files.
 
 use std::collections::BTreeSet;
+use std::ffi::OsString;
 use std::fs::File;
 
-use keyhost_config::inputs::{Inputs, TF_ENCRYPTION};
-use keyhost_config::module_values::{encryption_variables, used_variables, values};
+use keyhost_config::backend::BackendBlock;
+use keyhost_config::inputs::Inputs;
+use keyhost_config::module_values::{VariableRoles, values};
 use keyhost_config::workspace;
 use keyhost_secrets::message::message;
-use keyhost_secrets::shown_text::sanitize;
+use keyhost_secrets::shown_text::{Redactions, sanitize};
 use serde_json::{Map, Value};
 use tempfile::TempDir;
 
@@ -15,41 +17,91 @@ use super::error::TofuError;
 use super::module::Module;
 use super::scratch::disposable_directory;
 use crate::error::{Result, failure};
+use crate::keys::key_provider::selection::is_secret;
 use crate::keys::migration::Migration;
 use crate::opentofu::paths::module_name;
 use crate::opentofu::unit::command_line::CommandLine;
 use crate::opentofu::unit::site;
 
-pub(super) const VARIABLES_FILE: &str = "keyhost.tfvars.json";
+const FILE_NAME: &str = "keyhost.tfvars.json";
 
-/// A private directory with [`VARIABLES_FILE`], if there is anything to pass on. `-var` would show
-/// the values to other users, and a file that keyhost was given may have been a pipe.
-pub(super) fn variables_file(module: &Module<'_>) -> Result<Option<TempDir>> {
-    let mut values = given_values(module)?;
-    // Without planning, `tofu` evaluates only its settings, module sources and providers' `for_each`.
-    let is_static = |kind: &str, is_secret: bool| {
-        kind == "terraform" || !is_secret && matches!(kind, "module" | "provider")
-    };
-    if module
-        .runner
-        .agent()
-        .environment()
-        .get(TF_ENCRYPTION)
-        .is_none()
-        && let Some(needed) = used_variables(&module.location.site.working, is_static)
-    {
-        values.retain(|name, _| needed.contains(name));
+/// The values that `tofu` gets in a private file. `-var` would show them to other users, and a file
+/// that keyhost was given may have been a pipe.
+#[derive(Default)]
+pub(super) struct Variables {
+    /// The file's directory, if there are any values.
+    directory: Option<TempDir>,
+    /// The secret values, including those in `TF_VAR_…`.
+    pub(super) secrets: Redactions,
+}
+
+impl Variables {
+    /// Writes all values that are not secret, and the secret ones that `tofu` evaluates.
+    pub(super) fn of(module: &Module<'_>) -> Result<Self> {
+        let unit = module.unit(workspace::DEFAULT)?;
+        let inputs = module.launch.environment.inputs();
+        let mut values = given_values(module)?;
+
+        // Only `tofu` can tell whether a module that keyhost cannot parse is invalid.
+        let roles = VariableRoles::read(&unit.site.working, &inputs).unwrap_or_default();
+        let is_secret =
+            |name: &str| roles.secret.contains(name) || is_secret(&unit.loaded.config, name);
+        let evaluated = evaluated_variables(module, &roles);
+        values.retain(|name, _| !is_secret(name) || evaluated.contains(name));
+
+        if module.runs_in_place() && matches!(module.runner.migration, Migration::To(_)) {
+            check_defaults(module, &values)?;
+        }
+
+        let mut secrets = Redactions::default();
+        let passed = values
+            .iter()
+            .filter_map(|(name, value)| Some((name, value.as_str()?)));
+        let inherited = inputs
+            .module_environment
+            .iter()
+            .map(|(name, value)| (name, value.as_str()));
+        for (name, value) in passed.chain(inherited) {
+            if is_secret(name) {
+                secrets.remember(&value.as_bytes().into());
+            }
+        }
+
+        Ok(Self {
+            directory: write(&values)?,
+            secrets,
+        })
     }
-    if matches!(module.runner.migration, Migration::To(_)) {
-        check_defaults(module, &values)?;
+
+    /// The `-var-file` option, if there are any values.
+    pub(super) fn option(&self) -> Option<OsString> {
+        let mut option = OsString::from("-var-file=");
+        option.push(self.directory.as_ref()?.path().join(FILE_NAME));
+        Some(option)
     }
+}
+
+/// The variables that are `const`, or that the backend or the migration's method uses.
+fn evaluated_variables(module: &Module<'_>, roles: &VariableRoles) -> BTreeSet<String> {
+    let working = &module.location.site.working;
+    let mut names = roles.constant.clone();
+    if let Ok(Some(backend)) = BackendBlock::read(working) {
+        names.extend(backend.variables(working));
+    }
+    if module.runner.migration.uses_module_method() {
+        names.extend(roles.encryption.iter().cloned());
+    }
+    names
+}
+
+fn write(values: &Map<String, Value>) -> Result<Option<TempDir>> {
     if values.is_empty() {
         return Ok(None);
     }
+
     let directory = disposable_directory().map_err(TofuError::temporary)?;
-    let file = File::create_new(directory.path().join(VARIABLES_FILE));
-    serde_json::to_writer(file.map_err(TofuError::temporary)?, &values)
-        .map_err(TofuError::temporary)?;
+    let file = File::create_new(directory.path().join(FILE_NAME)).map_err(TofuError::temporary)?;
+    serde_json::to_writer(file, values).map_err(TofuError::temporary)?;
     Ok(Some(directory))
 }
 
@@ -115,9 +167,9 @@ fn check_defaults(module: &Module<'_>, values: &Map<String, Value>) -> Result<()
         .iter()
         .flat_map(|it| &it.variables);
     let doubtful = BTreeSet::from_iter(site.variables.undeclared.iter().chain(enclosing));
-    let used = match encryption_variables(&site.working) {
+    let used = match VariableRoles::read(&site.working, &module.launch.environment.inputs()) {
         Err(_) if doubtful.is_empty() => return Ok(()),
-        used => used?,
+        roles => roles?.encryption,
     };
     for name in used
         .iter()

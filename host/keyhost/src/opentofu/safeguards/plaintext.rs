@@ -4,15 +4,16 @@
 //! user. To the agent, that looks like any other failure before the state is read.
 
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::Instant;
 
 use keyhost_config::inputs::TF_ENCRYPTION;
 
 use crate::opentofu::agent::Agent;
+use crate::opentofu::runner::command;
 use crate::opentofu::runner::messages::UNENCRYPTED;
 use crate::opentofu::runner::process::{self, Finished};
-use crate::opentofu::runner::scratch::{Scratch, make_absolute};
+use crate::opentofu::runner::scratch::Scratch;
 use crate::opentofu::unit::backend::Backend;
 use crate::opentofu::unit::program;
 
@@ -64,31 +65,14 @@ fn run_init(
     let mut site = agent.resolve(&caller).ok()?.site;
     site.backend = backend;
     let scratch = Scratch::new(&site).ok()?;
-    let environment = agent
-        .environment()
-        .iter()
-        .filter(|(name, _)| {
-            let name = name.as_encoded_bytes();
-            !name.starts_with(b"TF_CLI_ARGS") && !name.starts_with(b"TF_LOG")
-        })
-        .map(|(name, value)| (name, make_absolute(value, &site.working)));
-    let mut command = Command::new(program::chosen(None, agent.environment()));
-    command.env_clear().envs(environment);
+
+    let program = program::chosen(None, agent.environment());
+    let mut command = command::tofu(&program, agent.environment(), &site.working, Some(&scratch));
     agent.remove_secrets(&mut command);
     command
-        // Start in the real module, where a version manager looks for its settings.
-        .current_dir(&site.working)
-        .env_remove("TF_DATA_DIR")
         .env(TF_ENCRYPTION, FAILING_METHOD)
         .env("TF_WORKSPACE", workspace)
-        .arg(scratch.chdir_option())
-        .args([
-            "init",
-            "-input=false",
-            "-no-color",
-            "-get=false",
-            "-plugin-dir",
-        ])
+        .args(["init", "-no-color", "-get=false", "-plugin-dir"])
         .arg(scratch.empty_directory());
     process::start(&mut command, Stdio::null())
         .ok()?

@@ -404,7 +404,7 @@ impl Undecryptable<'_> {
 
         let is_migration = self.resolved.call.plaintext.is_migration;
         let message = message.or_help(Some(match (self.causes.is_empty(), is_migration) {
-            (true, true) => "the migration's method failed too; `--migrate-from method.TYPE.NAME` must name the module's method that encrypted the state, and that method needs its original secret",
+            (true, true) => "if the migration's method failed too, tofu's error says why; `--migrate-from` must name the method that encrypted the state",
             (true, false) => "run `keyhost rekey --migrate-from opentofu` if OpenTofu encrypted it with the same settings, or `keyhost rekey --migrate-from method.TYPE.NAME` for a method of the module",
             (false, true) => "check the passphrase or key; if it was changed, add the old method as a fallback",
             (false, false) => "check the passphrase or key; if it was changed, add the old method as a fallback, or run `keyhost rekey --migrate-from method.TYPE.NAME` for a method of the module",

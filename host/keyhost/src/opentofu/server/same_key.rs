@@ -31,6 +31,7 @@ use crate::opentofu::agent::secrets::check_hidden;
 use crate::opentofu::agent::{Agent, Options};
 use crate::opentofu::encryption::Encryption;
 use crate::opentofu::paths::shown;
+use crate::opentofu::runner::messages::find_state;
 use crate::opentofu::runner::module::Module;
 use crate::opentofu::runner::{Launch, Runner};
 use crate::opentofu::unit::backend::Backend;
@@ -220,10 +221,11 @@ fn read_with_own_key(
         Duration::ZERO,
     )?;
 
+    let output = &read.process.stdout;
     let is_answered = read.process.succeeded || read.reached_agent();
     match read.method {
-        Some((_, true)) => Ok(serde_json::from_slice(&read.process.stdout)
-            .ok()
+        Some((_, true)) => Ok(find_state(output)
+            .and_then(|state| serde_json::from_slice(&output[state]).ok())
             .map(|contents| (contents, read.stored))),
         _ if is_answered || read.has_no_state() || read.has_unencrypted_state() => Ok(None),
         _ => Err(read.error("tofu failed to read the state").into()),

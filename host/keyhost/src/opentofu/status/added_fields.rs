@@ -5,7 +5,7 @@
 //! local state itself, and asks Terragrunt what it finds in a bucket.
 
 use std::fs;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use keyhost_config::{template, workspace};
 use keyhost_secrets::file;
@@ -20,7 +20,7 @@ use crate::opentofu::agent::protocol::MAXIMUM_SIZE;
 use crate::opentofu::runner::error::TofuError;
 use crate::opentofu::runner::module::Module;
 use crate::opentofu::runner::scratch::disposable_directory;
-use crate::opentofu::runner::{process, terragrunt};
+use crate::opentofu::runner::{command, process, terragrunt};
 use crate::opentofu::unit::UnitError;
 
 /// A Terragrunt unit that counts the outputs of the unit in its subdirectory.
@@ -62,12 +62,10 @@ fn has_plain_outputs(module: &Module<'_>, bucket: &Value) -> Result<bool> {
         let mut prefixes = ["TF_", "TG_", "TERRAGRUNT_"].iter();
         name.ends_with("_VERSION") || !prefixes.any(|it| name.starts_with(it))
     });
-    let mut command = Command::new("terragrunt");
+
+    // Start in the real unit, where a version manager looks for its settings.
+    let mut command = command::terragrunt(&environment.collect(), module.location.site.source());
     command
-        // Start in the real unit, where a version manager looks for its settings.
-        .current_dir(module.location.site.source())
-        .env_clear()
-        .envs(environment)
         .env("TG_DEPENDENCY_FETCH_OUTPUT_FROM_STATE", "true")
         .args(["render", "--json", "--non-interactive", "--no-color"])
         // A wrapper may set the variable that the manual recommends.

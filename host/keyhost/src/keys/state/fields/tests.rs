@@ -5,6 +5,7 @@ use super::Fields;
 fn state(instances: Value) -> Value {
     json!({
         "version": 4,
+        "terraform_version": "1.13.0",
         "lineage": "l",
         "outputs": { "o": { "value": 1, "type": "number" } },
         "resources": [{ "mode": "managed", "name": "db", "instances": instances }],
@@ -45,10 +46,17 @@ fn empty_and_obsolete_fields_may_go() {
         "a": null, "b": false, "c": 0, "d": "", "e": [], "f": {}, "depends_on": ["x"],
     });
     let mut old = state(json!([instance]));
+    old["terraform_version"] = json!("0.12.31");
     old["resources"][0]["each"] = json!("list");
     assert_eq!(dropped(&old, &state(json!([{}]))), "");
     let spaced = Fields::of(b"{\"version\":4,\"a\":[ \n],\"b\":[0]}").expect("valid");
     assert_eq!(spaced.dropped_in(&fields(&state(json!([])))), ["b"]);
+}
+
+#[test]
+fn the_dependencies_of_opentofu_1_13_are_not_obsolete() {
+    let old = state(json!([{ "depends_on": ["terraform_data.a[0]"] }]));
+    assert_eq!(dropped(&old, &state(json!([{}]))), "depends_on");
 }
 
 #[test]
