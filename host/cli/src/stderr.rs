@@ -6,7 +6,7 @@ use std::io::{IsTerminal, Write};
 use std::os::unix::fs::{FileTypeExt, OpenOptionsExt};
 use std::os::unix::process::parent_id;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use keyhost::log_file;
 use keyhost_policy::log::{Crash, Level, LogSink};
@@ -20,6 +20,42 @@ static COLOURED: AtomicBool = AtomicBool::new(false);
 static COPIES_WARNINGS: AtomicBool = AtomicBool::new(false);
 
 static IS_URGENT: AtomicBool = AtomicBool::new(false);
+
+/// The warnings that [`warning_only_on_failure`] holds back.
+static HELD_WARNINGS: Mutex<Option<Vec<String>>> = Mutex::new(None);
+
+/// Prints the warnings of `action` only if it fails, unless standard error is a terminal. Some tools
+/// parse a command's standard output and standard error together.
+pub(crate) fn warning_only_on_failure(
+    action: impl FnOnce() -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    if std::io::stderr().is_terminal() {
+        return action();
+    }
+
+    *held_warnings() = Some(Vec::new());
+    let result = action();
+    let held = held_warnings().take().unwrap_or_default();
+
+    if result.is_err() {
+        for warning in held {
+            note(&warning);
+        }
+    }
+    result
+}
+
+fn print_or_hold(warning: String) {
+    if let Some(held) = held_warnings().as_mut() {
+        held.push(warning);
+        return;
+    }
+    note(&warning);
+}
+
+fn held_warnings() -> MutexGuard<'static, Option<Vec<String>>> {
+    HELD_WARNINGS.lock().unwrap_or_else(PoisonError::into_inner)
+}
 
 /// Has the warnings of `action` reach a CI job's log too, although `tofu` hides standard error.
 pub(crate) fn urgently<T>(action: impl FnOnce() -> T) -> T {
@@ -74,13 +110,13 @@ pub(crate) fn error(error: &anyhow::Error) {
 /// Prints an error whose commands need other options than the running one's.
 pub(crate) fn error_with(advice: &Advice, error: &anyhow::Error) {
     let text = crate::error::with_help(error).to_string();
-    print_labelled("error", "31", &advice.complete_help(&text));
+    note(&log_and_label("error", "31", &advice.complete_help(&text)));
 }
 
 /// Prints a warning.
 pub(crate) fn warning(message: &(impl Display + ?Sized)) {
     let text = advice::current().complete_help(&message.to_string());
-    print_labelled("warning", "33", &text);
+    print_or_hold(log_and_label("warning", "33", &text));
 
     copy_to_terminal(&format!("warning: {text}"));
     if IS_URGENT.load(Ordering::Relaxed) {
@@ -129,20 +165,21 @@ pub(crate) fn ask(question: &str) -> std::io::Result<String> {
     Ok(reply.trim().to_lowercase())
 }
 
-fn print_labelled(kind: &str, colour: &str, text: &str) {
+/// Appends a message to the log file, and returns it in the form for standard error.
+fn log_and_label(kind: &str, colour: &str, text: &str) -> String {
     // File names can contain control characters.
     let text = shown_text::lines(text);
     append_to_log(&format!("{kind}: {text}"));
 
     if COLOURED.load(Ordering::Relaxed) {
-        note(&format!("\u{1b}[1;{colour}m{kind}:\u{1b}[0m {text}"));
+        format!("\u{1b}[1;{colour}m{kind}:\u{1b}[0m {text}")
     } else {
-        note(&format!("{kind}: {text}"));
+        format!("{kind}: {text}")
     }
 }
 
 fn append_to_log(text: &str) {
-    log_file::append(text, |failure| note(&format!("warning: {failure}")));
+    log_file::append(text, |failure| print_or_hold(format!("warning: {failure}")));
 }
 
 /// Whether the user wants no colours (no-color.org).
@@ -212,7 +249,11 @@ impl LogSink for StderrLog {
             last.clone_from(&text);
         }
 
-        note(&text);
         copy_to_terminal(&text);
+        if log_level == LogLevel::Warn {
+            print_or_hold(text);
+        } else {
+            note(&text);
+        }
     }
 }

@@ -23,7 +23,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use keyhost::agent::Server;
-use keyhost::tofu::{Mode, bypass, terraform};
+use keyhost::tofu::{Invocation, Mode, bypass, terraform};
 use keyhost_config::inputs::TF_ENCRYPTION;
 use keyhost_config::program::not_started;
 use keyhost_secrets::message::message;
@@ -67,6 +67,15 @@ pub(crate) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
     }
     check_usage(global, command)?;
 
+    // These options accept data that could be forged, so their warnings always matter.
+    let is_recovery = global.recovery_identity.is_some() || global.allow_retired;
+    if Invocation::new(&command.command).prints_for_program() && !is_recovery {
+        return stderr::warning_only_on_failure(|| prepare_and_run(global, command));
+    }
+    prepare_and_run(global, command)
+}
+
+fn prepare_and_run(global: &Global, command: &Exec) -> anyhow::Result<()> {
     let mut setup = Setup::new(global, command)?;
     encryption::warn_before(command, &setup);
     let is_nested = global
@@ -150,6 +159,9 @@ fn run_prepared(
         encryption::warn_after(command, setup, code);
     }
     if code != 0 {
+        if let Some(check) = bypass {
+            check.after_failure(&setup.agent);
+        }
         return Err(CommandEnded(code).into());
     }
     if let Some(check) = bypass {

@@ -108,6 +108,27 @@ impl Invocation {
         self.is_tofu() && self.command.words().first() == Some(&"state")
     }
 
+    /// Whether the command is `tofu test`, which ignores all encryption settings.
+    pub(crate) fn is_test(&self) -> bool {
+        self.mode == Mode::Stateless && self.command.words().first() == Some(&"test")
+    }
+
+    /// Whether the command is a `tofu` that changes nothing, and prints data for another program.
+    #[doc(hidden)]
+    pub fn prints_for_program(&self) -> bool {
+        if matches!(self.mode, Mode::Terraform | Mode::Wrapper) {
+            return false;
+        }
+
+        match self.command.words()[..] {
+            ["state", "pull"] | ["workspace", "list" | "show"] => true,
+            ["output" | "show" | "validate", ..]
+            | ["state", "show", ..]
+            | ["providers", "schema"] => self.command.has("json") || self.command.has("raw"),
+            _ => false,
+        }
+    }
+
     /// Whether the command is known to put data into a state or plan, unlike `init` or `test`.
     pub(crate) fn stores_data(&self) -> bool {
         self.command.stores_data()
@@ -225,7 +246,7 @@ fn tofu_mode(line: &CommandLine) -> Mode {
         ["init", ..] if line.flag("backend") == Some(false) => Mode::Stateless,
         []
         | [
-            "fmt" | "get" | "login" | "logout" | "metadata" | "validate" | "version",
+            "fmt" | "get" | "login" | "logout" | "metadata" | "test" | "validate" | "version",
             ..,
         ]
         | ["providers", "lock" | "mirror", ..]

@@ -101,7 +101,9 @@ fn local_sources(listing: &Listing) -> Vec<PathBuf> {
             .lines()
             .filter(|line| {
                 !line.trim_start().starts_with(['#', '/'])
-                    && line.split([' ', '\t', '"', '=']).any(|word| word == "source")
+                    && line
+                        .split([' ', '\t', '"', '='])
+                        .any(|word| word == "source")
             })
             .flat_map(|line| line.split('"'))
             .filter(|string| string.starts_with('.'));

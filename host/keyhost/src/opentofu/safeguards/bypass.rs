@@ -8,12 +8,13 @@ use std::iter;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime};
 
-use keyhost_config::workspace;
+use keyhost_config::{lookup, workspace};
 use keyhost_secrets::file;
 use keyhost_secrets::message::Explain;
 use serde_json::Value;
 
-use super::{diagnosis, guard, plaintext};
+use super::diagnosis::{self, Finding};
+use super::{guard, plaintext};
 use crate::error::Result;
 use crate::keys::cache::lock;
 use crate::keys::migration::Migration;
@@ -46,7 +47,8 @@ impl Check {
     /// Starts the check, unless the command cannot write a state unnoticed.
     pub fn before(server: &Server, command: &[OsString], migration: &Migration) -> Option<Self> {
         let invocation = Invocation::new(command);
-        let is_checked = matches!(invocation.mode, Mode::ReadWrite | Mode::Wrapper)
+        let is_checked = (matches!(invocation.mode, Mode::ReadWrite | Mode::Wrapper)
+            || invocation.is_test())
             && !matches!(migration, Migration::To(_));
         let words = Vec::from_iter(
             command
@@ -80,7 +82,8 @@ impl Check {
         let mut guarded = BTreeSet::new();
         let mut others = BTreeSet::new();
         for directory in self.modules(agent) {
-            if !self.has_plaintext(agent, &directory, deadline) {
+            self.warn_about_test_state(agent, &directory);
+            if self.invocation.is_test() || !self.has_plaintext(agent, &directory, deadline) {
                 continue;
             }
             let site = agent.resolver.site(lookup, &agent.caller(&directory));
@@ -106,7 +109,26 @@ impl Check {
         error(guarded).map_or(Ok(()), |error| Err(error.into()))
     }
 
+    /// Like [`Check::after`], for a command that failed. It looks only for the states of tests.
+    pub fn after_failure(&self, agent: &Agent) {
+        for directory in self.modules(agent) {
+            self.warn_about_test_state(agent, &directory);
+        }
+    }
+
+    fn warn_about_test_state(&self, agent: &Agent, directory: &Path) {
+        if let Some(path) = diagnosis::unencrypted_test_state(directory)
+            && self.is_new(&path)
+        {
+            let finding = Finding::UnencryptedTestState(lookup::relative(&path));
+            agent.warn_once(&finding.plain_message(false, shown));
+        }
+    }
+
     fn modules(&self, agent: &Agent) -> Vec<PathBuf> {
+        if self.invocation.is_test() {
+            return vec![canonical(&self.invocation.directory)];
+        }
         if self.invocation.is_tofu() {
             return Vec::from_iter(
                 (!agent.was_used()).then(|| canonical(&self.invocation.directory)),

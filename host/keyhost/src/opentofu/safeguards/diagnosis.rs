@@ -64,6 +64,8 @@ pub enum Finding {
     /// The `terraform_remote_state` data source of this name rejects its unencrypted state.
     #[deprecated(note = "no longer reported, because `tofu` names the data source")]
     UnencryptedRemoteState(String),
+    /// `tofu test` saved the resources that it could not destroy in this file.
+    UnencryptedTestState(PathBuf),
 }
 
 impl Finding {
@@ -126,6 +128,11 @@ impl Finding {
                 help = "delete it, or run `{keyhost} state encrypt --in-place {}`",
                 file(path)
             ),
+            Self::UnencryptedTestState(path) => message!(
+                "{} is not encrypted, because `tofu test` ignores all encryption settings",
+                shown(path),
+                help = "destroy the resources that it lists, and delete it; do not commit or upload it"
+            ),
             Self::Unreadable(text) => return text.clone(),
             Self::PlaintextBackend(kind) => {
                 return UnitError::PlaintextBackend { kind: kind.clone() }.to_string();
@@ -181,6 +188,8 @@ impl Finding {
 }
 
 const ERRORED_STATE: &str = "errored.tfstate";
+
+const ERRORED_TEST_STATE: &str = "errored_test.tfstate";
 
 /// Whether the first line of `tofu version` names a release before [`MINIMUM_VERSION`].
 pub fn is_too_old(line: &str) -> bool {
@@ -306,6 +315,7 @@ pub fn examine(agent: &Agent, directory: &Path) -> Vec<Finding> {
     if backend::is_file_encrypted(&directory.join(ERRORED_STATE)) == Some(true) {
         findings.push(Finding::ErroredState(directory.to_owned()));
     }
+    findings.extend(unencrypted_test_state(directory).map(Finding::UnencryptedTestState));
     if let Ok(Some(block)) = BackendBlock::read(&directory.join("."))
         && Backend::new(block.kind(), Default::default(), directory).receives_plaintext()
     {
@@ -368,6 +378,12 @@ fn state_path(agent: &Agent, directory: &Path, workspace: &str) -> Option<PathBu
 fn unencrypted_state(agent: &Agent, directory: &Path, workspace: &str) -> Option<Finding> {
     let path = state_path(agent, directory, workspace)?;
     (!backend::is_file_encrypted(&path)?).then_some(Finding::UnencryptedState(path))
+}
+
+/// The state that a failed `tofu test` has left in a module.
+pub(super) fn unencrypted_test_state(directory: &Path) -> Option<PathBuf> {
+    let path = directory.join(ERRORED_TEST_STATE);
+    (!backend::is_file_encrypted(&path)?).then_some(path)
 }
 
 fn state_methods(agent: &Agent, directory: &Path) -> Vec<Method> {
