@@ -50,32 +50,49 @@ pub fn used_variables(
         locals: locals(&sources, &body).ok()?,
         ..Symbols::default()
     };
+    let references = references(directory)?;
+
+    let is_used = |variable: &&Block| {
+        let own = variable.labels.concat();
+        let is_secret = is_marked(variable);
+        references
+            .iter()
+            .filter(|[kind, ..]| counts(kind, is_secret))
+            .any(|[_, root, name]| match symbols.locals.get(name) {
+                Some(local) if root == "local" => symbols.has_variable(&local.expression, &own),
+                _ => root == "var" && *name == own,
+            })
+    };
+
+    let used = body
+        .blocks("variable")
+        .filter(is_used)
+        .map(|block| block.labels.concat())
+        .collect();
+    Some(used)
+}
+
+/// Each reference to a variable or local value, as the type of its top-level block, `var` or
+/// `local`, and the name.
+fn references(directory: &Path) -> Option<BTreeSet<[String; 3]>> {
     let files = ModuleFiles::list(directory).ok()?;
+
     let mut references = BTreeSet::new();
     for path in files.primary.iter().chain(&files.overrides) {
         // Only the text is searched, because keyhost cannot parse every expression of a resource.
         for (kind, text) in top_level_blocks(path)? {
-            let words = text.split(|next: char| !next.is_alphanumeric() && !"_-".contains(next));
-            for pair in Vec::from_iter(words.filter(|word| !word.is_empty())).windows(2) {
+            let words: Vec<_> = text
+                .split(|next: char| !next.is_alphanumeric() && !"_-".contains(next))
+                .filter(|word| !word.is_empty())
+                .collect();
+            for pair in words.windows(2) {
                 if let [root @ ("local" | "var"), name] = *pair {
                     references.insert([kind.as_str(), root, name].map(str::to_owned));
                 }
             }
         }
     }
-    let is_used = |variable: &&Block| {
-        let own = variable.labels.concat();
-        let is_secret = is_marked(variable);
-        let mut counted = references
-            .iter()
-            .filter(|[kind, ..]| counts(kind, is_secret));
-        counted.any(|[_, root, name]| match symbols.locals.get(name) {
-            Some(local) if root == "local" => symbols.has_variable(&local.expression, &own),
-            _ => root == "var" && *name == own,
-        })
-    };
-    let used = body.blocks("variable").filter(is_used);
-    Some(used.map(|block| block.labels.concat()).collect())
+    Some(references)
 }
 
 /// The type and the text of each block in a file, without comments.
@@ -84,22 +101,21 @@ fn top_level_blocks(path: &Path) -> Option<Vec<(String, String)>> {
     if Syntax::of(path) == Syntax::Json {
         let blocks = serde_json::from_str::<Map<_, _>>(source.text())
             .ok()?
-            .into_iter();
-        return Some(
-            blocks
-                .map(|(kind, body)| (kind, body.to_string()))
-                .collect(),
-        );
+            .into_iter()
+            .map(|(kind, body)| (kind, body.to_string()))
+            .collect();
+        return Some(blocks);
     }
+
     let scanner::Scanned { items, plain } = scanner::scan(source.text().as_bytes())?;
     let text = |range| String::from_utf8_lossy(&plain[range]).into_owned();
     let ends = items.iter().skip(1).map(|next| next.name.start);
-    let blocks = items.iter().zip(ends.chain([plain.len()]));
-    Some(
-        blocks
-            .map(|(item, end)| (text(item.name.clone()), text(item.end..end)))
-            .collect(),
-    )
+    let blocks = items
+        .iter()
+        .zip(ends.chain([plain.len()]))
+        .map(|(item, end)| (text(item.name.clone()), text(item.end..end)))
+        .collect();
+    Some(blocks)
 }
 
 /// The variables that a module's own `encryption` block depends on.
@@ -192,23 +208,25 @@ pub fn values(
     let optional = inputs.values.iter().map(|(name, _)| name.clone());
     let (sources, body) = read(directory, &context.fork().optional_values(optional))?;
     let needed = encryption_variables(directory)?;
-    let mut values = Map::new();
     let all = variables(&sources, &body, directory, &[], inputs)?;
+
+    let mut values = Map::new();
     for (name, variable) in all.into_iter().filter(|(name, _)| names.contains(name)) {
-        let value = variable
-            .fault
-            .map_or(Ok(variable.value), Err)
-            .and_then(|it| {
+        let value = match variable.fault {
+            Some(fault) => Err(fault),
+            None => {
                 // A number with too many digits would be rounded, or become a string.
-                let [exact, rounded] =
-                    [false, true].map(|rounds| it.as_ref().map(|it| it.plain(rounds)));
-                let json = serde_json::to_value(&exact)
-                    .ok()
-                    .filter(|_| exact == rounded);
-                json.ok_or_else(|| {
-                    ConfigError::new(format!("the variable {name} cannot be passed to tofu"))
-                })
-            });
+                let exact = variable.value.as_ref().map(|value| value.plain(false));
+                let rounded = variable.value.as_ref().map(|value| value.plain(true));
+                match serde_json::to_value(&exact) {
+                    Ok(json) if exact == rounded => Ok(json),
+                    _ => Err(ConfigError::new(format!(
+                        "the variable {name} cannot be passed to tofu"
+                    ))),
+                }
+            }
+        };
+
         if value.is_ok() || needed.contains(&name) {
             values.insert(name, value?);
         }

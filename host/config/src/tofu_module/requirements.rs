@@ -15,24 +15,34 @@ const WITH_LANGUAGE: &str = ">= 1.12";
 /// the same effect: `tf` or `tofu`. Invalid files are skipped.
 pub fn required_versions(directory: &Path) -> Vec<(&'static str, String)> {
     let files = ModuleFiles::list(directory).unwrap_or_default();
+
     // An override file replaces every earlier `required_version`.
-    let mut overrides = files.overrides.iter().rev().map(|it| required_in(it));
-    let mut required = overrides
+    let mut required = files
+        .overrides
+        .iter()
+        .rev()
+        .map(|path| required_in(path))
         .find(|found| !found.is_empty())
         .unwrap_or_else(|| {
             files
                 .primary
                 .iter()
-                .flat_map(|it| required_in(it))
+                .flat_map(|path| required_in(path))
                 .collect()
         });
-    for body in files.primary.iter().map(|it| parse(it, "language")) {
+
+    for path in &files.primary {
+        let body = parse(path, "language");
         for language in body.blocks("language") {
-            let blocks = language.body.blocks("compatible_with");
-            let own = blocks.filter_map(|block| text(block, "opentofu"));
-            required.extend(own.chain([WITH_LANGUAGE.to_owned()]).map(|it| ("tofu", it)));
+            for block in language.body.blocks("compatible_with") {
+                if let Some(constraint) = text(block, "opentofu") {
+                    required.push(("tofu", constraint));
+                }
+            }
+            required.push(("tofu", WITH_LANGUAGE.to_owned()));
         }
     }
+
     required.dedup();
     required
 }
@@ -41,26 +51,23 @@ fn required_in(path: &Path) -> Vec<(&'static str, String)> {
     let name = path.to_string_lossy();
     let is_tofu = name.ends_with(".tofu") || name.ends_with(".tofu.json");
     let kind = if is_tofu { "tofu" } else { "tf" };
-    let constraint = |block| Some((kind, text(block, "required_version")?));
-    let body = parse(path, "required_version");
-    body.blocks("terraform").filter_map(constraint).collect()
+
+    parse(path, "required_version")
+        .blocks("terraform")
+        .filter_map(|block| Some((kind, text(block, "required_version")?)))
+        .collect()
 }
 
 /// Parses a file only if it contains `word`, because a module can be large.
 fn parse(path: &Path, word: &str) -> Body {
-    let source = read(path).ok().filter(|it| it.text().contains(word));
-    let body = source.and_then(|it| Syntax::of(path).parse(&it, &REQUIREMENTS_FILE).ok());
-    body.unwrap_or_default()
+    read(path)
+        .ok()
+        .filter(|source| source.text().contains(word))
+        .and_then(|source| Syntax::of(path).parse(&source, &REQUIREMENTS_FILE).ok())
+        .unwrap_or_default()
 }
 
 fn text(block: &Block, name: &str) -> Option<String> {
-    Some(
-        block
-            .body
-            .attribute(name)?
-            .value
-            .expression
-            .as_str()?
-            .to_owned(),
-    )
+    let attribute = block.body.attribute(name)?;
+    Some(attribute.value.expression.as_str()?.to_owned())
 }

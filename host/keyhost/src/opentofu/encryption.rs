@@ -93,10 +93,9 @@ impl Encryption {
     pub fn with_current_exe() -> Result<Self> {
         let path = env::current_exe()
             .ok()
-            .and_then(|path| path.into_os_string().into_string().ok());
-        Ok(Self::new(vec![path.ok_or_else(|| {
-            failure("failed to find the current executable")
-        })?]))
+            .and_then(|path| path.into_os_string().into_string().ok())
+            .ok_or_else(|| failure("failed to find the current executable"))?;
+        Ok(Self::new(vec![path]))
     }
 
     /// Moves states from or to another method.
@@ -135,27 +134,28 @@ impl Encryption {
     pub fn render(&self, agent: &Agent, invocation: &Invocation) -> Result<Zeroizing<String>> {
         let unit = invocation.unit(agent)?;
         let mut survey = Survey::of_module(&invocation.directory, agent.environment());
+
         if invocation.mode == Mode::Wrapper {
             survey.is_incomplete = true;
             // Load all configurations now, to capture their contents before the command can change
             // them, and to learn which variables are secret.
             agent.resolver.all();
+
             let lookup = &agent.resolver.lookup;
             let top = directory_of(&unit.loaded.path);
             if lookup.is_enabled {
-                lookup
-                    .tree()
-                    .listings
-                    .iter()
-                    .filter(|listing| listing.path.starts_with(&top))
-                    .for_each(|listing| survey.add(listing))
+                for listing in &lookup.tree().listings {
+                    if listing.path.starts_with(&top) {
+                        survey.add(listing);
+                    }
+                }
             } else {
-                Tree::read(&canonical(&invocation.directory))
-                    .listings
-                    .iter()
-                    .for_each(|listing| survey.add(listing))
+                for listing in &Tree::read(&canonical(&invocation.directory)).listings {
+                    survey.add(listing);
+                }
             }
         }
+
         self.write(agent, &unit, invocation, &survey)
     }
 
@@ -169,12 +169,13 @@ impl Encryption {
     #[doc(hidden)]
     pub fn probe(&self, agent: &Agent) -> Result<Option<Zeroizing<String>>> {
         let resolver = &agent.resolver;
-        let lookup = &agent.resolver.lookup;
+        let lookup = &resolver.lookup;
         let is_needed = resolver.all().iter().any(|loaded| loaded.has_targets())
             || lookup.is_enabled && !lookup.tree().is_complete;
         if !is_needed {
             return Ok(None);
         }
+
         let mut blocks = Blocks::default();
         probe(self, agent, &mut blocks)?;
         blocks::format(blocks.into_body()).map(|text| Some(Zeroizing::new(text)))
@@ -195,6 +196,7 @@ impl Encryption {
                 ..Survey::default()
             };
         }
+
         let invocation = Invocation::new(&["tofu", "state", "rm"].map(OsString::from));
         self.write(agent, unit, &invocation, &survey)
     }
@@ -212,6 +214,7 @@ impl Encryption {
             ));
         }
         agent.callback_program.get_or_init(|| self.program.clone());
+
         let session = agent.session(&unit.loaded);
         let targets = targets(session.providers(), survey, &self.migration)?;
         let other_sources = other_sources(agent, invocation, survey, &targets);
@@ -224,6 +227,7 @@ impl Encryption {
             &targets,
             &other_sources,
         );
+
         let mut writer = Writer {
             encryption: self,
             access: self.access,
@@ -246,6 +250,7 @@ impl Encryption {
             writer.inaccessible_state()?;
             return blocks::format(writer.blocks.into_body()).map(Zeroizing::new);
         }
+
         // `tofu` requests no key for a target whose first method is `unencrypted`. `probe` adds a
         // dummy target that makes it call the agent anyway, so that the agent can refuse a unit
         // that must be encrypted.
@@ -257,10 +262,22 @@ impl Encryption {
             // The exported blocks have keyhost's values, which the agent has to compare too.
             writer.probe()?;
         }
+
+        self.write_targets(&mut writer, targets, survey)?;
+        blocks::format(writer.blocks.into_body()).map(Zeroizing::new)
+    }
+
+    fn write_targets(
+        &self,
+        writer: &mut Writer<'_>,
+        targets: Vec<Target>,
+        survey: &Survey,
+    ) -> Result<()> {
         for target in targets {
-            if target.name != TargetName::Plan || !invocation.is_state_command() {
+            if target.name != TargetName::Plan || !writer.invocation.is_state_command() {
                 check_enforced(&target)?;
             }
+
             match (&target.name, &self.migration) {
                 (name, _) if self.scope == Scope::State && *name != TargetName::State => {}
                 (TargetName::Plan, Migration::To(_)) => {}
@@ -273,7 +290,7 @@ impl Encryption {
                 (_, migration) => writer.target(&target, migration, false)?,
             }
         }
-        blocks::format(writer.blocks.into_body()).map(Zeroizing::new)
+        Ok(())
     }
 }
 
@@ -281,6 +298,7 @@ fn check_enforced(target: &Target) -> Result<()> {
     if !(target.enforced && target.accepts_plaintext()) {
         return Ok(());
     }
+
     let help = match target.name {
         TargetName::Plan => "pass --migrate-to to `rekey` instead, which writes no plan",
         _ => "remove `enforced` first",
@@ -307,9 +325,10 @@ fn known_keys(agent: &Agent, unit: &Unit) -> BTreeSet<String> {
 /// # Errors
 /// If the HCL cannot be formatted.
 pub fn refusal(reason: &str) -> Result<String> {
-    blocks::format(Body::from([Block::builder("keyhost_error")
+    let block = Block::builder("keyhost_error")
         .add_label(Message::parse(reason).one_line())
-        .build()]))
+        .build();
+    blocks::format(Body::from([block]))
 }
 
 /// Whether the configuration has a `state` or `plan` target, but leaves the target `name`

@@ -139,13 +139,16 @@ impl Module<'_> {
         let Some(snapshot) = take_snapshot(module, workspace, lock_timeout)? else {
             return Ok(None);
         };
+
         module.require_encryption(workspace, &goal)?;
         self.compare_keys(workspace, &goal, &snapshot)?;
+
         module.write(workspace, &goal, &snapshot, lock_timeout)?;
         module
             .read_back(workspace, &goal, lock_timeout)
             .map_err(RekeyError::unreadable_copy)?;
         copy.check_in_source(&self.verifying(&goal))?;
+
         copy.commit(matches!(goal, Goal::Other(OtherMethod::Unencrypted)))?;
         self.result(workspace, &goal, Before::of(&snapshot))
             .map(Some)
@@ -164,6 +167,7 @@ impl Module<'_> {
         let before = Before::of(&snapshot);
         self.require_encryption(workspace, &goal)?;
         self.compare_keys(workspace, &goal, &snapshot)?;
+
         let mut attempts = 1;
         loop {
             let spare = match &goal {
@@ -172,6 +176,7 @@ impl Module<'_> {
                     SpareCopy::with_method(self, workspace, &snapshot, &self.verifying(&goal))?
                 }
             };
+
             let (error, may_retry) = match self.write(workspace, &goal, &snapshot, lock_timeout) {
                 Ok(Write::NoState) => return Ok(None),
                 Ok(Write::Done) => match self.read_back(workspace, &goal, lock_timeout) {
@@ -184,6 +189,7 @@ impl Module<'_> {
                 Err(error @ Error::Tofu(TofuError::Locked { .. })) => return Err(error),
                 Err(error) => (error, false),
             };
+
             // The copy may go only if the backend has a readable state, old or new.
             snapshot = match take_snapshot(self, workspace, lock_timeout) {
                 Ok(Some(current)) if may_retry && attempts < ATTEMPTS => current,
@@ -212,6 +218,7 @@ impl Module<'_> {
         let Some(snapshot) = take_snapshot(self, workspace, self.lock_timeout)? else {
             return Ok(None);
         };
+
         let goal = self.goal(workspace)?;
         let changes_key = self.compare_keys(workspace, &goal, &snapshot)?;
         warn_about_inputs(self, self.session(workspace)?.providers(), changes_key);
@@ -226,12 +233,19 @@ impl Module<'_> {
             (Goal::Key(new), Some(old)) => !access_changes(old, &new.metadata).is_empty(),
             _ => matches!(goal, Goal::Key(_)),
         };
+
+        self.warn_about_shared_variables(workspace, changes_key)?;
+        Ok(changes_key)
+    }
+
+    fn warn_about_shared_variables(&self, workspace: &str, changes_key: bool) -> Result<()> {
         let session = self.session(workspace)?;
         let agent = self.runner.agent();
         let providers = session.providers();
         let site = &self.location.site;
         let listed = &self.location.workspaces;
         let config = session.config();
+
         let address = writer(providers, &TargetName::State);
         for name in shared_variables(providers, &site.working, address.as_slice()) {
             let own = VariableUse {
@@ -249,6 +263,7 @@ impl Module<'_> {
                     && (listed.is_empty() || listed.iter().any(|one| one == workspace)),
                 changes_key,
             };
+
             let mut earlier = lock(&agent.rekeyed);
             if earlier.iter().any(|other| own.conflicts_with(other)) {
                 let cause = message!(
@@ -259,7 +274,7 @@ impl Module<'_> {
             }
             earlier.push(own);
         }
-        Ok(changes_key)
+        Ok(())
     }
 
     /// Fails if the backend is known not to lock. Call it before [`Module::rekey`], which
@@ -276,21 +291,21 @@ impl Module<'_> {
             Goal::Key(key) => (Readers::of(&key.metadata), None),
             Goal::Other(method) => (Readers::default(), Some(method.clone())),
         };
+
         let session = self.session(workspace)?;
         let providers = session.providers();
-        let team = providers
-            .decide(&TargetName::State)?
-            .team
-            .filter(|_| migrated_to.is_none());
-        let team = team
-            .map(|address| Team::load(providers, &address))
-            .transpose()?;
-        let versions =
-            |team: &Arc<Team>| member_versions(team, providers, &self.runner.key_versions);
+        let team = match providers.decide(&TargetName::State)?.team {
+            Some(address) if migrated_to.is_none() => Some(Team::load(providers, &address)?),
+            _ => None,
+        };
+
         Ok(Rekeyed {
-            member_versions: team.as_ref().map(versions).unwrap_or_default(),
+            member_versions: team
+                .as_ref()
+                .map(|team| member_versions(team, providers, &self.runner.key_versions))
+                .unwrap_or_default(),
             has_forgeable_fallback: team.is_some() && !fallbacks::forgeable(providers).is_empty(),
-            needs_retire: team.is_some_and(|it| it.file.contents.accepted().next().is_some()),
+            needs_retire: team.is_some_and(|team| team.file.contents.accepted().next().is_some()),
             before: before.readers,
             after,
             migrated_to,
@@ -306,17 +321,22 @@ impl Module<'_> {
         let unit = self.unit(workspace)?;
         let session = agent.session(&unit.loaded);
         let providers = session.providers();
+
         let alone = Circumstances::default();
         let named = match decide(providers, &TargetName::State, &alone, migration)?.writer() {
             Key::Own(named) if !matches!(named.method, Method::Unencrypted) => named.clone(),
             Key::Other(method) => return Ok(Goal::Other(method.clone())),
             _ => return Ok(Goal::Other(OtherMethod::Unencrypted)),
         };
-        let address = named.method.key_provider();
-        let address = address.ok_or_else(|| RekeyError::NoKeyProvider(named.address.clone()))?;
+
+        let address = named
+            .method
+            .key_provider()
+            .ok_or_else(|| RekeyError::NoKeyProvider(named.address.clone()))?;
         if migration.keeps_own_block() {
             check_own_block(&unit, address, None)?;
         }
+
         let key = agent.encryption_key(&session, address)?;
         require_own_access(providers, address)?;
         if let Some(warning) = uncommitted_generation(providers, address) {
@@ -348,11 +368,13 @@ impl Module<'_> {
             Goal::Other(method) => Migration::To(method.clone()),
         };
         let writing = self.encryption(Access::Rewrite, migration);
-        let address = hex::encode(random::bytes(16).map_err(failure)?);
-        let address = format!("keyhost_rekey.none_{address}");
+
+        let suffix = hex::encode(random::bytes(16).map_err(failure)?);
+        let address = format!("keyhost_rekey.none_{suffix}");
         let timeout = format!("-lock-timeout={}ms", lock_timeout.as_millis());
         // `-lock` overrides an option that a wrapper of `tofu` adds.
         let arguments = ["state", "rm", "-no-color", "-lock=true", &timeout, &address];
+
         let agent = self.runner.agent();
         let watch = Watch::Allow(snapshot.fields.clone());
         let (write, _) = agent
@@ -360,13 +382,16 @@ impl Module<'_> {
             .watching(&self.directory(), workspace, watch, || {
                 self.observe(workspace, &writing, &arguments, lock_timeout)
             });
-        match write? {
-            write if write.has_no_state() => Ok(Write::NoState),
-            write if write.refusals.new_fields => Ok(Write::Withheld),
-            write if write.process.succeeded || write.process.failed_first_with(NO_MATCH) => {
-                Ok(Write::Done)
-            }
-            write => Err(write.error("tofu failed to rewrite the state").into()),
+        let write = write?;
+
+        if write.has_no_state() {
+            Ok(Write::NoState)
+        } else if write.refusals.new_fields {
+            Ok(Write::Withheld)
+        } else if write.process.succeeded || write.process.failed_first_with(NO_MATCH) {
+            Ok(Write::Done)
+        } else {
+            Err(write.error("tofu failed to rewrite the state").into())
         }
     }
 
@@ -376,11 +401,15 @@ impl Module<'_> {
         if !read.process.succeeded {
             return Err(read.read_back_error().into());
         }
+
         let is_new = match goal {
             Goal::Key(new) => read.stored == new.metadata && matches!(read.method, Some((_, true))),
             Goal::Other(_) => read.stored.is_empty(),
         };
-        Ok(is_new.then_some(()).ok_or(RekeyError::NotVerified)?)
+        if !is_new {
+            return Err(RekeyError::NotVerified.into());
+        }
+        Ok(())
     }
 
     /// The settings with which a rewritten state is read back.
@@ -419,10 +448,11 @@ pub(crate) fn uncommitted_generation(
     let path = team.block.path.canonicalize().ok()?;
     let current = team.file.contents.current().reference;
     let has_current =
-        |bytes: Vec<u8>| KeyFile::parse(&bytes, "").is_ok_and(|it| it.contents.has(&current));
+        |bytes: Vec<u8>| KeyFile::parse(&bytes, "").is_ok_and(|file| file.contents.has(&current));
     if !git::is_in_repository(&path) || git::committed(&path).is_some_and(has_current) {
         return None;
     }
+
     let copy = match KeptCopy::with(&current) {
         Some(copy) => format!("keyhost has a copy in {}", copy.word()),
         None => "keyhost has no copy of it".to_owned(),

@@ -105,19 +105,22 @@ impl Module<'_> {
         let mut status = self.compare(workspace, &session)?;
         let providers = session.providers();
         warn_about_inputs(self, providers, false);
+
         let address = providers.decide(&TargetName::State)?.team;
         // The secret may have been unlocked for another environment, earlier in this command.
-        if let (Some(team), Some(_)) = (&address, &status.team)
+        if let Some(team) = &address
+            && status.team.is_some()
             && status.method.is_some()
             && !providers.has_recovery_identity()
+            && let Err(error) = require_own_access(providers, team)
         {
-            let access = require_own_access(providers, team);
-            status
-                .problems
-                .extend(access.err().map(|error| error.to_string()));
+            status.problems.push(error.to_string());
         }
+
         // This comes after the unlock, which may have obtained a KMS's credentials.
-        if let (Some(address), Some(team)) = (&address, &mut status.team) {
+        if let Some(address) = &address
+            && let Some(team) = &mut status.team
+        {
             let loaded = Team::load(providers, address)?;
             team.member_versions = member_versions(&loaded, providers, &self.runner.key_versions);
             let problems = team
@@ -126,13 +129,15 @@ impl Module<'_> {
                 .filter_map(MemberVersion::problem);
             status.problems.extend(problems);
         }
+
         // Report forgeable fallbacks even if the workspace has no state, because an attacker could
         // plant one there.
         if !self.runner.encryption.is_drill {
             let forgeable = fallbacks::forgeable(providers);
             let mut problems: Vec<_> = forgeable.iter().map(fallbacks::describe).collect();
-            problems
-                .extend(own_block::problem(self.runner.agent(), &unit).map(|it| it.to_string()));
+            if let Some(problem) = own_block::problem(self.runner.agent(), &unit) {
+                problems.push(problem.to_string());
+            }
             status.fallback_problems = problems.len();
             status.problems.extend(problems);
         }
@@ -146,10 +151,12 @@ impl Module<'_> {
             return Ok(status);
         }
         if self.runner.encryption.is_drill {
-            let problem = (!status.encrypted).then(|| "it has no recovery key".to_owned());
-            status.problems.extend(problem);
+            if !status.encrypted {
+                status.problems.push("it has no recovery key".to_owned());
+            }
             return Ok(status);
         }
+
         let decision = session.providers().decide(&TargetName::State)?;
         if status.encrypted == decision.writer().is_plaintext() {
             let problem = if status.encrypted {
@@ -159,6 +166,7 @@ impl Module<'_> {
             };
             status.problems.push(problem.to_owned());
         }
+
         if status.method.is_some() && has_added_fields(self, workspace)? {
             let problem = message!(
                 "it has unencrypted fields that OpenTofu does not write\n  Terragrunt may have taken forged outputs from them",
@@ -166,33 +174,57 @@ impl Module<'_> {
             );
             status.problems.push(problem.to_string());
         }
+
         if let Some((method, false)) = &read.method {
             status
                 .problems
                 .push(format!("only the fallback {method} decrypts it"));
         }
+
         if (status.method.is_some() || !status.readers.recipients.is_empty())
             && let Some(address) = decision.writer().own_provider()
         {
-            let providers = session.providers();
-            status
-                .problems
-                .extend(Drift::of(providers, address, &read.stored)?.describe());
-            for block in providers.config.providers_behind(address) {
-                let problem = self.check_context(workspace, providers, &block, &read.stored);
-                status.problems.extend(problem);
-            }
-            let skipped = providers.skipped_recipients(address)?.into_iter();
-            status.problems.extend(skipped.map(|reason| {
-                format!("a configured key cannot read it; replace or remove that key\n  {reason}")
-            }));
-            if let Some(team) = providers.blocks.team_behind(address) {
-                let team = Team::load(providers, &team)?;
-                status.add_team(&team);
-                status.problems.extend(team.changed_age_members(providers)?);
-            }
+            self.compare_metadata(
+                workspace,
+                session.providers(),
+                address,
+                &read.stored,
+                &mut status,
+            )?;
         }
         Ok(status)
+    }
+
+    /// Adds to `status` how the stored metadata differs from the key provider at `address`.
+    fn compare_metadata(
+        &self,
+        workspace: &str,
+        providers: &KeyProviders<'_>,
+        address: &Address,
+        stored: &StoredMetadata,
+        status: &mut Status,
+    ) -> Result<()> {
+        status
+            .problems
+            .extend(Drift::of(providers, address, stored)?.describe());
+
+        for block in providers.config.providers_behind(address) {
+            let problem = self.check_context(workspace, providers, &block, stored);
+            status.problems.extend(problem);
+        }
+
+        for reason in providers.skipped_recipients(address)? {
+            status.problems.push(format!(
+                "a configured key cannot read it; replace or remove that key\n  {reason}"
+            ));
+        }
+
+        if let Some(team) = providers.blocks.team_behind(address) {
+            let team = Team::load(providers, &team)?;
+            status.add_team(&team);
+            status.problems.extend(team.changed_age_members(providers)?);
+        }
+        Ok(())
     }
 
     /// Describes a stored context that differs from the block's. If a variable selects it, a correct
@@ -209,6 +241,7 @@ impl Module<'_> {
         let Some(advice) = variable_advice(providers, block, attribute) else {
             return Some(problem);
         };
+
         let module = module_name(self.location.site.source());
         let warning = message!(
             "the state of the workspace {workspace} in {module} may belong to another environment",
@@ -223,18 +256,18 @@ impl Module<'_> {
         let encryption = &self.encryption(Access::ReadOnly, Migration::None);
         let read = self.read(workspace, encryption)?;
         let location = self.location(workspace);
+
         if read.has_no_state() {
-            return Ok((
-                Status {
-                    location,
-                    ..Status::default()
-                },
-                read,
-            ));
+            let status = Status {
+                location,
+                ..Status::default()
+            };
+            return Ok((status, read));
         }
         if !read.process.succeeded && read.failure.is_none() && !read.has_unencrypted_state() {
             return Err(read.error("tofu failed to read the state").into());
         }
+
         let providers = read.stored.keys().filter(|key| *key != RECOVERY_KEY);
         let mut status = Status {
             exists: true,
@@ -247,6 +280,7 @@ impl Module<'_> {
             has_other_key: matches!(read.method, Some((_, false))),
             ..Status::default()
         };
+
         for (name, metadata) in &read.stored {
             match KeyVersion::of(metadata) {
                 KeyVersion::Recorded(version) => {
@@ -273,8 +307,12 @@ impl Status {
     /// or of fallback settings.
     #[doc(hidden)]
     pub fn needs_rekey(&self) -> bool {
-        let versions = self.team.iter().flat_map(|team| &team.member_versions);
-        let outdated_entries = versions.filter_map(MemberVersion::problem).count();
+        let outdated_entries = self
+            .team
+            .iter()
+            .flat_map(|team| &team.member_versions)
+            .filter_map(MemberVersion::problem)
+            .count();
         self.problems.len() > self.fallback_problems + outdated_entries
     }
 
@@ -286,29 +324,35 @@ impl Status {
 
     fn add_team(&mut self, team: &Team) {
         let contents = &team.file.contents;
-        let reference = self.readers.generation;
-        let Some(reference) = reference.filter(|reference| contents.position(reference).is_some())
-        else {
+        let Some(reference) = self.readers.generation else {
             return;
         };
+        if contents.position(&reference).is_none() {
+            return;
+        }
+
         // Add the members who joined after the last write. They are not in the state's metadata,
         // but can decrypt the state through the key file.
         let joined = contents.readers().without(&self.readers).recipients;
         self.readers.recipients.extend(joined);
+
         self.team = Some(TeamStatus {
             file: team.block.name(),
             generation: reference.number,
             current: contents.current().reference.number,
-            accepted: contents.accepted().map(|it| it.reference.number).collect(),
+            accepted: contents
+                .accepted()
+                .map(|generation| generation.reference.number)
+                .collect(),
             providers: contents
                 .providers()
-                .map(|it| it.address.to_string())
+                .map(|member| member.address.to_string())
                 .collect(),
             member_versions: Vec::new(),
             is_retired: contents
                 .generations
                 .iter()
-                .any(|it| it.reference == reference && it.is_retired),
+                .any(|generation| generation.reference == reference && generation.is_retired),
         });
     }
 }

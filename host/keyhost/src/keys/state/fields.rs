@@ -45,6 +45,7 @@ impl Fields {
                 .unwrap_or_default(),
             ..Self::default()
         };
+
         fields.add("", root);
         Some(fields)
     }
@@ -52,13 +53,10 @@ impl Fields {
     fn add(&mut self, container: &'static str, object: Object<'_>) {
         for (name, value) in object {
             let place = (container, name.as_str());
-            if let Some((_, inner)) = CONTAINERS.into_iter().find(|it| *it == place) {
-                let by_name = || parse(value).map(BTreeMap::<String, _>::into_values);
-                let objects = parse::<Vec<_>>(value).or_else(|| Some(by_name()?.collect()));
-                objects
-                    .into_iter()
-                    .flatten()
-                    .for_each(|it| self.add(inner, it));
+            if let Some((_, inner)) = CONTAINERS.into_iter().find(|known| *known == place) {
+                for object in objects_in(value) {
+                    self.add(inner, object);
+                }
             } else if !self.is_obsolete(place) && !is_empty(value) {
                 *self.counts.entry((container, name)).or_default() += 1;
             }
@@ -83,23 +81,36 @@ impl Fields {
     /// The names of the fields that `rewritten` has less often. The upgrade of an older format
     /// replaces all fields, and drops none.
     pub(crate) fn dropped_in(&self, rewritten: &Self) -> Vec<&str> {
-        let counts = self.counts.iter();
-        let is_upgrade = self.version < rewritten.version;
-        counts
-            .filter(|(key, count)| !is_upgrade && rewritten.counts.get(key).unwrap_or(&0) < count)
+        if self.version < rewritten.version {
+            return Vec::new();
+        }
+
+        self.counts
+            .iter()
+            .filter(|(key, count)| rewritten.counts.get(key).unwrap_or(&0) < count)
             .map(|((_, name), _)| name.as_str())
             .collect()
     }
 
     /// Whether a program that wrote `kept` keeps these fields too.
     pub(crate) fn are_among(&self, kept: &Self) -> bool {
-        self.version < kept.version || self.counts.keys().all(|it| kept.counts.contains_key(it))
+        self.version < kept.version || self.counts.keys().all(|key| kept.counts.contains_key(key))
     }
 
     /// Whether the state has a lineage, as every stored state does.
     pub(crate) fn has_lineage(&self) -> bool {
         self.counts.contains_key(&("", "lineage".to_owned()))
     }
+}
+
+/// The objects in a list or a map of objects.
+fn objects_in(container: &RawValue) -> Vec<Object<'_>> {
+    if let Some(list) = parse(container) {
+        return list;
+    }
+
+    let by_name: BTreeMap<String, Object<'_>> = parse(container).unwrap_or_default();
+    by_name.into_values().collect()
 }
 
 fn parse<'a, T: Deserialize<'a>>(value: &'a RawValue) -> Option<T> {
@@ -110,8 +121,8 @@ fn is_empty(value: &RawValue) -> bool {
     let text = value.get();
     let inside = text
         .strip_prefix(['[', '{'])
-        .and_then(|it| it.strip_suffix([']', '}']));
-    EMPTY.contains(&text) || inside.is_some_and(|it| it.trim_start().is_empty())
+        .and_then(|rest| rest.strip_suffix([']', '}']));
+    EMPTY.contains(&text) || inside.is_some_and(|inside| inside.trim_start().is_empty())
 }
 
 #[cfg(test)]

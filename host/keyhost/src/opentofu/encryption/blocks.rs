@@ -58,6 +58,7 @@ impl Blocks {
             .add_labels([kind, name])
             .add_attributes(attributes)
             .build();
+
         if !self.declarations.contains(&block) {
             self.declarations.push(block);
         }
@@ -97,10 +98,12 @@ impl Blocks {
                 name(address)
             ))
         };
+
         config.order(last, |address| {
             let mut block = config.export(address)?;
             convert_types(providers, address, &mut block.attributes);
             adapt_for_export(address, &mut block.attributes)?;
+
             let mut attributes = vec![(
                 METADATA_ALIAS_ATTRIBUTE,
                 config.metadata_key(address)?.into(),
@@ -108,6 +111,7 @@ impl Blocks {
             for (name, value) in &block.attributes {
                 attributes.push((name, hcl::to_value(value).map_err(plain_failure)?.into()));
             }
+
             let mut inputs = Vec::new();
             for (name, source) in &block.keys {
                 if let KeySource::Provider(input) = source {
@@ -115,6 +119,7 @@ impl Blocks {
                     inputs.push(input.clone());
                 }
             }
+
             self.declare(["key_provider", address.kind(), &name(address)], attributes)?;
             Ok::<_, Error>(inputs)
         })?;
@@ -128,7 +133,6 @@ impl Blocks {
         enforced: bool,
         mut methods: Vec<Expression>,
     ) {
-        methods.dedup();
         let (list, block) = match name {
             TargetName::Remote(label) if label.is_empty() => {
                 (&mut self.remote_targets, Block::builder("default"))
@@ -139,32 +143,32 @@ impl Blocks {
             ),
             _ => (&mut self.targets, Block::builder(name.to_string())),
         };
+
+        methods.dedup();
         let mut methods = methods.into_iter().map(|method| ("method", method));
         let block = block
             .add_attributes(enforced.then_some(("enforced", true)))
             .add_attributes(methods.next());
-        let fallback = methods.rfold(None::<Block>, |inner, method| {
-            Some(
-                Block::builder("fallback")
-                    .add_attribute(method)
-                    .add_blocks(inner)
-                    .build(),
-            )
-        });
+
+        let mut fallback: Option<Block> = None;
+        for method in methods.rev() {
+            let outer = Block::builder("fallback")
+                .add_attribute(method)
+                .add_blocks(fallback);
+            fallback = Some(outer.build());
+        }
         list.push(block.add_blocks(fallback).build());
     }
 
     pub(super) fn into_body(self) -> Body {
-        let remote = (!self.remote_targets.is_empty()).then(|| {
-            Block::builder("remote_state_data_sources")
-                .add_blocks(self.remote_targets)
-                .build()
-        });
-        self.declarations
-            .into_iter()
-            .chain(self.targets)
-            .chain(remote)
-            .collect()
+        let mut blocks = self.declarations;
+        blocks.extend(self.targets);
+        if !self.remote_targets.is_empty() {
+            let remote =
+                Block::builder("remote_state_data_sources").add_blocks(self.remote_targets);
+            blocks.push(remote.build());
+        }
+        blocks.into_iter().collect()
     }
 }
 
@@ -201,6 +205,7 @@ fn convert_types(
     let Ok(mut converted) = providers.blocks.plain_attributes(address) else {
         return;
     };
+
     for (name, value) in attributes {
         match converted.remove(name) {
             Some(plain) => *value = plain,
@@ -220,6 +225,7 @@ fn adapt_for_export(address: &Address, attributes: &mut Map<String, Value>) -> R
     if !matches!(address.kind(), "azure_vault" | "gcp_kms") {
         return Ok(());
     }
+
     // This attribute cannot simply be dropped: OpenTofu would then use another server.
     let name = "endpoint_override";
     if attributes.get(name).is_some_and(|value| !value.is_null()) {
@@ -229,6 +235,7 @@ fn adapt_for_export(address: &Address, attributes: &mut Map<String, Value>) -> R
             help = "rekey with a key provider that does not set it, then migrate"
         )));
     }
+
     // `additional_authenticated_data` stays. A version of OpenTofu that lacks it rejects the block.
     attributes.retain(|name, value| !TRANSPORT.contains(&name.as_str()) && !value.is_null());
     attributes.entry("key_length").or_insert(32.into());

@@ -4,7 +4,7 @@ use std::iter;
 use std::path::Path;
 use std::sync::Arc;
 
-use hcl::{Block, Body};
+use hcl::{Block, Body, Expression};
 use keyhost_config::Config;
 use keyhost_config::module::GUARD_FILE;
 use keyhost_config::reference::Address;
@@ -55,61 +55,98 @@ pub fn standalone(
     // default for remote states does not count.
     survey.has_remote_default &= form != Form::Module;
     survey.has_other_remote_default &= form != Form::Module;
-    let is_guarded = form == Form::Module && directory.join(GUARD_FILE).exists();
     // The settings also apply to modules that are added later.
     survey.is_incomplete = true;
+
     let providers = KeyProviders::new(config, Cache::none(), Arc::new(NoLog));
-    let mut blocks = Blocks::default();
+    let mut generator = Generator {
+        providers: &providers,
+        keyhost,
+        is_guarded: form == Form::Module && directory.join(GUARD_FILE).exists(),
+        blocks: Blocks::default(),
+    };
     for target in targets(&providers, &survey, &Migration::None)? {
-        let mut methods = Vec::new();
-        let configured = target.methods.iter().map(|method| match method {
-            TofuMethod::AesGcm(method) => Some((method, None)),
-            TofuMethod::Other(_) => None,
-        });
-        let guessed = guessed_names(&providers, &target).into_iter();
-        for method in configured.chain(guessed.map(|(method, name)| Some((method, Some(name))))) {
-            let Some((method, other)) = method else {
-                methods.push(blocks.unencrypted()?);
-                continue;
-            };
-            let mut command = keyhost.to_vec();
-            command.extend(["external".to_owned(), method.provider.to_string()]);
-            // `tofu` does not tell a key provider which target the key is for, so `--for` does.
-            let purpose = purpose(&providers, &target.name, &method.provider);
-            command.extend(
-                purpose
-                    .iter()
-                    .flat_map(|it| ["--for".into(), it.to_string()]),
-            );
-            let own = names::provider_name(&method.address);
-            let name: Vec<_> = iter::once(own.as_str())
-                .chain(purpose)
-                .chain(other)
-                .collect();
-            let name = name.join("-");
-            let alias =
-                (name != own).then(|| metadata_key(other.unwrap_or(&method.address)).into());
-            let mut attributes = vec![("command", command.into())];
-            attributes.extend(alias.map(|alias| (METADATA_ALIAS_ATTRIBUTE, alias)));
-            let keys = blocks.declare(["key_provider", "external", &name], attributes)?;
-            // The guard file (`keyhost_override.tofu`) refers to a method by a fixed name. Giving
-            // the state's primary method that name lets the file stay in the module.
-            let is_first = target.name == TargetName::State && methods.is_empty();
-            let name = if is_guarded && is_first {
-                GUARD_METHOD
-            } else {
-                &name
-            };
-            methods.push(blocks.aes_gcm(name, keys, &method.aad)?);
-        }
-        blocks.target(&target.name, target.enforced, methods);
+        generator.target(&target)?;
     }
-    let mut body = blocks.into_body();
+
+    let mut body = generator.blocks.into_body();
     if form == Form::Module {
         let encryption = Block::builder("encryption").add_structures(body).build();
         body = Body::from([Block::builder("terraform").add_block(encryption).build()]);
     }
     blocks::format(body)
+}
+
+/// Turns targets into key providers and methods that start `keyhost external`.
+struct Generator<'a, 'config> {
+    providers: &'a KeyProviders<'config>,
+    keyhost: &'a [String],
+    is_guarded: bool,
+    blocks: Blocks,
+}
+
+impl Generator<'_, '_> {
+    fn target(&mut self, target: &Target) -> Result<()> {
+        let mut methods = Vec::new();
+        for method in &target.methods {
+            let reference = match method {
+                TofuMethod::AesGcm(method) => {
+                    self.aes_gcm(&target.name, method, None, methods.is_empty())?
+                }
+                TofuMethod::Other(_) => self.blocks.unencrypted()?,
+            };
+            methods.push(reference);
+        }
+
+        for (method, name) in guessed_names(self.providers, target) {
+            methods.push(self.aes_gcm(&target.name, method, Some(name), false)?);
+        }
+
+        self.blocks.target(&target.name, target.enforced, methods);
+        Ok(())
+    }
+
+    /// Declares a method and its key provider.
+    fn aes_gcm(
+        &mut self,
+        target: &TargetName,
+        method: &AesGcm,
+        guessed_name: Option<&str>,
+        is_primary: bool,
+    ) -> Result<Expression> {
+        let mut command = self.keyhost.to_vec();
+        command.extend(["external".to_owned(), method.provider.to_string()]);
+        // `tofu` does not tell a key provider which target the key is for, so `--for` does.
+        let purpose = purpose(self.providers, target, &method.provider);
+        if let Some(purpose) = purpose {
+            command.extend(["--for".to_owned(), purpose.to_owned()]);
+        }
+
+        let own = names::provider_name(&method.address);
+        let parts: Vec<_> = iter::once(own.as_str())
+            .chain(purpose)
+            .chain(guessed_name)
+            .collect();
+        let name = parts.join("-");
+
+        let mut attributes = vec![("command", command.into())];
+        if name != own {
+            let alias = metadata_key(guessed_name.unwrap_or(&method.address));
+            attributes.push((METADATA_ALIAS_ATTRIBUTE, alias.into()));
+        }
+        let keys = self
+            .blocks
+            .declare(["key_provider", "external", &name], attributes)?;
+
+        // The guard file (`keyhost_override.tofu`) refers to a method by a fixed name. Giving
+        // the state's primary method that name lets the file stay in the module.
+        let name = if self.is_guarded && is_primary && *target == TargetName::State {
+            GUARD_METHOD
+        } else {
+            &name
+        };
+        self.blocks.aes_gcm(name, keys, &method.aad)
+    }
 }
 
 /// The value of `keyhost external --for`, if the provider treats this target unlike the state.
@@ -140,19 +177,23 @@ fn guessed_names<'a>(
         matches!(target.name, TargetName::Remote(_))
             && state
                 .iter()
-                .flat_map(|it| it.own_providers())
-                .all(|it| *it != method.provider)
+                .flat_map(|decision| decision.own_providers())
+                .all(|provider| *provider != method.provider)
     };
     let Some(method) = target.ciphers().find(is_foreign) else {
         return Vec::new();
     };
+
     let is_free = |name: &&str| {
         target
             .ciphers()
-            .all(|it| metadata_key(&it.address) != metadata_key(name))
+            .all(|cipher| metadata_key(&cipher.address) != metadata_key(name))
     };
-    let names = ["main", "team", ANY_METHOD].into_iter().filter(is_free);
-    names.map(|name| (method, name)).collect()
+    ["main", "team", ANY_METHOD]
+        .into_iter()
+        .filter(is_free)
+        .map(|name| (method, name))
+        .collect()
 }
 
 fn metadata_key(method: &str) -> String {

@@ -45,6 +45,7 @@ pub(super) struct AesGcm {
 impl Target {
     fn new(providers: &KeyProviders<'_>, name: TargetName, migration: &Migration) -> Result<Self> {
         let decision = decide(providers, &name, &Circumstances::default(), migration)?;
+
         let mut methods = Vec::new();
         for key in &decision.readers {
             let method = match key {
@@ -52,8 +53,13 @@ impl Target {
                 Key::Other(method) => Some(TofuMethod::Other(method.clone())),
                 Key::Relative(..) => None,
             };
-            methods.extend(method.filter(|method| !methods.contains(method)));
+            if let Some(method) = method
+                && !methods.contains(&method)
+            {
+                methods.push(method);
+            }
         }
+
         Ok(Self {
             // `tofu` has no such setting for remote states.
             enforced: decision.enforced && !matches!(name, TargetName::Remote(_)),
@@ -85,15 +91,20 @@ pub(super) fn targets(
     migration: &Migration,
 ) -> Result<Vec<Target>> {
     let config = providers.config;
-    let mut names = Vec::from_iter(config.targets().filter(|name| *name != TargetName::Storage));
+    let mut names: Vec<_> = config
+        .targets()
+        .filter(|name| *name != TargetName::Storage)
+        .collect();
     names.sort_by_key(|name| *name != TargetName::State);
     if needs_remote_default(providers, survey) {
         names.push(TargetName::Remote(String::new()));
     }
+
     let targets = names
         .into_iter()
-        .map(|name| Target::new(providers, name, migration));
-    let targets = targets.collect::<Result<Vec<_>>>()?;
+        .map(|name| Target::new(providers, name, migration))
+        .collect::<Result<Vec<_>>>()?;
+
     if targets
         .iter()
         .all(|target| matches!(target.name, TargetName::Remote(_)))
@@ -155,17 +166,22 @@ pub(super) fn other_sources(
     if invocation.mode != Mode::Wrapper || !has(&TargetName::Remote(String::new())) {
         return BTreeSet::new();
     }
+
     let all = [agent.resolver.all(), agent.resolver.hidden()].concat();
-    let names = all.iter().flat_map(|loaded| loaded.config.targets());
-    let names = names
+    let names = all
+        .iter()
+        .flat_map(|loaded| loaded.config.targets())
         .filter(|name| !has(name))
         .filter_map(|name| match name {
             // The new target would replace the one in a module's own `encryption` block.
             TargetName::Remote(name) if !survey.foreign_sources.contains(&name) => Some(name),
             _ => None,
         });
+
     // Those that a module below the starting configuration uses come first.
-    let ranked = BTreeSet::from_iter(names.map(|name| (!survey.sources.contains(&name), name)));
+    let ranked: BTreeSet<_> = names
+        .map(|name| (!survey.sources.contains(&name), name))
+        .collect();
     ranked
         .into_iter()
         .take(MAXIMUM_OTHER_SOURCES)
@@ -186,11 +202,13 @@ pub(super) fn plaintext(
     let plan = find(TargetName::Plan);
     let default = find(TargetName::Remote(String::new()));
     let is_leaving = matches!(migration, Migration::To(_));
+
     let own_sources = targets.iter().filter_map(|target| match &target.name {
         TargetName::Remote(name) if !name.is_empty() => Some((name, Some(target))),
         _ => None,
     });
     let sources = own_sources.chain(other_sources.iter().map(|name| (name, default)));
+
     Plaintext {
         states: state.is_none_or(Target::accepts_plaintext),
         plans: plan.is_none_or(Target::accepts_plaintext)

@@ -1,6 +1,7 @@
 //! Turns one target into key providers and methods that call the agent.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
 
 use hcl::Expression;
 use keyhost_config::target::TargetName;
@@ -40,6 +41,13 @@ pub(super) struct Writer<'a> {
     pub(super) blocks: Blocks,
 }
 
+/// The metadata keys that no key provider of a target has taken yet.
+struct MetadataKeys {
+    free: BTreeSet<String>,
+    /// Those under which the method that encrypts stores copies of its metadata.
+    copies: BTreeSet<String>,
+}
+
 impl Writer<'_> {
     pub(super) fn target(
         &mut self,
@@ -48,88 +56,143 @@ impl Writer<'_> {
         module_has_fallback: bool,
     ) -> Result<()> {
         let name = &target.name;
-        let is_read_only = self.access == Access::ReadOnly;
-        let is_migrating_away = matches!(migration, Migration::To(_));
-        let writes = !(is_read_only || is_migrating_away || matches!(name, TargetName::Remote(_)));
         // A generated fallback would replace the module's own, so none is added in normal operation
         // if the module has one and the configuration does not.
         let has_fallback = !(module_has_fallback
             && self.access == Access::ReadWrite
             && target.methods.len() == 1
             && *migration == Migration::None);
+
+        let mut keys = self.metadata_keys(name, migration, has_fallback);
+        let mut methods = self.configured_methods(target, migration, has_fallback, &mut keys)?;
+        if has_fallback {
+            self.add_agent_method(name, &keys.free, &mut methods)?;
+        }
+
+        let enforced = target.enforced && !migration.adds_method();
+        self.blocks.target(name, enforced, methods);
+        Ok(())
+    }
+
+    fn metadata_keys(
+        &self,
+        name: &TargetName,
+        migration: &Migration,
+        has_fallback: bool,
+    ) -> MetadataKeys {
         // `tofu` accepts each metadata key only once per target. A method or fallback that the
         // module declares may need `COMMON_KEY`, so if one is in use, the generated providers must
         // not use that metadata key.
-        let mut free_keys = self.known_keys.clone();
+        let mut free = self.known_keys.clone();
         if migration.uses_module_method() || !has_fallback {
-            free_keys.remove(COMMON_KEY);
+            free.remove(COMMON_KEY);
         }
+
         // Copies of the metadata are stored under these keys, so that the state stays readable
         // after a method is renamed, and for the module's own `encryption` block.
         let mut copies = BTreeSet::from([COMMON_KEY.to_owned()]);
         if *name == TargetName::State && !migration.uses_module_method() {
-            free_keys.extend(self.own_keys.iter().cloned());
+            free.extend(self.own_keys.iter().cloned());
             copies.extend(self.own_keys.iter().cloned());
         }
+
         // Each copy of the metadata makes `tofu` start a process, even during a read-only command,
         // so copies are configured only for commands that might write.
-        let may_write = writes && self.invocation.may_write(name);
-        copies.retain(|key| may_write && free_keys.contains(key));
-        let decryption = match (self.access, has_fallback) {
-            (Access::Rewrite, _) => Decryption::Never,
-            (_, true) => Decryption::Optional,
-            (_, false) => Decryption::Required,
+        let may_write = self.writes(name, migration) && self.invocation.may_write(name);
+        copies.retain(|key| may_write && free.contains(key));
+        MetadataKeys { free, copies }
+    }
+
+    /// Declares the target's methods, and removes the metadata keys that they take from `keys`.
+    fn configured_methods(
+        &mut self,
+        target: &Target,
+        migration: &Migration,
+        has_fallback: bool,
+        keys: &mut MetadataKeys,
+    ) -> Result<Vec<Expression>> {
+        let name = &target.name;
+        let writes = self.writes(name, migration);
+        let is_checked = *name == TargetName::State
+            && self.invocation.may_write(name)
+            && migration.keeps_own_block();
+        let decryption = match self.access {
+            Access::Rewrite => Decryption::Never,
+            _ if has_fallback => Decryption::Optional,
+            _ => Decryption::Required,
         };
+
         let mut methods = Vec::new();
         for method in &target.methods {
-            match method {
-                TofuMethod::Other(other) => methods.extend(self.other_methods(target, other)?),
-                TofuMethod::AesGcm(_)
-                    if is_read_only || self.access == Access::Rewrite && !methods.is_empty() => {}
-                TofuMethod::AesGcm(method) => {
-                    let key = names::metadata_key(&method.address);
-                    free_keys.remove(&key);
-                    copies.remove(&key);
-                    let is_checked =
-                        may_write && *name == TargetName::State && migration.keeps_own_block();
-                    let role = if writes && methods.is_empty() {
-                        Role::Write {
-                            aad: method.aad.clone(),
-                            decryption,
-                            written_keys: [key]
-                                .into_iter()
-                                .chain(copies.iter().cloned())
-                                .filter(|_| is_checked)
-                                .collect(),
-                        }
-                    } else {
-                        Role::Read {
-                            config: self.loaded.variant.identity.clone(),
-                            provider: method.provider.to_string(),
-                        }
-                    };
-                    let copies = match role {
-                        Role::Write { .. } => std::mem::take(&mut copies),
-                        _ => BTreeSet::new(),
-                    };
-                    free_keys.retain(|key| !copies.contains(key));
-                    methods.push(self.aes_gcm(name, method, role, &copies)?);
+            let method = match method {
+                TofuMethod::AesGcm(method) => method,
+                TofuMethod::Other(other) => {
+                    methods.extend(self.other_methods(target, other)?);
+                    continue;
                 }
+            };
+            let is_primary = methods.is_empty();
+            if self.access == Access::ReadOnly || self.access == Access::Rewrite && !is_primary {
+                continue;
+            }
+
+            let key = names::metadata_key(&method.address);
+            keys.free.remove(&key);
+            keys.copies.remove(&key);
+
+            if writes && is_primary {
+                let copies = mem::take(&mut keys.copies);
+                keys.free.retain(|key| !copies.contains(key));
+
+                let written_keys = if is_checked {
+                    [key].into_iter().chain(copies.iter().cloned()).collect()
+                } else {
+                    Vec::new()
+                };
+                let role = Role::Write {
+                    aad: method.aad.clone(),
+                    decryption,
+                    written_keys,
+                };
+                methods.push(self.aes_gcm(name, method, role, &copies)?);
+            } else {
+                let role = Role::Read {
+                    config: self.loaded.variant.identity.clone(),
+                    provider: method.provider.to_string(),
+                };
+                methods.push(self.aes_gcm(name, method, role, &BTreeSet::new())?);
             }
         }
-        let enforced = target.enforced && !migration.adds_method();
-        if !has_fallback {
-            self.blocks.target(name, enforced, methods);
-            return Ok(());
-        }
-        let recorders = self.recorders(name, &free_keys)?;
+        Ok(methods)
+    }
+
+    /// Whether the target's primary method may get a key for new data.
+    fn writes(&self, name: &TargetName, migration: &Migration) -> bool {
+        self.access != Access::ReadOnly
+            && !matches!(migration, Migration::To(_))
+            && !matches!(name, TargetName::Remote(_))
+    }
+
+    /// Adds the agent as the last fallback. It refuses to encrypt, so for read-only access it comes
+    /// first instead.
+    fn add_agent_method(
+        &mut self,
+        name: &TargetName,
+        free_keys: &BTreeSet<String>,
+        methods: &mut Vec<Expression>,
+    ) -> Result<()> {
+        let recorders = self.recorders(name, free_keys)?;
         if *name == TargetName::Remote(String::new()) {
-            self.add_other_sources(&methods, recorders.as_ref())?;
+            self.add_other_sources(methods, recorders.as_ref())?;
         }
-        let position = if is_read_only { 0 } else { methods.len() };
+
         let refuse = self.command(name, Role::Encrypt)?;
-        methods.insert(position, self.agent_method(name, refuse, recorders)?);
-        self.blocks.target(name, enforced, methods);
+        let method = self.agent_method(name, refuse, recorders)?;
+        if self.access == Access::ReadOnly {
+            methods.insert(0, method);
+        } else {
+            methods.push(method);
+        }
         Ok(())
     }
 
@@ -164,6 +227,7 @@ impl Writer<'_> {
             ("decrypt_command", refuse),
             ("keys", check),
         ];
+
         let name = self.blocks.unique_name();
         let method = self
             .blocks
@@ -189,6 +253,7 @@ impl Writer<'_> {
         copies: &BTreeSet<String>,
     ) -> Result<Expression> {
         let writes = matches!(role, Role::Write { .. });
+
         let key = names::metadata_key(&method.address);
         let mut providers = vec![self.provider(target, role, &key)?];
         for key in copies {
@@ -199,6 +264,7 @@ impl Writer<'_> {
         } else {
             first_of(providers)
         };
+
         // The method that encrypts the state gets a predictable name, so that a module can refer to
         // it. All other methods get generated names, so that a module never refers to a method that
         // cannot encrypt.
@@ -218,8 +284,8 @@ impl Writer<'_> {
     ) -> Result<Option<Expression>> {
         let providers = keys
             .iter()
-            .map(|key| self.provider(target, Role::Record, key));
-        let providers = providers.collect::<Result<Vec<_>>>()?;
+            .map(|key| self.provider(target, Role::Record, key))
+            .collect::<Result<Vec<_>>>()?;
         Ok((!providers.is_empty()).then(|| first_of(providers)))
     }
 
@@ -234,7 +300,10 @@ impl Writer<'_> {
             ("encrypt_command", encrypt_command),
             ("decrypt_command", self.command(target, Role::Decrypt)?),
         ];
-        attributes.extend(recorders.map(|keys| ("keys", keys)));
+        if let Some(keys) = recorders {
+            attributes.push(("keys", keys));
+        }
+
         let name = self.blocks.unique_name();
         self.blocks
             .declare(["method", "external", &name], attributes)
@@ -248,14 +317,16 @@ impl Writer<'_> {
             OtherMethod::OpenTofu => {
                 // Skip methods whose key provider OpenTofu lacks, such as `age`. A fallback may
                 // still use a provider that OpenTofu has.
-                let methods = target.ciphers();
-                let methods = methods.filter(|method| BUILT_IN.contains(&method.provider.kind()));
+                let methods = target
+                    .ciphers()
+                    .filter(|method| BUILT_IN.contains(&method.provider.kind()));
                 let mut copies = Vec::new();
                 for method in methods {
                     let keys = self.blocks.export(self.providers, &method.provider)?;
                     let name = self.blocks.unique_name();
                     copies.push(self.blocks.aes_gcm(&name, keys, &method.aad)?);
                 }
+
                 if copies.is_empty() && target.name == TargetName::State {
                     return Err(failure(message!(
                         "the state uses none of OpenTofu's key providers: {}",
@@ -284,6 +355,7 @@ impl Writer<'_> {
         if !role.lists_sources(target) {
             plaintext.sources.clear();
         }
+
         let call = Call {
             lookup: self.agent.options.lookup,
             target: target.clone(),
@@ -303,9 +375,8 @@ impl Writer<'_> {
 
 fn command(encryption: &Encryption, agent: &Agent, call: Call) -> Result<Expression> {
     let config = agent.root().identity().to_owned();
-    Ok(encryption
-        .callback_command(&Callback { config, call })?
-        .into())
+    let words = encryption.callback_command(&Callback { config, call })?;
+    Ok(words.into())
 }
 
 /// Adds a target for a remote state data source that no module has. `tofu` requests its key at

@@ -45,12 +45,18 @@ impl<'m, 'a> LocalCopy<'m, 'a> {
         let Some(original) = lock(state, lock_timeout)?.filter(|file| !file.is_empty()) else {
             return Ok(None);
         };
+
         let module = source.with_temporary_backend()?;
-        let path = module.location.site.backend.state_path(workspace);
-        let path = path.unwrap_or_default();
+        let path = module
+            .location
+            .site
+            .backend
+            .state_path(workspace)
+            .unwrap_or_default();
         fs::create_dir_all(path.parent().unwrap_or(&path))
             .and_then(|()| original.copy_to(&mut File::create_new(&path)?))
             .map_err(TofuError::temporary)?;
+
         Ok(Some(Self {
             module,
             path,
@@ -67,25 +73,26 @@ impl<'m, 'a> LocalCopy<'m, 'a> {
         if !self.source.runs_in_place() {
             return Ok(());
         }
+
         let state = format!("-state={}", self.path.display());
         let list = ["state", "list", "-no-color", &state];
         let read = self
             .source
             .observe(self.workspace, encryption, &list, Duration::ZERO)?;
-        if read.process.succeeded {
-            Ok(())
-        } else {
-            Err(read
+        if !read.process.succeeded {
+            return Err(read
                 .process
                 .error("tofu failed to read the rewritten state in the module")
-                .into())
+                .into());
         }
+        Ok(())
     }
 
     /// Replaces the state with the copy.
     pub(crate) fn commit(self, is_plaintext: bool) -> Result<()> {
         let original = &self.original;
         let name = &self.name;
+
         let content =
             |writer: &mut dyn Write| io::copy(&mut File::open(&self.path)?, writer).map(drop);
         let replaced = if is_plaintext {
@@ -95,6 +102,7 @@ impl<'m, 'a> LocalCopy<'m, 'a> {
         };
         let warnings =
             replaced.map_err(|error| failed("failed to replace the state", name, &error))?;
+
         let agent = self.source.runner.agent();
         for warning in warnings {
             agent.warn_once(&format!("{name} {warning}"));
@@ -111,6 +119,7 @@ impl<'m, 'a> LocalCopy<'m, 'a> {
 /// Waits for the lock on a state. Returns `None` if the file does not exist.
 fn lock(state: &Path, timeout: Duration) -> Result<Option<LockedFile>> {
     const SUMMARY: &str = "failed to lock the state";
+
     let start = Instant::now();
     loop {
         match LockedFile::try_open_exclusive(state) {

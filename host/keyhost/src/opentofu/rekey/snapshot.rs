@@ -99,11 +99,15 @@ pub(super) fn pull(
     if !pull.process.succeeded {
         return Err(error(pull).into());
     }
+
     // For a missing state, `state pull` prints either nothing or an empty state.
     let snapshot = parse(&pull, pull.reached_agent() || pull.has_other_method);
-    if !snapshot.as_ref().is_some_and(|it| it.fields.has_lineage()) {
-        let list = ["state", "list", "-no-color"];
-        let list = module.observe(workspace, encryption, &list, timeout)?;
+    if !snapshot
+        .as_ref()
+        .is_some_and(|snapshot| snapshot.fields.has_lineage())
+    {
+        let arguments = ["state", "list", "-no-color"];
+        let list = module.observe(workspace, encryption, &arguments, timeout)?;
         if list.has_no_state() {
             return Ok(None);
         }
@@ -111,8 +115,10 @@ pub(super) fn pull(
             return Err(error(list).into());
         }
     }
-    let missing = || TofuError::failed(READ_FAILED, "`tofu state pull` printed no state");
-    Ok(Some(snapshot.ok_or_else(missing)?))
+
+    let snapshot = snapshot
+        .ok_or_else(|| TofuError::failed(READ_FAILED, "`tofu state pull` printed no state"))?;
+    Ok(Some(snapshot))
 }
 
 /// The fields of a local state that is not encrypted, and so never reaches the agent.
@@ -188,15 +194,21 @@ fn load_constraints(
 }
 
 pub(super) fn refuse_loss(stored: &Fields, rewritten: &Fields, is_encrypted: bool) -> Result<()> {
-    let dropped = stored.dropped_in(rewritten).into_iter().take(MAXIMUM_NAMES);
-    match Vec::from_iter(dropped.map(shown_text::sanitize)) {
-        names if names.is_empty() => Ok(()),
-        names => Err(RekeyError::DropsFields {
-            fields: names.join(", "),
-            is_encrypted,
-        }
-        .into()),
+    let names: Vec<_> = stored
+        .dropped_in(rewritten)
+        .into_iter()
+        .take(MAXIMUM_NAMES)
+        .map(shown_text::sanitize)
+        .collect();
+    if names.is_empty() {
+        return Ok(());
     }
+
+    Err(RekeyError::DropsFields {
+        fields: names.join(", "),
+        is_encrypted,
+    }
+    .into())
 }
 
 fn parse(pull: &Observed, may_be_encrypted: bool) -> Option<Snapshot> {

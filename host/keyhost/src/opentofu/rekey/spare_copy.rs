@@ -31,6 +31,7 @@ impl SpareCopy {
         let target = session.config().target(&TargetName::State)?;
         let states = StateEncryption::new(target, session.providers());
         let sealed = states.seal_state_with(snapshot.plaintext.clone(), key)?;
+
         let copy = Self::empty()?;
         let write = || {
             let mut file = BufWriter::new(File::create_new(copy.path())?);
@@ -59,19 +60,18 @@ impl SpareCopy {
                 .error("tofu failed to write a copy of the state with the new method")
                 .into());
         }
+
         let read = pull(
             &module,
             workspace,
             encryption,
             Duration::ZERO,
             Observed::read_back_error,
-        );
-        let read = read.map_err(RekeyError::unreadable_copy)?;
-        refuse_loss(
-            &snapshot.fields,
-            &read.ok_or(RekeyError::NotVerified)?.fields,
-            snapshot.may_be_encrypted,
-        )?;
+        )
+        .map_err(RekeyError::unreadable_copy)?
+        .ok_or(RekeyError::NotVerified)?;
+        refuse_loss(&snapshot.fields, &read.fields, snapshot.may_be_encrypted)?;
+
         let copy = Self::empty()?;
         let written = module.location.site.backend.state_path(workspace);
         fs::rename(written.unwrap_or_default(), copy.path()).map_err(TofuError::temporary)?;

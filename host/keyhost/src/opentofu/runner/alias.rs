@@ -98,6 +98,7 @@ fn encryption(providers: &KeyProviders<'_>, address: &Address) -> Option<String>
     {
         return None;
     }
+
     let mut block = providers.blocks.plain_attributes(address).ok()?;
     // OpenTofu 1.11 lacks the first, and inverts the second.
     let omitted = ["encryption_context", "skip_metadata_api_check"];
@@ -108,6 +109,7 @@ fn encryption(providers: &KeyProviders<'_>, address: &Address) -> Option<String>
         "skip_requesting_account_id": true,
     });
     block.extend(settings.as_object()?.clone());
+
     let attribute = |(name, value)| Some(hcl::Attribute::new(name, hcl::to_value(value).ok()?));
     let block = template::format(block.into_iter().map(attribute).collect::<Option<_>>()?).ok()?;
     Some(format!(

@@ -96,6 +96,7 @@ pub(crate) fn find_state(output: &[u8]) -> Option<Range<usize>> {
     } else {
         memchr::memmem::find(output, b"\n{")? + 1
     };
+
     let mut values = Deserializer::from_slice(&output[start..]).into_iter::<IgnoredAny>();
     values.next()?.ok()?;
     Some(start..start + values.byte_offset())
@@ -103,12 +104,14 @@ pub(crate) fn find_state(output: &[u8]) -> Option<Range<usize>> {
 
 /// The names in the output of `tofu workspace list`.
 pub(super) fn workspaces(output: &str) -> Vec<String> {
-    let lines = output.lines();
-    let names = lines.filter_map(|line| line.strip_prefix("* ").or(line.strip_prefix("  ")));
-    // Warnings have indented lines too. They are filtered out by their spaces, which a workspace
-    // name cannot contain.
-    let names = names.filter(|name| !name.is_empty() && !name.contains(' '));
-    names.map(str::to_owned).collect()
+    output
+        .lines()
+        .filter_map(|line| line.strip_prefix("* ").or(line.strip_prefix("  ")))
+        // Warnings have indented lines too. They are filtered out by their spaces, which a
+        // workspace name cannot contain.
+        .filter(|name| !name.is_empty() && !name.contains(' '))
+        .map(str::to_owned)
+        .collect()
 }
 
 /// The major and minor version in a line such as `OpenTofu v1.11.5` or `terragrunt version v1.0.6`.
@@ -117,6 +120,7 @@ pub(crate) fn version(line: &str, prefix: &str) -> Option<(u32, u32)> {
         .strip_prefix(prefix)?
         .trim_start_matches('v')
         .split('.');
-    let mut next = || numbers.next()?.parse().ok();
-    next().zip(next())
+    let major = numbers.next()?.parse().ok()?;
+    let minor = numbers.next()?.parse().ok()?;
+    Some((major, minor))
 }

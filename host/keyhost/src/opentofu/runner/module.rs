@@ -64,6 +64,13 @@ pub struct Module<'a> {
     unconfirmed: Option<Message>,
 }
 
+/// The result of `tofu workspace list`.
+struct WorkspaceList {
+    names: Vec<String>,
+    /// Whether the bucket refused to list any others.
+    is_denied: bool,
+}
+
 impl<'a> Module<'a> {
     pub(crate) fn at(runner: Runner<'a>, location: Location, launch: Launch) -> Result<Self> {
         let site = &location.site;
@@ -124,6 +131,7 @@ impl<'a> Module<'a> {
             Scratch::without_backend(&site.working)?
         };
         site.backend = Backend::implicit(&scratch.module());
+
         let module = Self {
             runner: self.runner.clone(),
             location: Location::new(site),
@@ -134,7 +142,10 @@ impl<'a> Module<'a> {
             unconfirmed: None,
         };
         module.register();
-        if let Some(mirror) = module.scratch.as_ref().filter(|it| it.is_mirror) {
+
+        if let Some(mirror) = &module.scratch
+            && mirror.is_mirror
+        {
             module.initialize()?;
             let site = &module.location.site;
             let data_directory = self.launch.environment.data_directory(&site.working);
@@ -158,7 +169,9 @@ impl<'a> Module<'a> {
 
     /// Whether `tofu` reads the real module's files, there or in a mirror.
     pub(crate) fn has_module_code(&self) -> bool {
-        self.scratch.as_ref().is_none_or(|it| it.is_mirror)
+        self.scratch
+            .as_ref()
+            .is_none_or(|scratch| scratch.is_mirror)
     }
 
     /// Sets how long [`Module::status`] waits for the lock in a backend that locks a state even for
@@ -217,7 +230,7 @@ impl<'a> Module<'a> {
         }
 
         let listed = self.ask_for_workspaces()?;
-        if listed.is_some_and(|(names, _)| names.len() > 1) {
+        if listed.is_some_and(|list| list.names.len() > 1) {
             return Ok(());
         }
         let cause = unconfirmed.clone().or_help(Some(
@@ -236,11 +249,13 @@ impl<'a> Module<'a> {
         let Some(scratch) = &self.scratch else {
             return self.initialize_in_place();
         };
+
         let mut command = self.backend_command(&["init", "-no-color", "-get=false"])?;
         command.arg("-plugin-dir").arg(scratch.empty_directory());
         // The exit status is ignored: `tofu init` configures the backend, and then fails to read
         // the state if there is one.
         let init = self.run_for_backend(&mut command, Stdio::null())?;
+
         match scratch.saved_backend() {
             None => {
                 self.warn_if_unconfirmed();
@@ -266,25 +281,25 @@ impl<'a> Module<'a> {
         {
             return Ok(());
         }
+
         let arguments = self.launch.init.as_ref().ok_or(TofuError::NotInitialized)?;
-        let arguments = Vec::from_iter(arguments.arguments().iter().map(String::as_str));
+        let arguments: Vec<_> = arguments.arguments().iter().map(String::as_str).collect();
         let mut command = self.command(workspace::DEFAULT, &self.read_only(), &arguments)?;
         let init = self.run_for_backend(&mut command, Stdio::null())?;
-        if init.succeeded {
-            self.check_backend(&Backend::current(&self.launch.environment, &site.working))
-        } else {
-            Err(init.error("tofu failed to initialize the unit").into())
+        if !init.succeeded {
+            return Err(init.error("tofu failed to initialize the unit").into());
         }
+
+        self.check_backend(&Backend::current(&self.launch.environment, &site.working))
     }
 
     /// Fails unless `tofu init` saved this location. A wrapper may add settings, such as
     /// credentials, because it adds them to the user's commands too.
     fn check_backend(&self, saved: &Backend) -> Result<()> {
-        if self.location.site.backend.is_part_of(saved) {
-            Ok(())
-        } else {
-            Err(self.overridden("the backend, perhaps with TF_CLI_ARGS_init"))
+        if !self.location.site.backend.is_part_of(saved) {
+            return Err(self.overridden("the backend, perhaps with TF_CLI_ARGS_init"));
         }
+        Ok(())
     }
 
     /// Runs a command that was prepared for the default workspace, but needs no state.
@@ -305,6 +320,7 @@ impl<'a> Module<'a> {
         let Some(overridden) = &refusals.overridden else {
             return Ok(refusals);
         };
+
         if let Some(scratch) = &self.scratch {
             scratch.remove_plugin_path(&overridden.data_directory);
         }
@@ -350,8 +366,11 @@ impl<'a> Module<'a> {
     }
 
     pub(crate) fn encryption(&self, access: Access, migration: Migration) -> Encryption {
-        let encryption = self.runner.encryption.clone();
-        encryption.access(access).migration(migration)
+        self.runner
+            .encryption
+            .clone()
+            .access(access)
+            .migration(migration)
     }
 
     /// The secret variables of the module's commands.
@@ -361,8 +380,10 @@ impl<'a> Module<'a> {
 
     /// The directory in which `tofu` runs.
     pub(crate) fn directory(&self) -> PathBuf {
-        let scratch = self.scratch.as_ref().map(Scratch::module);
-        scratch.unwrap_or_else(|| self.location.site.working.clone())
+        match &self.scratch {
+            Some(scratch) => scratch.module(),
+            None => self.location.site.working.clone(),
+        }
     }
 
     /// A command that needs no state.
@@ -462,52 +483,66 @@ impl<'a> Module<'a> {
         let directory = self.location.site.backend.workspace_directory();
         let listing = match directory.map(Path::try_exists) {
             // The local backend's other workspaces are entries of that directory.
-            Some(Ok(false)) => Some((default.clone(), false)),
+            Some(Ok(false)) => Some(WorkspaceList {
+                names: default.clone(),
+                is_denied: false,
+            }),
             _ => self.ask_for_workspaces()?,
         };
-        let Some((mut names, is_denied)) = listing else {
+        let Some(list) = listing else {
             return Ok((default, None));
         };
-        let is_incomplete = is_denied && self.location.workspaces.is_empty();
-        let gap = || Gap::new(self.location.site.source(), Sign::UnlistedWorkspaces);
+
+        let mut names = list.names;
         for name in self.unlisted_workspaces() {
             if !names.contains(&name) {
                 names.push(name);
             }
         }
-        Ok((
-            names,
-            is_incomplete.then(gap).or(self.location.absence.clone()),
-        ))
+
+        let gap = if list.is_denied && self.location.workspaces.is_empty() {
+            Some(Gap::new(
+                self.location.site.source(),
+                Sign::UnlistedWorkspaces,
+            ))
+        } else {
+            self.location.absence.clone()
+        };
+        Ok((names, gap))
     }
 
-    /// The workspaces that `tofu` lists, and whether the bucket refused to list any others. Returns
-    /// `None` if the backend does not support workspaces.
-    fn ask_for_workspaces(&self) -> Result<Option<(Vec<String>, bool)>> {
+    /// Returns `None` if the backend does not support workspaces.
+    fn ask_for_workspaces(&self) -> Result<Option<WorkspaceList>> {
         let known = &self.runner.agent().without_workspaces;
         let backend_type = self.backend_type();
         if lock(known).contains(&backend_type) {
             return Ok(None);
         }
+
         let mut command = self.backend_command(&LIST_WORKSPACES)?;
-        let log = self.scratch.as_ref().map(Scratch::log);
-        let log = log.filter(|_| self.location.site.backend.kind == "s3");
+        let log = match &self.scratch {
+            Some(scratch) if self.location.site.backend.kind == "s3" => Some(scratch.log()),
+            _ => None,
+        };
         if let Some(path) = &log {
             command.env("TF_LOG", "debug").env("TF_LOG_PATH", path);
         }
+
         let list = self.run_for_backend(&mut command, Stdio::piped())?;
         if list.failed_with(NO_WORKSPACES) {
             lock(known).insert(backend_type);
             return Ok(None);
         }
+
         let names = messages::workspaces(&String::from_utf8_lossy(&list.stdout));
         if !list.succeeded || names.is_empty() {
             self.warn_if_unconfirmed();
             return Err(list.error("tofu failed to list the workspaces").into());
         }
+
         let log = log.and_then(|path| fs::read(path).ok()).unwrap_or_default();
         let is_denied = memmem::find(&log, LISTING_DENIED.as_bytes()).is_some();
-        Ok(Some((names, is_denied)))
+        Ok(Some(WorkspaceList { names, is_denied }))
     }
 
     fn backend_type(&self) -> BackendType {
@@ -523,14 +558,12 @@ impl<'a> Module<'a> {
     pub(crate) fn unlisted_workspaces(&self) -> Vec<String> {
         let site = &self.location.site;
         let selected = self.launch.environment.workspace(&site.working);
-        let selected =
-            Some(selected).filter(|name| site.backend.kind == "s3" && name != workspace::DEFAULT);
-        self.location
-            .workspaces
-            .iter()
-            .cloned()
-            .chain(selected)
-            .collect()
+
+        let mut names = self.location.workspaces.clone();
+        if site.backend.kind == "s3" && selected != workspace::DEFAULT {
+            names.push(selected);
+        }
+        names
     }
 
     /// Reads a state without writing it.
@@ -551,13 +584,16 @@ impl<'a> Module<'a> {
             &["output", "-json", "-no-color"],
             self.lock_timeout,
         )?;
-        match read.process.succeeded {
-            true => Ok(read.process.stdout),
-            false if read.has_no_state() => Ok(b"{}".to_vec().into()),
-            false => Err(read
-                .error("tofu failed to read the outputs of a dependency")
-                .into()),
+
+        if read.process.succeeded {
+            return Ok(read.process.stdout);
         }
+        if read.has_no_state() {
+            return Ok(b"{}".to_vec().into());
+        }
+        Err(read
+            .error("tofu failed to read the outputs of a dependency")
+            .into())
     }
 
     pub(crate) fn observe(
@@ -567,40 +603,7 @@ impl<'a> Module<'a> {
         arguments: &[&str],
         lock_timeout: Duration,
     ) -> Result<Observed> {
-        let agent = self.runner.agent();
-        let start = Instant::now();
-        let mut command = self.command(workspace, encryption, arguments)?;
-        if self
-            .state_size(workspace)
-            .is_some_and(|size| size <= SMALL_STATE)
-        {
-            start_quickly(&mut command);
-        }
-        let take_events = || agent.journal.take_events_of(&self.directory(), workspace);
-        let take_refusals = || self.take_refusals(&self.directory(), workspace);
-        let mut is_repeated = false;
-        let process = loop {
-            take_events();
-            take_refusals()?;
-            // Other commands may write the state, and a broken pipe could kill them midway if this
-            // process died first.
-            let stdout = match arguments {
-                ["output", ..] | ["state", "pull", ..] => Stdio::piped(),
-                _ => Stdio::null(),
-            };
-            let process = process::run(&mut command, stdout)?;
-            // Ctrl-C reaches the whole process group, but work on a state that has already begun
-            // must finish, so an interrupted command is retried once. A separate process group is
-            // not an option, because `tofu` could not prompt for a backend's credentials there.
-            if process.was_interrupted() && !is_repeated {
-                is_repeated = true;
-                continue;
-            }
-            if !process.was_locked_on_opening() || start.elapsed() >= lock_timeout {
-                break process;
-            }
-            thread::sleep(LOCK_RETRY_DELAY);
-        };
+        let process = self.run_with_retries(workspace, encryption, arguments, lock_timeout)?;
         let mut observed = Observed {
             process: process.redacting(self.secrets()),
             has_other_method: matches!(
@@ -610,10 +613,14 @@ impl<'a> Module<'a> {
             stored: StoredMetadata::new(),
             method: None,
             failure: None,
-            refusals: take_refusals()?,
+            refusals: self.take_refusals(&self.directory(), workspace)?,
         };
-        let events = take_events().into_iter();
-        for event in events.filter(|event| event.target == TargetName::State) {
+
+        let journal = &self.runner.agent().journal;
+        for event in journal.take_events_of(&self.directory(), workspace) {
+            if event.target != TargetName::State {
+                continue;
+            }
             match event.kind {
                 EventKind::Stored(metadata) if !metadata.is_empty() => observed.stored = metadata,
                 EventKind::Decrypted {
@@ -632,11 +639,59 @@ impl<'a> Module<'a> {
         Ok(observed)
     }
 
+    /// Runs a command, and repeats it after an interrupt or while the workspace is locked. The
+    /// journal then has only the events of the last attempt.
+    fn run_with_retries(
+        &self,
+        workspace: &str,
+        encryption: &Encryption,
+        arguments: &[&str],
+        lock_timeout: Duration,
+    ) -> Result<Finished> {
+        let start = Instant::now();
+        let mut command = self.command(workspace, encryption, arguments)?;
+        if self
+            .state_size(workspace)
+            .is_some_and(|size| size <= SMALL_STATE)
+        {
+            start_quickly(&mut command);
+        }
+
+        let journal = &self.runner.agent().journal;
+        let mut is_repeated = false;
+        loop {
+            journal.take_events_of(&self.directory(), workspace);
+            self.take_refusals(&self.directory(), workspace)?;
+
+            // Other commands may write the state, and a broken pipe could kill them midway if this
+            // process died first.
+            let stdout = match arguments {
+                ["output", ..] | ["state", "pull", ..] => Stdio::piped(),
+                _ => Stdio::null(),
+            };
+            let process = process::run(&mut command, stdout)?;
+
+            // Ctrl-C reaches the whole process group, but work on a state that has already begun
+            // must finish, so an interrupted command is retried once. A separate process group is
+            // not an option, because `tofu` could not prompt for a backend's credentials there.
+            if process.was_interrupted() && !is_repeated {
+                is_repeated = true;
+                continue;
+            }
+
+            if !process.was_locked_on_opening() || start.elapsed() >= lock_timeout {
+                return Ok(process);
+            }
+            thread::sleep(LOCK_RETRY_DELAY);
+        }
+    }
+
     /// The size of a state, if it is a local file or the agent has already decrypted it.
     fn state_size(&self, workspace: &str) -> Option<u64> {
         if let Some(path) = self.location.site.backend.state_path(workspace) {
             return Some(fs::metadata(path).ok()?.len());
         }
+
         let activity = lock(&self.runner.agent().journal.activity);
         activity
             .get(&(self.directory(), workspace.to_owned()))?
@@ -646,12 +701,11 @@ impl<'a> Module<'a> {
     /// Fails if the program has run in a workspace without calling the agent.
     pub(crate) fn require_key_request(&self, workspace: &str) -> Result<()> {
         let key = (self.directory(), workspace.to_owned());
-        match lock(&self.runner.agent().journal.activity).contains_key(&key) {
-            true => Ok(()),
-            false => Err(
-                TofuError::NoKeyRequested(shown_text::path(self.launch.program.as_ref())).into(),
-            ),
+        if !lock(&self.runner.agent().journal.activity).contains_key(&key) {
+            let program = shown_text::path(self.launch.program.as_ref());
+            return Err(TofuError::NoKeyRequested(program).into());
         }
+        Ok(())
     }
 }
 

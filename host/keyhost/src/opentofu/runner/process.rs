@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io::{self, Read, Seek, Write};
 use std::os::unix::process::ExitStatusExt;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command, ExitStatus, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -70,9 +70,14 @@ fn spawn(command: &mut Command, stdout: Stdio) -> Result<Running, TofuError> {
     let program = shown_text::path(command.get_program().as_ref());
     let stderr = tempfile::tempfile().map_err(TofuError::temporary)?;
     let copy = stderr.try_clone().map_err(TofuError::temporary)?;
-    let child = command.stdout(stdout).stderr(copy).spawn();
+
+    let child = command
+        .stdout(stdout)
+        .stderr(copy)
+        .spawn()
+        .map_err(|error| not_started(&program, &error))?;
     Ok(Running {
-        child: child.map_err(|error| not_started(&program, &error))?,
+        child,
         program,
         stderr,
     })
@@ -100,35 +105,35 @@ impl Running {
         self.finish().ok()
     }
 
-    pub(super) fn finish(mut self) -> Result<Finished, TofuError> {
-        let wait = || -> io::Result<_> {
-            let output = self.child.wait_with_output()?;
-            let mut stderr = Vec::new();
-            self.stderr.rewind()?;
-            (&self.stderr)
-                .take(MAXIMUM_STDERR)
-                .read_to_end(&mut stderr)?;
-            Ok(Finished {
-                succeeded: output.status.success(),
-                signal: output.status.signal(),
-                stdout: output.stdout.into(),
-                secrets: Redactions::default(),
-                stderr: match stderr.is_empty() {
-                    true if output.status.success() => String::new(),
-                    // On a full disk, the program's message is lost too.
-                    true => match self.stderr.write_all(b"\n") {
-                        Ok(()) => output.status.to_string(),
-                        Err(error) => format!(
-                            "{}\nits message could not be saved in TMPDIR: {error}",
-                            output.status
-                        ),
-                    },
-                    false => String::from_utf8_lossy(&stderr).into_owned(),
-                },
-            })
-        };
-        wait().map_err(|error| not_started(&self.program, &error))
+    pub(super) fn finish(self) -> Result<Finished, TofuError> {
+        let failed = |error: io::Error| not_started(&self.program, &error);
+        let output = self.child.wait_with_output().map_err(failed)?;
+        let stderr = read_stderr(&self.stderr, output.status).map_err(failed)?;
+
+        Ok(Finished {
+            succeeded: output.status.success(),
+            signal: output.status.signal(),
+            stdout: output.stdout.into(),
+            stderr,
+            secrets: Redactions::default(),
+        })
     }
+}
+
+/// What a program wrote to `file`, or its exit status if it failed without a message.
+fn read_stderr(mut file: &File, status: ExitStatus) -> io::Result<String> {
+    let mut stderr = Vec::new();
+    file.rewind()?;
+    file.take(MAXIMUM_STDERR).read_to_end(&mut stderr)?;
+    if status.success() || !stderr.is_empty() {
+        return Ok(String::from_utf8_lossy(&stderr).into_owned());
+    }
+
+    // On a full disk, the program's message is lost too.
+    Ok(match file.write_all(b"\n") {
+        Ok(()) => status.to_string(),
+        Err(error) => format!("{status}\nits message could not be saved in TMPDIR: {error}"),
+    })
 }
 
 impl Finished {
@@ -146,12 +151,14 @@ impl Finished {
     /// Whether the program failed with this phrase, regardless of line wrapping. The text
     /// after [`QUOTED_VERSION`] does not count.
     pub(crate) fn failed_with(&self, phrase: &str) -> bool {
-        let has_phrase = |text: String| {
-            text.split(QUOTED_VERSION)
-                .take(1)
-                .any(|it| it.contains(phrase))
-        };
-        !self.succeeded && has_phrase(unwrapped(self.stderr.lines()))
+        if self.succeeded {
+            return false;
+        }
+
+        unwrapped(self.stderr.lines())
+            .split(QUOTED_VERSION)
+            .next()
+            .is_some_and(|text| text.contains(phrase))
     }
 
     /// Whether the program's first error starts with this phrase. A quotation cannot imitate that.
@@ -223,7 +230,8 @@ impl Finished {
 }
 
 fn unwrapped<'a>(lines: impl Iterator<Item = &'a str>) -> String {
-    Vec::from_iter(lines.flat_map(str::split_whitespace)).join(" ")
+    let words: Vec<_> = lines.flat_map(str::split_whitespace).collect();
+    words.join(" ")
 }
 
 pub(crate) struct Observed {

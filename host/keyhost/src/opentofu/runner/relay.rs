@@ -70,6 +70,7 @@ impl Relay {
             directory,
             listener,
         };
+
         let words = encryption.callback_command(&Callback::relay(relay.socket()))?;
         let script = format!(
             r#"#!/bin/sh
@@ -89,6 +90,7 @@ esac
 "#,
             shell_words::join(words)
         );
+
         fs::write(relay.program(), script).map_err(TofuError::temporary)?;
         Ok(relay)
     }
@@ -110,6 +112,7 @@ esac
     ) -> Result<Finished> {
         let running = process::start(terragrunt, Stdio::piped())?;
         let has_ended = AtomicBool::new(false);
+
         let finished = thread::scope(|scope| {
             let waiting = scope.spawn(|| {
                 let finished = running.finish();
@@ -118,6 +121,7 @@ esac
                 let _ = UnixStream::connect(self.socket());
                 finished
             });
+
             // Connection errors are ignored here: they make the stand-in fail, and Terragrunt
             // reports that failure.
             for stream in self.listener.incoming().flatten() {
@@ -126,6 +130,7 @@ esac
                 }
                 let _ = serve(&stream, &mut respond);
             }
+
             waiting
                 .join()
                 .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
@@ -137,34 +142,28 @@ esac
 /// Creates the stand-in's empty file, and checks that it can be executed there.
 fn create_program(directory: &Path) -> io::Result<()> {
     let path = directory.join(SCRIPT_NAME);
-    let mut options = fs::File::options();
-    options
+    fs::File::options()
         .write(true)
         .create_new(true)
         .mode(0o700)
         .open(&path)?;
+
     let cause = "Terragrunt has to run a script there, so TMPDIR must not be on a noexec mount";
     access(&path, Access::EXEC_OK).map_err(|_| io::Error::other(cause))
 }
 
 fn serve(stream: &UnixStream, respond: &mut impl FnMut(Call) -> Result<Payload>) -> io::Result<()> {
-    let (
-        Message {
-            directory,
-            environment,
-        },
-        _,
-    ) = protocol::read(stream)?;
-    let environment: Environment = environment.into_iter().collect();
-    let arguments = environment
+    let (message, _): (Message, _) = protocol::read(stream)?;
+    let environment: Environment = message.environment.into_iter().collect();
+    let (marks, arguments): (Vec<_>, _) = environment
         .text(ARGUMENTS)
         .unwrap_or_default()
-        .split_terminator(SEPARATOR);
-    let (marks, arguments): (Vec<_>, _) = arguments
+        .split_terminator(SEPARATOR)
         .map(str::to_owned)
         .partition(|word| word == FINAL_CALL);
+
     let call = Call {
-        directory: directory.into(),
+        directory: message.directory.into(),
         command: CommandLine::new(arguments, &environment),
         environment: environment
             .iter()
@@ -172,6 +171,7 @@ fn serve(stream: &UnixStream, respond: &mut impl FnMut(Call) -> Result<Payload>)
             .collect(),
         is_final: !marks.is_empty(),
     };
+
     match respond(call) {
         Ok(output) => protocol::write(stream, &Response::Plaintext, &output),
         Err(error) => protocol::write(stream, &Response::failed(&error, true), &[]),
@@ -191,7 +191,9 @@ pub(crate) fn send(socket: &Path) -> Result<Payload> {
         stream.shutdown(Shutdown::Write)?;
         protocol::read(&stream)
     };
+
     let (response, output): (Response, _) =
         exchange().map_err(|error| failure(format!("the request to keyhost failed\n  {error}")))?;
-    response.into_result().map(|_| output)
+    response.into_result()?;
+    Ok(output)
 }

@@ -68,6 +68,7 @@ impl Scratch {
     fn with_code(real: &Path, code: &str) -> Result<Self> {
         let scratch = Self::create(Path::new("module"), false).map_err(TofuError::temporary)?;
         fs::write(scratch.module.join(BACKEND_FILE), code).map_err(TofuError::temporary)?;
+
         // Link the module's other files into the scratch module, because a backend can name files
         // in ways that keyhost does not recognize, such as in a connection string.
         link_entries(real, &scratch.module, |name| {
@@ -101,10 +102,12 @@ impl Scratch {
         let below_root = site.working.strip_prefix("/").unwrap_or(&site.working);
         let scratch = Self::create(&Path::new("root").join(below_root), true)
             .map_err(TofuError::temporary)?;
+
         let code = json!({ "terraform": { "backend": { "local": {} } } });
         fs::write(scratch.module.join(OVERRIDE_FILE), code.to_string())
             .map_err(TofuError::temporary)?;
         link_entries(&site.working, &scratch.module, is_written_by_tofu)?;
+
         // The paths of child modules lead through a `TF_DATA_DIR` such as `.terraform/prod`.
         let real = site.working.join(DATA_DIRECTORY);
         let own = scratch.data_directory();
@@ -114,6 +117,7 @@ impl Scratch {
                 is_written_by_tofu(name) || DATA_ENTRIES.contains(&name)
             })?;
         }
+
         let parents = site.working.ancestors().zip(scratch.module.ancestors());
         for (real, mirror) in parents.skip(1) {
             // A parent need not be listable. If the module needs a file there, `tofu` reports it.
@@ -129,6 +133,7 @@ impl Scratch {
             directory,
             is_mirror,
         };
+
         fs::create_dir_all(&scratch.module)?;
         fs::create_dir(scratch.empty_directory())?;
         Ok(scratch)
@@ -138,10 +143,9 @@ impl Scratch {
     pub(super) fn link_child_modules(&self, data_directory: &Path) -> io::Result<()> {
         let installed = data_directory.join("modules");
         if installed.exists() {
-            symlink(installed, self.data_directory().join("modules"))
-        } else {
-            Ok(())
+            symlink(installed, self.data_directory().join("modules"))?;
         }
+        Ok(())
     }
 
     pub(super) fn module(&self) -> PathBuf {
@@ -168,8 +172,10 @@ impl Scratch {
     /// it saves `-plugin-dir` before it requests a key.
     pub(super) fn remove_plugin_path(&self, data_directory: &Path) {
         let path = data_directory.join(PLUGIN_PATH);
-        let saved = file::read(&path, 1 << 16).ok();
-        if saved.and_then(|it| serde_json::from_slice(&it).ok()) == Some([self.empty_directory()]) {
+        let saved = file::read(&path, 1 << 16)
+            .ok()
+            .and_then(|bytes| serde_json::from_slice(&bytes).ok());
+        if saved == Some([self.empty_directory()]) {
             // The refusal is reported, and matters more than a failure here.
             let _ = fs::remove_file(path);
         }
@@ -196,7 +202,10 @@ pub(crate) fn private_directory() -> io::Result<TempDir> {
 pub(crate) fn disposable_directory() -> io::Result<TempDir> {
     let mut all = lock(&DISPOSABLE);
     all.retain(|path| path.exists());
-    private_directory().inspect(|directory| all.push(directory.path().to_owned()))
+
+    let directory = private_directory()?;
+    all.push(directory.path().to_owned());
+    Ok(directory)
 }
 
 /// Deletes the temporary files that may hold secrets. None is created while `exit` then runs.

@@ -120,12 +120,13 @@ impl<'a> Terragrunt<'a> {
     /// `values` that no other stack has supplied.
     pub(crate) fn generate(&self) -> Result<bool> {
         let finished = process::run(&mut self.command(&["stack", "generate"])?, Stdio::null())?;
-        if finished.succeeded || finished.failed_with(NO_VALUES) && self.lacks_values(&[STACK_FILE])
-        {
-            Ok(finished.succeeded)
-        } else {
-            Err(self.error(&finished, "Terragrunt failed to generate the stack"))
+        if finished.succeeded {
+            return Ok(true);
         }
+        if finished.failed_with(NO_VALUES) && self.lacks_values(&[STACK_FILE]) {
+            return Ok(false);
+        }
+        Err(self.error(&finished, "Terragrunt failed to generate the stack"))
     }
 
     /// Whether a unit below this directory includes this directory's `terragrunt.hcl`.
@@ -151,13 +152,17 @@ impl<'a> Terragrunt<'a> {
             !path.contains("...")
                 && path
                     .chars()
-                    .all(|it| it.is_alphanumeric() || "-_./".contains(it))
+                    .all(|c| c.is_alphanumeric() || "-_./".contains(c))
         };
-        let units = units.filter_map(Path::to_str).filter(is_plain);
-        let filters = Vec::from_iter(units.map(|path| format!("--filter=./{path}")));
+        let filters: Vec<_> = units
+            .filter_map(Path::to_str)
+            .filter(is_plain)
+            .map(|path| format!("--filter=./{path}"))
+            .collect();
         if filters.is_empty() {
             return Ok(Vec::new());
         }
+
         let mut command = self.command(&FIND)?;
         command.args(["--dependencies", "--reading", "--working-dir"]);
         self.find(command.arg(top).args(filters))
@@ -165,8 +170,8 @@ impl<'a> Terragrunt<'a> {
 
     fn find(&self, command: &mut Command) -> Result<Vec<Listed>> {
         let finished = process::run(command, Stdio::piped())?;
-        let units = json(&finished).and_then(|it| serde_json::from_value::<Option<_>>(it).ok());
-        units
+        json(&finished)
+            .and_then(|units| serde_json::from_value::<Option<_>>(units).ok())
             .map(Option::unwrap_or_default)
             .ok_or_else(|| self.error(&finished, "Terragrunt failed to list the units"))
     }
@@ -179,28 +184,34 @@ impl<'a> Terragrunt<'a> {
             .get("TG_TF_PATH")
             .or(environment.get("TERRAGRUNT_TFPATH"));
         let program = named.map_or_else(|| self.runner.tofu(), OsString::from);
+
         let Relayed {
             finished, cause, ..
         } = self.relayed(RelayMode::Render, &program, outputs)?;
         if self.is_template(&finished)? {
             return Ok(None);
         }
-        let failed = || {
-            cause.unwrap_or_else(|| self.error(&finished, "Terragrunt failed to evaluate the unit"))
+        let Some(config) = json(&finished) else {
+            return Err(cause.unwrap_or_else(|| {
+                self.error(&finished, "Terragrunt failed to evaluate the unit")
+            }));
         };
-        let config = json(&finished).ok_or_else(failed)?;
+
         let source = config["terraform"]["source"].as_str().and_then(|source| {
             let path = source.strip_prefix("file://").unwrap_or(source);
             fs::canonicalize(self.directory.join(path)).ok()
         });
-        let own = config["terraform_binary"].as_str();
-        let own = own.filter(|name| !name.is_empty() && named.is_none());
-        let program = own.map_or(program, OsString::from);
+
+        let program = match config["terraform_binary"].as_str() {
+            Some(own) if !own.is_empty() && named.is_none() => OsString::from(own),
+            _ => program,
+        };
         let program = if Path::new(&program).components().count() > 1 {
             canonical(&self.directory).join(program).into()
         } else {
             program
         };
+
         let state = &config["remote_state"];
         let bucket = (state["backend"] == "s3").then(|| state["config"].clone());
         Ok(Some(Rendered {
@@ -215,11 +226,13 @@ impl<'a> Terragrunt<'a> {
         if render.succeeded || !self.lacks_values(&UNIT_FILES) {
             return Ok(false);
         }
+
         let directory = self.directory.display();
         let own = format!("{UNKNOWN_VARIABLE} {directory}/terragrunt.hcl");
         if render.failed_with(&own) && render.failed_with(NO_VALUES) {
             return Ok(true);
         }
+
         // A template's dependencies can crash `render`. `hcl validate` skips them.
         let report = process::run(&mut self.command(&["hcl", "validate"])?, Stdio::piped())?;
         Ok(String::from_utf8_lossy(&report.stdout).contains(NO_VALUES))
@@ -227,10 +240,12 @@ impl<'a> Terragrunt<'a> {
 
     /// Whether one of these files refers to `values`, and no stack has supplied them.
     fn lacks_values(&self, names: &[&str]) -> bool {
-        let mut texts = names
+        let uses_values = names
             .iter()
-            .flat_map(|name| file::read(&self.directory.join(name), MAXIMUM_FILE));
-        texts.any(|text| memmem::find(&text, b"values.").is_some())
+            .flat_map(|name| file::read(&self.directory.join(name), MAXIMUM_FILE))
+            .any(|text| memmem::find(&text, b"values.").is_some());
+
+        uses_values
             && !self.directory.join("terragrunt.values.hcl").exists()
             && self.directory.iter().all(|part| part != STACK_DIRECTORY)
     }
@@ -243,6 +258,7 @@ impl<'a> Terragrunt<'a> {
     ) -> Result<(PathBuf, Launch)> {
         let run = |mode| self.relayed(mode, &rendered.program, outputs);
         let mut result = run(RelayMode::Init)?;
+
         let finished = &result.finished;
         let retry = match &result.prepared {
             Some(_) => None,
@@ -253,6 +269,7 @@ impl<'a> Terragrunt<'a> {
         if let Some(mode) = retry {
             result = run(mode)?;
         }
+
         match (result.prepared, result.cause) {
             (Some((working, launch)), _) => {
                 let bucket = rendered.bucket.clone();
@@ -271,30 +288,8 @@ impl<'a> Terragrunt<'a> {
             &self.runner.encryption,
             mode == RelayMode::InitWithDependencies,
         )?;
-        let stand_in = relay.program();
-        let (subcommand, arguments): (_, &[&OsStr]) = match mode {
-            RelayMode::Render => ("render", &["--json".as_ref()]),
-            RelayMode::Init | RelayMode::InitWithDependencies => {
-                ("run", &["--", "init", FINAL_CALL].map(OsStr::new))
-            }
-            RelayMode::Plan => ("run", &["--", "plan", FINAL_CALL].map(OsStr::new)),
-            RelayMode::Exec => (
-                "exec",
-                &[
-                    "--in-download-dir".as_ref(),
-                    "--".as_ref(),
-                    stand_in.as_ref(),
-                    FINAL_CALL.as_ref(),
-                ],
-            ),
-        };
-        let mut command = self.command(&[subcommand])?;
-        command.arg("--tf-path").arg(&stand_in).args(arguments);
-        // A unit can choose its `tofu` binary with `terraform_binary`, so the binary is
-        // unknown until `render` has finished.
-        if mode != RelayMode::Render {
-            command.env(PROGRAM, program);
-        }
+        let mut command = self.relayed_command(mode, program, &relay.program())?;
+
         let mut inits = BTreeMap::new();
         let mut markers = Vec::new();
         let mut prepared = None;
@@ -302,9 +297,12 @@ impl<'a> Terragrunt<'a> {
         let finished = relay.run(&mut command, |call| {
             if call.command.words().first() == Some(&"init") {
                 inits.insert(call.directory.clone(), call.command.clone());
-                markers
-                    .extend(Some(call.directory.join(INIT_REQUIRED)).filter(|path| path.exists()));
+                let marker = call.directory.join(INIT_REQUIRED);
+                if marker.exists() {
+                    markers.push(marker);
+                }
             }
+
             let launch = Launch {
                 program: program.to_owned(),
                 environment: call.environment.clone(),
@@ -320,18 +318,9 @@ impl<'a> Terragrunt<'a> {
             }
             Ok(Payload::default())
         });
-        // Restore the `INIT_REQUIRED` files that Terragrunt removed. The stand-in intercepted
-        // `init`, so those units are still not initialized.
-        for path in markers {
-            fs::write(&path, "").map_err(|error| {
-                let cause = message!(
-                    "{}: {error}",
-                    shown(&path),
-                    help = "run `terragrunt init` in that unit"
-                );
-                TofuError::failed("failed to mark a unit as not initialized", cause)
-            })?;
-        }
+
+        restore_markers(&markers)?;
+
         Ok(Relayed {
             finished: finished?,
             prepared,
@@ -339,17 +328,54 @@ impl<'a> Terragrunt<'a> {
         })
     }
 
+    fn relayed_command(
+        &self,
+        mode: RelayMode,
+        program: &OsStr,
+        stand_in: &Path,
+    ) -> Result<Command> {
+        let subcommand = match mode {
+            RelayMode::Render => "render",
+            RelayMode::Init | RelayMode::InitWithDependencies | RelayMode::Plan => "run",
+            RelayMode::Exec => "exec",
+        };
+        let mut command = self.command(&[subcommand])?;
+        command.arg("--tf-path").arg(stand_in);
+
+        match mode {
+            RelayMode::Render => command.arg("--json"),
+            RelayMode::Init | RelayMode::InitWithDependencies => {
+                command.args(["--", "init", FINAL_CALL])
+            }
+            RelayMode::Plan => command.args(["--", "plan", FINAL_CALL]),
+            RelayMode::Exec => command
+                .args(["--in-download-dir", "--"])
+                .arg(stand_in)
+                .arg(FINAL_CALL),
+        };
+
+        // A unit can choose its `tofu` binary with `terraform_binary`, so the binary is
+        // unknown until `render` has finished.
+        if mode != RelayMode::Render {
+            command.env(PROGRAM, program);
+        }
+        Ok(command)
+    }
+
     fn command(&self, subcommand: &[&str]) -> Result<Command> {
         let runner = self.runner;
-        let agent = self.runner.agent();
+        let agent = runner.agent();
         let unit = agent.resolve(&agent.caller(&self.directory))?;
-        let encryption = runner.encryption.clone().access(Access::ReadOnly);
-        let encryption = encryption.migration(runner.migration.clone());
+        let encryption = runner
+            .encryption
+            .clone()
+            .access(Access::ReadOnly)
+            .migration(runner.migration.clone());
+
         let is_ignored = |name: &str| {
-            let name = name
-                .strip_prefix("TG_")
-                .or(name.strip_prefix("TERRAGRUNT_"));
-            name.is_some_and(|name| IGNORED_SETTINGS.contains(&name))
+            name.strip_prefix("TG_")
+                .or(name.strip_prefix("TERRAGRUNT_"))
+                .is_some_and(|setting| IGNORED_SETTINGS.contains(&setting))
         };
         let environment = agent
             .environment()
@@ -361,43 +387,64 @@ impl<'a> Terragrunt<'a> {
         runner.connect_to_agent(&mut command, &encryption, &unit, &self.directory)?;
         command.env("PWD", &self.directory);
         start_quickly(&mut command);
-        command.env("TG_NO_FILTERS_FILE", "true");
         command
+            .env("TG_NO_FILTERS_FILE", "true")
             .args(subcommand)
-            .args(["--non-interactive", "--no-color"]);
-        command.args(["--log-level=error", "--log-custom-format=%msg"]);
+            .args(["--non-interactive", "--no-color"])
+            .args(["--log-level=error", "--log-custom-format=%msg"]);
         Ok(command)
     }
 
     fn error(&self, finished: &Finished, summary: &'static str) -> Error {
-        let version = process::run(Command::new("terragrunt").arg("--version"), Stdio::piped());
-        let version = version.map(|it| String::from_utf8_lossy(&it.stdout).trim().to_owned());
-        match version {
-            Ok(line)
-                if matches!(
-                    messages::version(&line, "terragrunt version "),
-                    Some((0, _))
-                ) =>
-            {
-                TofuError::OldTerragrunt(sanitize(&line)).into()
+        if let Some(line) = outdated_version() {
+            return TofuError::OldTerragrunt(line).into();
+        }
+
+        match finished.error(summary) {
+            TofuError::Failed { diagnostic, .. } => {
+                TofuError::failed(summary, shorten(&diagnostic)).into()
             }
-            _ => match finished.error(summary) {
-                TofuError::Failed { diagnostic, .. } => {
-                    TofuError::failed(summary, shorten(&diagnostic)).into()
-                }
-                error => error.into(),
-            },
+            error => error.into(),
         }
     }
 }
 
+/// Restores the [`INIT_REQUIRED`] files that Terragrunt removed. The stand-in intercepted `init`, so
+/// those units are still not initialized.
+fn restore_markers(markers: &[PathBuf]) -> Result<()> {
+    for path in markers {
+        fs::write(path, "").map_err(|error| {
+            let cause = message!(
+                "{}: {error}",
+                shown(path),
+                help = "run `terragrunt init` in that unit"
+            );
+            TofuError::failed("failed to mark a unit as not initialized", cause)
+        })?;
+    }
+    Ok(())
+}
+
+/// The output of `terragrunt --version`, if it names a release before 1.0.
+fn outdated_version() -> Option<String> {
+    let finished =
+        process::run(Command::new("terragrunt").arg("--version"), Stdio::piped()).ok()?;
+    let output = String::from_utf8_lossy(&finished.stdout);
+    let line = output.trim();
+
+    let (major, _) = messages::version(line, "terragrunt version ")?;
+    (major == 0).then(|| sanitize(line))
+}
+
 /// Parses the JSON value that ends the output. `run_cmd` and hooks can print lines before it.
 pub(crate) fn json(finished: &Finished) -> Option<Value> {
-    let text = str::from_utf8(&finished.stdout)
-        .ok()
-        .filter(|_| finished.succeeded)?;
-    let starts = text.rmatch_indices('\n').map(|(position, _)| position + 1);
-    starts
+    if !finished.succeeded {
+        return None;
+    }
+
+    let text = str::from_utf8(&finished.stdout).ok()?;
+    text.rmatch_indices('\n')
+        .map(|(position, _)| position + 1)
         .chain([0])
         .find_map(|start| serde_json::from_str(&text[start..]).ok())
 }
@@ -413,13 +460,17 @@ fn shorten(diagnostic: &str) -> String {
             kept.push(item);
         }
     }
-    // A hook or `run_cmd` says why it failed before Terragrunt does.
-    let before = lines().take_while(|it| !it.starts_with("Error: ") && !it.ends_with(" occurred:"));
+
     if kept.is_empty() {
-        kept.extend(lines())
+        kept.extend(lines());
     } else {
-        drop(kept.splice(..0, before.take(MAXIMUM_LINES / 2)))
+        // A hook or `run_cmd` says why it failed before Terragrunt does.
+        let before = lines()
+            .take_while(|line| !line.starts_with("Error: ") && !line.ends_with(" occurred:"))
+            .take(MAXIMUM_LINES / 2);
+        kept = before.chain(kept).collect();
     }
+
     kept.truncate(MAXIMUM_LINES);
     kept.join("\n  ")
 }
@@ -434,6 +485,7 @@ impl Outputs {
         let lookup = &runner.agent().resolver.lookup;
         let caller = Caller::new(&call.environment, &call.directory).running(call.command.clone());
         let mut site = Site::of(lookup, &caller)?;
+
         // keyhost's stand-in for `tofu` intercepted Terragrunt's `init` call, so no backend was
         // saved. Evaluate the backend from that call's arguments instead.
         if let Some(init) = &launch.init {
@@ -449,18 +501,20 @@ impl Outputs {
             site.variables = StateVariables::of(&module, &declared, Some(&backend))?;
             site.backend = backend;
         }
+
         let backend = &site.backend;
         let workspace = caller.workspace();
         let place = backend.describe(workspace, &call.environment);
         let key = format!("{place} {workspace} {:?}", backend.settings);
+
         // Cached outputs are not used for a partial backend, because the environment supplies its
         // missing settings and can differ between units.
-        if let Some(outputs) = lock(&self.0)
-            .get(&key)
-            .filter(|_| backend.missing.is_none())
+        if backend.missing.is_none()
+            && let Some(outputs) = lock(&self.0).get(&key)
         {
             return Ok(outputs.clone());
         }
+
         let outputs =
             Module::at(runner.clone(), Location::new(site), launch)?.outputs(workspace)?;
         lock(&self.0).insert(key, outputs.clone());

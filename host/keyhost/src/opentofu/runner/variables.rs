@@ -110,14 +110,20 @@ fn given_values(module: &Module<'_>) -> Result<Map<String, Value>> {
     let site = &module.location.site;
     let unit = module.unit(workspace::DEFAULT)?;
     let config = &unit.loaded.config;
-    let context = &unit.loaded.config.context().fork();
+    let context = &config.context().fork();
+
     let mut all = Map::new();
     let mut add = |inputs: Inputs, is_for_keyhost: bool| -> Result<()> {
-        let pairs = inputs.environment.iter().chain(&inputs.values);
-        let mut names = BTreeSet::from_iter(pairs.map(|(name, _)| name.clone()));
+        let mut names: BTreeSet<_> = inputs
+            .environment
+            .iter()
+            .chain(&inputs.values)
+            .map(|(name, _)| name.clone())
+            .collect();
         for path in &inputs.files {
             names.extend(context.variables_in(path)?);
         }
+
         // A variable with a `command` or `file` is unrelated to the module's of that name.
         names.retain(|name| !is_for_keyhost || config.variable_source(name).is_none());
         if !names.is_empty() {
@@ -125,6 +131,7 @@ fn given_values(module: &Module<'_>) -> Result<Map<String, Value>> {
         }
         Ok(())
     };
+
     // The command runs without `TF_CLI_ARGS…`, so it lacks the variables in them.
     let inherited = ["plan", "apply", "init"]
         .map(|name| CommandLine::new(vec![name.to_owned()], &module.launch.environment));
@@ -138,6 +145,7 @@ fn given_values(module: &Module<'_>) -> Result<Map<String, Value>> {
         };
         add(module.backend_inputs(&Default::default()), false)?;
     }
+
     let mut own = module.runner.agent().resolver.loader.inputs.clone();
     own.module_environment.clear();
     // `KEYHOST_VAR_…` is also the way to give keyhost another passphrase than `tofu`.
@@ -147,11 +155,13 @@ fn given_values(module: &Module<'_>) -> Result<Map<String, Value>> {
             && !inherits(module, name)
     });
     add(own, true)?;
+
     let declared = Inputs {
         files: site.variables.files.clone(),
         ..Inputs::default()
     };
     add(declared, false)?;
+
     Ok(all)
 }
 
@@ -165,16 +175,19 @@ fn check_defaults(module: &Module<'_>, values: &Map<String, Value>) -> Result<()
         .loader
         .enclosing
         .iter()
-        .flat_map(|it| &it.variables);
-    let doubtful = BTreeSet::from_iter(site.variables.undeclared.iter().chain(enclosing));
+        .flat_map(|enclosing| &enclosing.variables);
+    let doubtful: BTreeSet<_> = site.variables.undeclared.iter().chain(enclosing).collect();
+
     let used = match VariableRoles::read(&site.working, &module.launch.environment.inputs()) {
         Err(_) if doubtful.is_empty() => return Ok(()),
         roles => roles?.encryption,
     };
-    for name in used
-        .iter()
-        .filter(|it| !values.contains_key(*it) && !inherits(module, it))
-    {
+
+    for name in &used {
+        if values.contains_key(name) || inherits(module, name) {
+            continue;
+        }
+
         let is_doubtful = doubtful.contains(name);
         let name = sanitize(name);
         if is_doubtful {
@@ -183,6 +196,7 @@ fn check_defaults(module: &Module<'_>, values: &Map<String, Value>) -> Result<()
                 help = "declare this location with its `var_files` in the `states` block, or set TF_VAR_{name}"
             )));
         }
+
         let warning = message!(
             "the `encryption` block in {} gets the module's own value of the variable {name}",
             module_name(site.source()),

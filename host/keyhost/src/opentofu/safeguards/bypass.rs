@@ -50,19 +50,23 @@ impl Check {
         let is_checked = (matches!(invocation.mode, Mode::ReadWrite | Mode::Wrapper)
             || invocation.is_test())
             && !matches!(migration, Migration::To(_));
-        let words = Vec::from_iter(
-            command
-                .iter()
-                .map(|word| word.to_string_lossy().into_owned()),
-        );
+        if !is_checked {
+            return None;
+        }
+
+        let words: Vec<_> = command
+            .iter()
+            .map(|word| word.to_string_lossy().into_owned())
+            .collect();
         let is_script = !invocation.is_tofu() && !words.first()?.ends_with("terragrunt");
+        let has_writing_word = words
+            .iter()
+            .any(|word| WRITING_WORDS.contains(&word.as_str()));
         let option = directory_option(&words);
         let variable = server.agent().environment().get("TG_DOWNLOAD_DIR");
-        is_checked.then_some(Self {
-            may_write: is_script
-                || words
-                    .iter()
-                    .any(|word| WRITING_WORDS.contains(&word.as_str())),
+
+        Some(Self {
+            may_write: is_script || has_writing_word,
             downloads: option.map(OsStr::new).or(variable).map(PathBuf::from),
             is_migration: *migration != Migration::None,
             invocation,
@@ -79,6 +83,7 @@ impl Check {
     pub fn after(&self, agent: &Agent) -> Result<()> {
         let lookup = &agent.resolver.lookup;
         let deadline = Instant::now() + BACKEND_TIMEOUT;
+
         let mut guarded = BTreeSet::new();
         let mut others = BTreeSet::new();
         for directory in self.modules(agent) {
@@ -86,27 +91,29 @@ impl Check {
             if self.invocation.is_test() || !self.has_plaintext(agent, &directory, deadline) {
                 continue;
             }
+
             let site = agent.resolver.site(lookup, &agent.caller(&directory));
             let source = site.as_ref().map_or(&*directory, |site| site.source());
             if self.invocation.is_tofu() || directory.join(guard::FILE_NAME).exists() {
                 guarded.insert(shown(source));
-            } else if lookup.declared(source).is_ok_and(|it| !it.is_excluded) {
+            } else if lookup
+                .declared(source)
+                .is_ok_and(|declared| !declared.is_excluded)
+            {
                 others.insert(shown(source));
             }
         }
-        let error = |modules: BTreeSet<String>| {
-            let list = Vec::from_iter(modules).join(", ");
-            (!list.is_empty()).then_some(TofuError::LeftUnencrypted(list))
-        };
-        if let Some(error) = error(others) {
-            agent.warn_once(
-                &error
-                    .explain()
-                    .help("if that is intended, exclude the module in the `states` block")
-                    .to_string(),
-            );
+
+        if let Some(error) = left_unencrypted(others) {
+            let warning = error
+                .explain()
+                .help("if that is intended, exclude the module in the `states` block");
+            agent.warn_once(&warning.to_string());
         }
-        error(guarded).map_or(Ok(()), |error| Err(error.into()))
+        match left_unencrypted(guarded) {
+            Some(error) => Err(error.into()),
+            None => Ok(()),
+        }
     }
 
     /// Like [`Check::after`], for a command that failed. It looks only for the states of tests.
@@ -130,16 +137,18 @@ impl Check {
             return vec![canonical(&self.invocation.directory)];
         }
         if self.invocation.is_tofu() {
-            return Vec::from_iter(
-                (!agent.was_used()).then(|| canonical(&self.invocation.directory)),
-            );
+            if agent.was_used() {
+                return Vec::new();
+            }
+            return vec![canonical(&self.invocation.directory)];
         }
+
         let downloads = self.downloads.as_deref().map(canonical);
-        let tops = iter::once(agent.resolver.lookup.top()).chain(downloads);
-        let listings = tops.flat_map(|top| Tree::read(&top).listings);
-        listings
+        iter::once(agent.resolver.lookup.top())
+            .chain(downloads)
+            .flat_map(|top| Tree::read(&top).listings)
             .filter(Listing::is_module)
-            .map(|it| it.path)
+            .map(|listing| listing.path)
             .collect()
     }
 
@@ -152,16 +161,19 @@ impl Check {
         let was_served = || {
             lock(&agent.journal.activity)
                 .keys()
-                .any(|(it, _)| it == directory)
+                .any(|(served, _)| served == directory)
         };
+
         if backend.is_local() {
-            let workspaces = backend.local_workspaces().into_iter();
-            let mut states = workspaces.filter_map(|name| backend.state_path(&name));
+            let has_new_plaintext = backend
+                .local_workspaces()
+                .into_iter()
+                .filter_map(|name| backend.state_path(&name))
+                .any(|state| self.is_new(&state) && is_file_encrypted(&state) == Some(false));
             // During a migration, Terragrunt copies a unit's unencrypted state for `tofu` to read.
-            return states.any(|it| self.is_new(&it) && is_file_encrypted(&it) == Some(false))
-                && !(self.is_migration && was_served())
-                && is_required();
+            return has_new_plaintext && !(self.is_migration && was_served()) && is_required();
         }
+
         // Reading a remote state takes a run of `tofu`, so it needs a sign that the module was used.
         // A command that requested no key at all may have left none.
         let is_suspect = || {
@@ -171,6 +183,7 @@ impl Check {
         let was_used = self.is_new(&data.join(STATE_FILE))
             || self.may_write
                 && (self.is_refreshed_copy(directory) || !agent.was_used() && is_suspect());
+
         let workspace = workspace::selected(agent.environment().get("TF_WORKSPACE"), &data);
         was_used
             && !was_served()
@@ -181,30 +194,48 @@ impl Check {
     /// The directory in which the command saved the module's backend, or else the usual one. A script
     /// can choose it with `TF_DATA_DIR`.
     fn data_directory(&self, agent: &Agent, module: &Path) -> PathBuf {
-        let mut children = Listing::read(module)
+        Listing::read(module)
             .unwrap_or_default()
             .directories
-            .into_iter();
-        let chosen = children
-            .find(|it| self.is_new(&it.join(STATE_FILE)) && Backend::saved(module, it).is_some());
-        chosen.unwrap_or_else(|| agent.environment().data_directory(module))
+            .into_iter()
+            .find(|child| {
+                self.is_new(&child.join(STATE_FILE)) && Backend::saved(module, child).is_some()
+            })
+            .unwrap_or_else(|| agent.environment().data_directory(module))
     }
 
     /// Terragrunt regenerates files in its copy of a unit, or creates a temporary one, on each run.
     fn is_refreshed_copy(&self, directory: &Path) -> bool {
-        let files = || Listing::read(directory).unwrap_or_default().files;
-        directory.ancestors().any(|it| it.join(MARKER).exists())
-            && (self.is_new(directory) || files().iter().any(|it| self.is_new(&directory.join(it))))
+        if !directory
+            .ancestors()
+            .any(|parent| parent.join(MARKER).exists())
+        {
+            return false;
+        }
+        if self.is_new(directory) {
+            return true;
+        }
+
+        let files = Listing::read(directory).unwrap_or_default().files;
+        files.iter().any(|name| self.is_new(&directory.join(name)))
     }
 
     fn is_new(&self, path: &Path) -> bool {
-        let written = path.metadata().and_then(|file| file.modified());
-        written.is_ok_and(|time| time > self.start)
+        path.metadata()
+            .and_then(|file| file.modified())
+            .is_ok_and(|time| time > self.start)
     }
+}
+
+/// The error that names `modules`, if there are any.
+fn left_unencrypted(modules: BTreeSet<String>) -> Option<TofuError> {
+    let list = Vec::from_iter(modules).join(", ");
+    (!list.is_empty()).then_some(TofuError::LeftUnencrypted(list))
 }
 
 /// Terraform 1.11 records its version with the saved backend, which OpenTofu 1.11 does not.
 fn is_from_terraform(data_directory: &Path) -> bool {
     let bytes = file::read(&data_directory.join(STATE_FILE), 4 << 20).unwrap_or_default();
-    serde_json::from_slice::<Value>(&bytes).is_ok_and(|it| it["terraform_version"].is_string())
+    serde_json::from_slice::<Value>(&bytes)
+        .is_ok_and(|saved| saved["terraform_version"].is_string())
 }

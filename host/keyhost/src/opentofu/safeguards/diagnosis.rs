@@ -96,12 +96,9 @@ impl Finding {
 
     fn text(&self, keyhost: &str, is_beside: bool, quote: fn(&Path) -> String) -> String {
         let shown = shown_text::path;
-        let file = |path: &Path| {
-            quote(
-                path.file_name()
-                    .filter(|_| is_beside)
-                    .map_or(path, Path::new),
-            )
+        let file = |path: &Path| match path.file_name() {
+            Some(name) if is_beside => quote(Path::new(name)),
+            _ => quote(path),
         };
         let tofu = |directory: &Path| {
             if is_beside || directory.as_os_str().is_empty() {
@@ -110,6 +107,7 @@ impl Finding {
                 format!("tofu -chdir={}", quote(directory))
             }
         };
+
         let message = match self {
             Self::UnencryptedState(path) => {
                 message!(
@@ -211,9 +209,11 @@ pub fn after_command(agent: &Agent, migration: &Migration, succeeded: bool) -> V
     let mut findings = Vec::new();
     let mut directories = BTreeSet::new();
     let deadline = Instant::now() + BACKEND_TIMEOUT;
+
     for ((directory, workspace), activity) in activity {
         let directory = lookup::relative(&directory);
         directories.insert(directory.clone());
+
         let saw_state = activity
             .stored
             .iter()
@@ -234,21 +234,21 @@ pub fn after_command(agent: &Agent, migration: &Migration, succeeded: bool) -> V
             }
         }
     }
+
     if succeeded && matches!(migration, Migration::From(_)) {
         let backups = directories
             .iter()
             .flat_map(|directory| backend(agent, directory).unencrypted_backups(directory));
         findings.extend(backups.map(Finding::UnencryptedBackup));
     }
+
     if succeeded && matches!(migration, Migration::To(_)) {
-        let guards = directories
-            .iter()
-            .map(|directory| directory.join(guard::FILE_NAME));
-        findings.extend(
-            guards
-                .filter(|path| path.exists())
-                .map(Finding::LeftoverGuard),
-        );
+        for directory in &directories {
+            let path = directory.join(guard::FILE_NAME);
+            if path.exists() {
+                findings.push(Finding::LeftoverGuard(path));
+            }
+        }
     }
     findings
 }
@@ -261,25 +261,32 @@ pub fn failures(agent: &Agent) -> Vec<Message> {
     if !agent.options.defers_errors && terminal::is_released() {
         return Vec::new();
     }
+
     let mut reasons = BTreeMap::<_, BTreeMap<_, _>>::new();
     for ((directory, _), activity) in lock(&agent.journal.activity).iter() {
         let module = shown(activity.source.as_ref().unwrap_or(directory));
         // `tofu` quotes a refusal well, but buries a failed decryption in an error about locking.
         let is_needed = agent.options.defers_errors || activity.failure.is_some();
         for error in &activity.errors {
-            let reason = error.clone().without_suffix(&format!(" of {module}"));
-            let reason = reason.without_suffix(&format!(" in {module}"));
+            let reason = error
+                .clone()
+                .without_suffix(&format!(" of {module}"))
+                .without_suffix(&format!(" in {module}"));
             let modules = reasons.entry(reason).or_default();
             modules.insert(module.clone(), is_needed.then(|| error.clone()));
         }
     }
-    Vec::from_iter(reasons.into_iter().filter_map(|(reason, mut modules)| {
+
+    let mut failures = Vec::new();
+    for (reason, modules) in reasons {
         if modules.len() == 1 {
-            return modules.pop_first()?.1;
+            failures.extend(modules.into_values().flatten());
+        } else {
+            let names: Vec<_> = modules.into_keys().collect();
+            failures.push(reason.cause(&format!("in the modules {}", names.join(", "))));
         }
-        let names = Vec::from_iter(modules.into_keys()).join(", ");
-        Some(reason.cause(&format!("in the modules {names}")))
-    }))
+    }
+    failures
 }
 
 /// Reports the variables for which `tofu` has no value because `exec` hides their `TF_VAR_…`.
@@ -289,9 +296,13 @@ pub fn hidden_variables(agent: &Agent, invocation: &Invocation) -> Vec<Finding> 
     if !invocation.needs_variables_from_module() {
         return Vec::new();
     }
-    let hidden = agent.hidden_variables().into_iter();
-    let missing = hidden.filter(|name| lacks_value(&invocation.directory, name));
-    missing.map(Finding::HiddenVariable).collect()
+
+    agent
+        .hidden_variables()
+        .into_iter()
+        .filter(|name| lacks_value(&invocation.directory, name))
+        .map(Finding::HiddenVariable)
+        .collect()
 }
 
 /// Checks a module's files, and decrypts the local states of its workspaces.
@@ -300,6 +311,7 @@ pub fn examine(agent: &Agent, directory: &Path) -> Vec<Finding> {
     if !matches!(methods.first(), Some(Method::AesGcm { .. })) {
         return Vec::new();
     }
+
     let backend = backend(agent, directory);
     let workspaces = backend.local_workspaces();
     let mut findings: Vec<_> = workspaces
@@ -312,31 +324,30 @@ pub fn examine(agent: &Agent, directory: &Path) -> Vec<Finding> {
             .into_iter()
             .map(Finding::UnencryptedBackup),
     );
+
     if backend::is_file_encrypted(&directory.join(ERRORED_STATE)) == Some(true) {
         findings.push(Finding::ErroredState(directory.to_owned()));
     }
     findings.extend(unencrypted_test_state(directory).map(Finding::UnencryptedTestState));
+
     if let Ok(Some(block)) = BackendBlock::read(&directory.join("."))
         && Backend::new(block.kind(), Default::default(), directory).receives_plaintext()
     {
         findings.push(Finding::PlaintextBackend(block.kind().to_owned()));
     }
+
     let module = Outline::read(directory, &Inputs::default());
     if methods.len() == 1 {
-        findings.extend(
-            module
-                .state
-                .iter()
-                .skip(1)
-                .cloned()
-                .map(Finding::ModuleFallback),
-        );
+        for fallback in module.state.iter().skip(1) {
+            findings.push(Finding::ModuleFallback(fallback.clone()));
+        }
     }
+
     let path = directory.join(guard::FILE_NAME);
     if module.is_module && guard::own_method(&module).is_none() && !path.exists() {
         findings.push(Finding::MissingGuard(path));
     }
-    if Listing::read(directory).is_ok_and(|it| guard::is_unguarded_stack(&it)) {
+    if Listing::read(directory).is_ok_and(|listing| guard::is_unguarded_stack(&listing)) {
         findings.push(Finding::UnguardedStack(directory.to_owned()));
     }
     findings
@@ -349,6 +360,7 @@ fn examine_state(agent: &Agent, directory: &Path, workspace: &str) -> Option<Fin
     if !(1..=backend::MAXIMUM_STATE_SIZE).contains(&size) {
         return None;
     }
+
     let reason = match file::read(&path, backend::MAXIMUM_STATE_SIZE).map(Contents::of) {
         Ok(Ok(Contents::Plain(..))) => return Some(Finding::UnencryptedState(path)),
         Ok(Ok(Contents::Encrypted(mut envelope))) => {
@@ -370,9 +382,8 @@ fn backend(agent: &Agent, directory: &Path) -> Backend {
 }
 
 fn state_path(agent: &Agent, directory: &Path, workspace: &str) -> Option<PathBuf> {
-    Some(lookup::relative(
-        &backend(agent, directory).state_path(workspace)?,
-    ))
+    let path = backend(agent, directory).state_path(workspace)?;
+    Some(lookup::relative(&path))
 }
 
 fn unencrypted_state(agent: &Agent, directory: &Path, workspace: &str) -> Option<Finding> {
@@ -387,10 +398,13 @@ pub(super) fn unencrypted_test_state(directory: &Path) -> Option<PathBuf> {
 }
 
 fn state_methods(agent: &Agent, directory: &Path) -> Vec<Method> {
-    let session = agent.module(directory).ok();
-    let decision = session.and_then(|it| it.providers().decide(&TargetName::State).ok());
-    let methods = decision.iter().flat_map(|it| it.own());
-    methods.map(|named| named.method.clone()).collect()
+    let Ok(session) = agent.module(directory) else {
+        return Vec::new();
+    };
+    let Ok(decision) = session.providers().decide(&TargetName::State) else {
+        return Vec::new();
+    };
+    decision.own().map(|named| named.method.clone()).collect()
 }
 
 pub(super) fn reads_unencrypted(agent: &Agent, directory: &Path) -> bool {

@@ -42,10 +42,12 @@ pub fn own_method(module: &Outline) -> Option<&str> {
 /// The Terragrunt stacks in and below `directory` whose units are not known to be guarded.
 #[doc(hidden)]
 pub fn unguarded_stacks(directory: &Path) -> Vec<PathBuf> {
-    let listings = Tree::read(directory).listings.into_iter();
-    let stacks = listings.filter(is_unguarded_stack).map(|it| it.path);
-    stacks
-        .filter(|it| it.iter().all(|part| part != STACK_DIRECTORY))
+    Tree::read(directory)
+        .listings
+        .into_iter()
+        .filter(is_unguarded_stack)
+        .map(|stack| stack.path)
+        .filter(|path| path.iter().all(|part| part != STACK_DIRECTORY))
         .collect()
 }
 
@@ -53,23 +55,31 @@ pub fn unguarded_stacks(directory: &Path) -> Vec<PathBuf> {
 /// `generate` block in or above the stack.
 pub(super) fn is_unguarded_stack(stack: &Listing) -> bool {
     let source = canonical(&stack.path);
-    let generates_guard = |listing: Listing| {
-        let names = listing.files.iter().filter(|name| name.ends_with(".hcl"));
-        let mut texts = names.flat_map(|name| file::read(&listing.path.join(name), 16 << 20));
-        texts.any(|text| memmem::find(&text, FILE_NAME.as_bytes()).is_some())
+    stack.is_stack() && !has_generator(&source) && !has_guarded_units(&source)
+}
+
+/// Whether a file in or above the stack, within its repository, generates a guard.
+fn has_generator(stack: &Path) -> bool {
+    stack
+        .ancestors()
+        .take_while(|parent| repository(stack).is_none_or(|top| parent.starts_with(top)))
+        .flat_map(Listing::read)
+        .any(generates_guard)
+}
+
+fn has_guarded_units(stack: &Path) -> bool {
+    let tree = Tree::read(&stack.join(STACK_DIRECTORY));
+    let is_guarded = |unit: &PathBuf| {
+        unit.join(FILE_NAME).exists() || Listing::read(unit).is_ok_and(generates_guard)
     };
-    let has_generator = || {
-        let parents = source.ancestors();
-        let parents =
-            parents.take_while(|it| repository(&source).is_none_or(|top| it.starts_with(top)));
-        parents.flat_map(Listing::read).any(generates_guard)
-    };
-    let has_guarded_units = || {
-        let tree = Tree::read(&source.join(STACK_DIRECTORY));
-        let is_guarded = |unit: &PathBuf| {
-            unit.join(FILE_NAME).exists() || Listing::read(unit).is_ok_and(generates_guard)
-        };
-        !tree.units.is_empty() && tree.units.iter().all(is_guarded)
-    };
-    stack.is_stack() && !has_generator() && !has_guarded_units()
+    !tree.units.is_empty() && tree.units.iter().all(is_guarded)
+}
+
+fn generates_guard(listing: Listing) -> bool {
+    listing
+        .files
+        .iter()
+        .filter(|name| name.ends_with(".hcl"))
+        .flat_map(|name| file::read(&listing.path.join(name), 16 << 20))
+        .any(|text| memmem::find(&text, FILE_NAME.as_bytes()).is_some())
 }

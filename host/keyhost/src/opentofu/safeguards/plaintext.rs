@@ -61,6 +61,7 @@ fn run_init(
     if backend.is_local() || backend.receives_plaintext() || Instant::now() >= deadline {
         return None;
     }
+
     let caller = agent.caller(directory).in_workspace(workspace);
     let mut site = agent.resolve(&caller).ok()?.site;
     site.backend = backend;
@@ -74,6 +75,7 @@ fn run_init(
         .env("TF_WORKSPACE", workspace)
         .args(["init", "-no-color", "-get=false", "-plugin-dir"])
         .arg(scratch.empty_directory());
+
     process::start(&mut command, Stdio::null())
         .ok()?
         .finish_by(deadline)

@@ -37,11 +37,10 @@ pub fn refuse_terraform(invocation: &Invocation, program: &OsStr) -> Result<()> 
 /// # Errors
 /// As for [`refuse_terraform`].
 pub fn refuse_in_wrapper(invocation: &Invocation, command: Command) -> Result<()> {
-    if invocation.stores_data() {
-        refuse(invocation, command)
-    } else {
-        Ok(())
+    if !invocation.stores_data() {
+        return Ok(());
     }
+    refuse(invocation, command)
 }
 
 fn refuse(invocation: &Invocation, mut command: Command) -> Result<()> {
@@ -49,28 +48,34 @@ fn refuse(invocation: &Invocation, mut command: Command) -> Result<()> {
     if !invocation.writes_with_terraform() || !path.exists() {
         return Ok(());
     }
+
     // Check the program's version, because `terraform` may be another name for `tofu`.
-    let version = process::run(
-        command.arg("version").env("CHECKPOINT_DISABLE", "1"),
-        Stdio::piped(),
-    );
-    // A script that starts `tofu` may print lines of its own first.
-    let of_tofu = |text: &str| {
-        text.lines()
-            .find_map(|it| messages::version(it, "OpenTofu "))
+    command.arg("version").env("CHECKPOINT_DISABLE", "1");
+    let Ok(version) = process::run(&mut command, Stdio::piped()) else {
+        return Ok(());
     };
-    match version.map(|it| of_tofu(&String::from_utf8_lossy(&it.stdout))) {
-        Ok(None) => Err(TofuError::Terraform(shown(&path)).into()),
-        Ok(Some(_)) | Err(_) => Ok(()),
+
+    // A script that starts `tofu` may print lines of its own first.
+    let is_tofu = String::from_utf8_lossy(&version.stdout)
+        .lines()
+        .any(|line| messages::version(line, "OpenTofu ").is_some());
+    if !is_tofu {
+        return Err(TofuError::Terraform(shown(&path)).into());
     }
+    Ok(())
 }
 
 /// If Terraform is installed, links [`NAME`] to this program in the server's directory, and returns
 /// a `PATH` that starts with that directory.
 pub fn intercepting_path(server: &Server) -> Option<OsString> {
-    let path = env::var_os("PATH").filter(|_| keyhost_config::program::is_installed(NAME))?;
+    let path = env::var_os("PATH")?;
+    if !keyhost_config::program::is_installed(NAME) {
+        return None;
+    }
+
     let link = server.socket().with_file_name(NAME);
     symlink(env::current_exe().ok()?, &link).ok()?;
+
     let own = iter::once(link.parent()?.to_owned());
     env::join_paths(own.chain(env::split_paths(&path))).ok()
 }
@@ -78,6 +83,7 @@ pub fn intercepting_path(server: &Server) -> Option<OsString> {
 /// `PATH` without the links of [`intercepting_path`], which a version manager would find again.
 pub fn original_path() -> OsString {
     let path = env::var_os("PATH").unwrap_or_default();
-    let others = env::split_paths(&path).filter(|it| !program::is_shim(&it.join(NAME)));
+    let others =
+        env::split_paths(&path).filter(|directory| !program::is_shim(&directory.join(NAME)));
     env::join_paths(others).unwrap_or(path)
 }

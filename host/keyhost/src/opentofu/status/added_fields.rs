@@ -32,10 +32,11 @@ inputs = { count = length(keys(dependency.unit.outputs)) }
 /// Whether an encrypted state is known to have fields that OpenTofu does not write.
 pub(super) fn has_added_fields(module: &Module<'_>, workspace: &str) -> Result<bool> {
     if let Some(path) = module.location.site.backend.state_path(workspace) {
-        let bytes = file::read(&path, MAXIMUM_SIZE);
-        let bytes = bytes.map_err(|error| UnitError::unreadable(&path, &error))?;
+        let bytes = file::read(&path, MAXIMUM_SIZE)
+            .map_err(|error| UnitError::unreadable(&path, &error))?;
         return Ok(envelope::has_added_fields(&bytes));
     }
+
     match &module.launch.bucket {
         Some(bucket) if workspace == workspace::DEFAULT => has_plain_outputs(module, bucket),
         _ => Ok(false),
@@ -49,18 +50,22 @@ fn has_plain_outputs(module: &Module<'_>, bucket: &Value) -> Result<bool> {
     let config = template::escape_value(bucket);
     let unit = json!({ "remote_state": { "backend": "s3", "config": config } });
     let unit = Zeroizing::new(unit.to_string());
+
     let directory = disposable_directory().map_err(TofuError::temporary)?;
     let path = directory.path();
     fs::create_dir(path.join("unit"))
         .and_then(|()| fs::write(path.join("unit/terragrunt.hcl.json"), unit.as_bytes()))
         .and_then(|()| fs::write(path.join("terragrunt.hcl"), READER))
         .map_err(TofuError::temporary)?;
+
     // This environment already has the credentials that Terragrunt's settings select. Variables
     // such as `TG_DEFAULT_VERSION` belong to a version manager.
     let environment = module.launch.environment.iter().filter(|(name, _)| {
         let name = name.to_string_lossy();
-        let mut prefixes = ["TF_", "TG_", "TERRAGRUNT_"].iter();
-        name.ends_with("_VERSION") || !prefixes.any(|it| name.starts_with(it))
+        let is_setting = ["TF_", "TG_", "TERRAGRUNT_"]
+            .iter()
+            .any(|prefix| name.starts_with(prefix));
+        !is_setting || name.ends_with("_VERSION")
     });
 
     // Start in the real unit, where a version manager looks for its settings.
@@ -73,7 +78,8 @@ fn has_plain_outputs(module: &Module<'_>, bucket: &Value) -> Result<bool> {
         .args(["--log-level=warn", "--tf-path=false", "--working-dir"])
         .arg(path);
     let finished = process::run(&mut command, Stdio::piped())?;
-    let count = terragrunt::json(&finished).and_then(|it| it["inputs"]["count"].as_u64());
+
+    let count = terragrunt::json(&finished).and_then(|config| config["inputs"]["count"].as_u64());
     if count.is_none() || finished.printed("Failed to read outputs") {
         let location = sanitize(&module.location(workspace::DEFAULT));
         let warning = message!(

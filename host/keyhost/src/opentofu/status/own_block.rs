@@ -23,6 +23,7 @@ pub(crate) fn problem(agent: &Agent, unit: &Unit) -> Option<Message> {
     if !session.has_team() {
         return None;
     }
+
     let outline = Outline::read(&unit.site.working, &Inputs::default());
     let mut targets = outline.targets.clone();
     let state = methods_of(&outline, &TargetName::State);
@@ -38,6 +39,7 @@ pub(crate) fn problem(agent: &Agent, unit: &Unit) -> Option<Message> {
             }
         }
     }
+
     let is_stale = |(name, methods): &&(TargetName, Vec<OwnMethod>)| {
         let is_accepted = |method| match is_accepted(session.providers(), name, method) {
             Some(is_accepted) => is_accepted,
@@ -48,6 +50,7 @@ pub(crate) fn problem(agent: &Agent, unit: &Unit) -> Option<Message> {
         !methods.iter().all(is_accepted)
     };
     let (name, _) = targets.iter().find(is_stale)?;
+
     Some(message!(
         "the module's own `encryption` block accepts {} from outside the team",
         fallbacks::data_of(name),
@@ -56,8 +59,8 @@ pub(crate) fn problem(agent: &Agent, unit: &Unit) -> Option<Message> {
 }
 
 fn methods_of<'a>(outline: &'a Outline, name: &TargetName) -> Option<&'a [OwnMethod]> {
-    let found = outline.targets.iter().find(|(other, _)| other == name);
-    found.map(|(_, methods)| &methods[..])
+    let (_, methods) = outline.targets.iter().find(|(other, _)| other == name)?;
+    Some(methods.as_slice())
 }
 
 /// The data for which the block has no target, with the methods that `tofu` uses instead.
@@ -69,12 +72,16 @@ fn missing_targets(
     let default = TargetName::Remote(String::new());
     let unencrypted = [OwnMethod::Unencrypted];
     let remote = methods_of(outline, &default).unwrap_or(&unencrypted);
+
     // A named target does not cover the instances of its data source, so any data source needs the
     // default.
     let needs_default = module.has_children || !module.sources.is_empty();
-    let names = unit.loaded.config.targets().chain([default]);
-    let missing = names.filter(|name| methods_of(outline, name).is_none());
-    missing
+
+    unit.loaded
+        .config
+        .targets()
+        .chain([default])
+        .filter(|name| methods_of(outline, name).is_none())
         .filter_map(|name| {
             let methods = match &name {
                 TargetName::Plan => &unencrypted,
@@ -104,11 +111,12 @@ fn is_accepted(
                 providers
                     .config
                     .addresses(address.plugin())
-                    .find(|it| **it == address)?,
+                    .find(|configured| **configured == address)?,
             )
         }
         _ => return None,
     };
+
     let unit = Circumstances {
         needs_key: provider.is_some(),
         ..Circumstances::default()
@@ -117,8 +125,14 @@ fn is_accepted(
         .ok()?
         .readers;
     let forgeable = fallbacks::forgeable_in(providers, name);
+
     Some(readers.iter().any(|key| {
-        let is_forgeable = matches!(key, Key::Own(it) if forgeable.contains(&it.address));
-        !is_forgeable && provider.map_or(key.is_plaintext(), |it| key.own_provider() == Some(it))
+        if matches!(key, Key::Own(named) if forgeable.contains(&named.address)) {
+            return false;
+        }
+        match provider {
+            Some(address) => key.own_provider() == Some(address),
+            None => key.is_plaintext(),
+        }
     }))
 }

@@ -1,7 +1,7 @@
 //! The command lines of this process's parent and its parents.
 
 use std::os::unix::process::parent_id;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::{fs, iter};
 
@@ -14,11 +14,15 @@ pub(super) fn ancestors() -> impl Iterator<Item = Option<(String, Vec<String>)>>
     // The parent's ID is 0, and unreadable, if it is outside this process's namespace.
     let mut next = Some(parent_id());
     iter::from_fn(move || {
-        let process = next?;
-        let line = from_proc(process).or_else(|| from_ps(process));
-        let line = line.filter(|(_, words)| !words.is_empty());
-        next = line.as_ref().map(|it| it.0).filter(|parent| *parent != 0);
-        Some(line.map(|(_, mut words)| (words.remove(0), words)))
+        let process = next.take()?;
+        match from_proc(process).or_else(|| from_ps(process)) {
+            Some((parent, mut words)) if !words.is_empty() => {
+                next = (parent != 0).then_some(parent);
+                let program = words.remove(0);
+                Some(Some((program, words)))
+            }
+            _ => Some(None),
+        }
     })
 }
 
@@ -30,7 +34,10 @@ fn from_proc(process: u32) -> Option<(u32, Vec<String>)> {
     };
     let status = read("status")?;
     let line = read("cmdline")?;
-    let parent = status.lines().find_map(|it| it.strip_prefix("PPid:"))?;
+
+    let parent = status
+        .lines()
+        .find_map(|field| field.strip_prefix("PPid:"))?;
     let words = line.split_terminator('\0').map(str::to_owned);
     Some((parent.trim().parse().ok()?, words.collect()))
 }
@@ -38,10 +45,13 @@ fn from_proc(process: u32) -> Option<(u32, Vec<String>)> {
 /// Like [`from_proc`], for systems without `/proc`. An argument that contains spaces is split into
 /// several, unless it is a path.
 fn from_ps(process: u32) -> Option<(u32, Vec<String>)> {
-    let mut ps = Command::new("ps");
-    ps.args(["-ww", "-o", "ppid=", "-o", "args=", "-p"]);
-    ps.arg(process.to_string()).stdin(Stdio::null());
-    let output = ps.output().ok()?;
+    let output = Command::new("ps")
+        .args(["-ww", "-o", "ppid=", "-o", "args=", "-p"])
+        .arg(process.to_string())
+        .stdin(Stdio::null())
+        .output()
+        .ok()?;
+
     let text = String::from_utf8_lossy(&output.stdout);
     let mut words = text.split_whitespace();
     let parent = words.next()?.parse().ok()?;
@@ -52,25 +62,31 @@ fn from_ps(process: u32) -> Option<(u32, Vec<String>)> {
 fn join_paths(mut words: &[&str]) -> Vec<String> {
     let mut joined = Vec::new();
     while !words.is_empty() {
-        let path = |count: &usize| {
-            let text = words[..*count].join(" ");
-            let option = text
-                .split_once('=')
-                .filter(|_| text.starts_with('-') && words[0].contains('='));
-            option.map_or(&*text, |(_, value)| value).to_owned()
-        };
-        let is_new_file = |count: &usize| {
-            words[count - 1].contains('/')
-                && Path::new(&path(count)).parent().is_some_and(Path::is_dir)
-        };
-        let mut counts = 2..=words.len().min(MAXIMUM_SPACES + 1);
-        let existing = counts.clone().rfind(|it| Path::new(&path(it)).exists());
-        let (word, rest) =
-            words.split_at(existing.or_else(|| counts.find(is_new_file)).unwrap_or(1));
+        let (word, rest) = words.split_at(path_length(words).unwrap_or(1));
         joined.push(word.join(" "));
         words = rest;
     }
     joined
+}
+
+/// How many of the first words make up a path with spaces, which may be an option's value.
+fn path_length(words: &[&str]) -> Option<usize> {
+    let is_option = words[0].starts_with('-') && words[0].contains('=');
+    let path = |count: usize| {
+        let text = words[..count].join(" ");
+        match text.split_once('=') {
+            Some((_, value)) if is_option => PathBuf::from(value),
+            _ => PathBuf::from(&text),
+        }
+    };
+
+    let mut counts = 2..=words.len().min(MAXIMUM_SPACES + 1);
+    if let Some(existing) = counts.clone().rfind(|&count| path(count).exists()) {
+        return Some(existing);
+    }
+    counts.find(|&count| {
+        words[count - 1].contains('/') && path(count).parent().is_some_and(Path::is_dir)
+    })
 }
 
 #[cfg(test)]
@@ -87,6 +103,7 @@ mod tests {
         for name in ["tofu", "a b.tfvars", "my plan"] {
             fs::write(format!("{directory}/{name}"), "").expect("file");
         }
+
         let words = [
             "@/tofu",
             "-chdir=@",
@@ -98,6 +115,7 @@ mod tests {
             "@/my plan",
         ];
         let words = words.map(|word| word.replace('@', &directory));
+
         let line = words.join(" ");
         assert_eq!(join_paths(&Vec::from_iter(line.split(' '))), words);
     }

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, Write};
-use std::iter;
 use std::path::{Path, PathBuf};
 
 use keyhost_config::backend::Settings;
@@ -114,16 +113,19 @@ impl Backend {
     pub(crate) fn new(kind: &str, mut settings: Settings, module: &Path) -> Self {
         remove_nulls(&mut settings);
         let missing = required(kind).find(|name| !settings.contains_key(*name));
+
         if kind == "local" {
             for (name, default) in [("path", STATE_FILE), ("workspace_dir", WORKSPACE_DIRECTORY)] {
-                let path = settings.get(name).and_then(Value::as_str);
-                let path = absolute(
-                    module,
-                    path.filter(|path| !path.is_empty()).unwrap_or(default),
-                );
+                let path = settings
+                    .get(name)
+                    .and_then(Value::as_str)
+                    .filter(|path| !path.is_empty())
+                    .unwrap_or(default);
+                let path = absolute(module, path);
                 settings.insert(name.to_owned(), path.to_string_lossy().into());
             }
         }
+
         for (name, value) in &mut settings {
             let suffixes = [
                 "_file",
@@ -137,6 +139,7 @@ impl Backend {
                 make_files_absolute(value, module);
             }
         }
+
         Self {
             kind: kind.to_owned(),
             settings,
@@ -164,26 +167,34 @@ impl Backend {
     /// The backend that `tofu` uses in a module now.
     pub(crate) fn current(environment: &Environment, module: &Path) -> Self {
         let module = canonical(module);
-        let saved = Self::saved(&module, &environment.data_directory(&module));
-        saved.unwrap_or_else(|| Self::implicit(&module))
+        Self::saved(&module, &environment.data_directory(&module))
+            .unwrap_or_else(|| Self::implicit(&module))
     }
 
     fn text(&self, name: &str) -> Option<&str> {
-        let value = self.settings.get(name)?.as_str();
-        value.filter(|text| !text.is_empty())
+        self.settings
+            .get(name)?
+            .as_str()
+            .filter(|text| !text.is_empty())
     }
 
     /// The file of a workspace's state, if this is the local backend.
     pub(crate) fn state_path(&self, workspace: &str) -> Option<PathBuf> {
+        if !self.is_local() {
+            return None;
+        }
+
         Some(match workspace {
-            workspace::DEFAULT => self.text("path").filter(|_| self.is_local())?.into(),
+            workspace::DEFAULT => self.text("path")?.into(),
             _ => self.workspace_directory()?.join(workspace).join(STATE_FILE),
         })
     }
 
     pub(crate) fn workspace_directory(&self) -> Option<&Path> {
-        let path = self.text("workspace_dir").filter(|_| self.is_local());
-        path.map(Path::new)
+        if !self.is_local() {
+            return None;
+        }
+        self.text("workspace_dir").map(Path::new)
     }
 
     pub(crate) fn is_local(&self) -> bool {
@@ -199,14 +210,14 @@ impl Backend {
     pub(crate) fn missing_lock_setting(&self, environment: &Environment) -> Option<&'static str> {
         // Strings are accepted too, because `-backend-config` passes Booleans as strings.
         let is = |name: &str, flag: bool| {
-            let value = self.settings.get(name);
-            value.is_some_and(|value| {
+            self.settings.get(name).is_some_and(|value| {
                 *value == flag || value.as_str().map(str::parse) == Some(Ok(flag))
             })
         };
         let is_set = |name: &str, variable: &str| {
             self.text(name).is_some() || environment.get(variable).is_some()
         };
+
         match self.kind.as_str() {
             "consul" if is("lock", false) => Some("lock"),
             "http" if !is_set("lock_address", "TF_HTTP_LOCK_ADDRESS") => Some("lock_address"),
@@ -232,12 +243,13 @@ impl Backend {
     /// Copies a workspace's local state to its backup file. `tofu` does that only if the contents
     /// change, and truncates the state before it encrypts.
     pub(crate) fn back_up_local_state(&self, workspace: &str) -> Result<()> {
-        let Some(state) = self
-            .state_path(workspace)
-            .filter(|_| self.has_local_state(workspace))
-        else {
+        let Some(state) = self.state_path(workspace) else {
             return Ok(());
         };
+        if !self.has_local_state(workspace) {
+            return Ok(());
+        }
+
         let backup = state.with_added_extension("backup");
         let content = |writer: &mut dyn Write| io::copy(&mut File::open(&state)?, writer).map(drop);
         match replace(&backup, &content, Access::OwnerOnly) {
@@ -251,16 +263,19 @@ impl Backend {
 
     /// The default workspace and those that have a local directory.
     pub(crate) fn local_workspaces(&self) -> Vec<String> {
-        let others = self.workspace_directory().map(file_names);
-        let default = iter::once(workspace::DEFAULT.to_owned());
-        default.chain(others.into_iter().flatten()).collect()
+        let mut names = vec![workspace::DEFAULT.to_owned()];
+        if let Some(directory) = self.workspace_directory() {
+            names.extend(file_names(directory));
+        }
+        names
     }
 
     /// Whether a workspace has a local state. An empty file does not count, because `tofu` leaves
     /// one when it moves a state to another backend.
     pub(crate) fn has_local_state(&self, workspace: &str) -> bool {
-        let metadata = self.state_path(workspace).map(fs::metadata);
-        metadata.is_some_and(|metadata| metadata.is_ok_and(|file| file.len() > 0))
+        self.state_path(workspace)
+            .and_then(|path| fs::metadata(path).ok())
+            .is_some_and(|file| file.len() > 0)
     }
 
     /// The unencrypted backups of all workspaces, including those from before the module had this
@@ -271,12 +286,14 @@ impl Backend {
             let workspaces = backend.local_workspaces().into_iter();
             for state in workspaces.filter_map(|name| backend.state_path(&name)) {
                 let prefix = format!("{}.", state.file_name().unwrap_or_default().display());
-                let names = file_names(state.parent().unwrap_or(module)).into_iter();
-                let names =
-                    names.filter(|name| name.starts_with(&prefix) && name.ends_with(".backup"));
-                backups.extend(names.map(|name| lookup::relative(&state.with_file_name(name))));
+                for name in file_names(state.parent().unwrap_or(module)) {
+                    if name.starts_with(&prefix) && name.ends_with(".backup") {
+                        backups.push(lookup::relative(&state.with_file_name(name)));
+                    }
+                }
             }
         }
+
         backups.sort();
         backups.dedup();
         backups.retain(|path| is_file_encrypted(path) == Some(false));
@@ -287,23 +304,33 @@ impl Backend {
     pub(crate) fn describe(&self, workspace: &str, environment: &Environment) -> String {
         let get = |name: &str| self.text(name).unwrap_or_default();
         let or_variable = |name: &str, variable: &str, default: &'static str| {
-            let value = self.text(name).or_else(|| environment.text(variable));
-            value.unwrap_or(default).to_owned()
+            self.text(name)
+                .or_else(|| environment.text(variable))
+                .unwrap_or(default)
+                .to_owned()
         };
         let suffix = |separator: &str| match workspace {
             workspace::DEFAULT => String::new(),
             name => format!("{separator}{name}"),
         };
         let join = |parts: &[&str]| {
-            let parts = parts.iter().map(|part| part.trim_matches('/'));
-            Vec::from_iter(parts.filter(|part| !part.is_empty())).join("/")
+            parts
+                .iter()
+                .map(|part| part.trim_matches('/'))
+                .filter(|part| !part.is_empty())
+                .collect::<Vec<_>>()
+                .join("/")
         };
+
         let location = match self.kind.as_str() {
             "local" => shown(&self.state_path(workspace).unwrap_or_default()),
             "s3" if workspace == workspace::DEFAULT => join(&[get("bucket"), get("key")]),
             "s3" => {
-                let prefix = self.settings.get("workspace_key_prefix");
-                let prefix = prefix.and_then(|prefix| prefix.as_str()).unwrap_or("env:");
+                let prefix = self
+                    .settings
+                    .get("workspace_key_prefix")
+                    .and_then(Value::as_str)
+                    .unwrap_or("env:");
                 join(&[get("bucket"), prefix, workspace, get("key")])
             }
             "gcs" => join(&[get("bucket"), get("prefix"), workspace]) + ".tfstate",
@@ -326,19 +353,36 @@ impl Backend {
             ),
             _ => String::new(),
         };
+
         sanitize(format!("{} {}", self.kind, location.trim_start()).trim_end())
     }
 
     /// Describes the default workspace, with the settings that tell it apart from those of `others`
     /// that have the same description.
     pub(crate) fn describe_among(&self, others: &[&Self], environment: &Environment) -> String {
-        let describe = |it: &Self| it.describe(workspace::DEFAULT, environment);
+        let describe = |backend: &Self| backend.describe(workspace::DEFAULT, environment);
         let own = describe(self);
-        let alike = others.iter().filter(|other| describe(other) == own);
-        let names = BTreeSet::from_iter(alike.flat_map(|other| self.differences(other)));
-        let setting = |name: &String| match self.settings.get(name) {
+        let names: BTreeSet<_> = others
+            .iter()
+            .filter(|other| describe(other) == own)
+            .flat_map(|other| self.differences(other))
+            .collect();
+        if names.is_empty() {
+            return own;
+        }
+
+        let settings: Vec<_> = names
+            .into_iter()
+            .map(|name| self.describe_setting(name))
+            .collect();
+        format!("{own} with {}", sanitize(&settings.join(", ")))
+    }
+
+    /// Names a setting, with its value if that is known not to be secret.
+    fn describe_setting(&self, name: &str) -> String {
+        match self.settings.get(name) {
             None => format!("no {name}"),
-            Some(value) if SHOWN_SETTINGS.contains(&name.as_str()) => {
+            Some(value) if SHOWN_SETTINGS.contains(&name) => {
                 let text = value.as_str().or(value["s3"].as_str()).unwrap_or_default();
                 if text.contains(['@', '?']) {
                     format!("{name} {}", without_credentials(text))
@@ -347,10 +391,6 @@ impl Backend {
                 }
             }
             Some(_) => format!("its own {name}"),
-        };
-        match Vec::from_iter(names.into_iter().map(setting)).join(", ") {
-            settings if settings.is_empty() => own,
-            settings => format!("{own} with {}", sanitize(&settings)),
         }
     }
 
@@ -396,30 +436,32 @@ impl Backend {
 
     /// Like [`Backend::covers`], but an omitted connection string is the one in `environment`.
     pub(crate) fn is_at(&self, other: &Self, environment: &Environment) -> bool {
-        let describe = |it: &Self| it.describe(workspace::DEFAULT, environment);
+        let describe = |backend: &Self| backend.describe(workspace::DEFAULT, environment);
         self.covers(other) && describe(self) == describe(other)
     }
 
     /// This backend with the settings of `saved` that it lacks, if there are any.
     pub(crate) fn with_saved(&self, saved: &Self) -> Option<Self> {
         let mut merged = self.clone();
-        for (name, value) in saved
-            .settings
-            .iter()
-            .filter(|it| comparable(Some(it.1)).is_some())
-        {
-            merged.settings.entry(name).or_insert_with(|| value.clone());
+        for (name, value) in &saved.settings {
+            if comparable(Some(value)).is_some() {
+                merged.settings.entry(name).or_insert_with(|| value.clone());
+            }
         }
+
         merged.missing = merged
             .missing
-            .filter(|it| !merged.settings.contains_key(*it));
+            .filter(|name| !merged.settings.contains_key(*name));
         (merged.settings.len() > self.settings.len()).then_some(merged)
     }
 
     /// The environment variable that supplies the missing setting, if the backend has one.
     pub(crate) fn location_variable(&self) -> Option<&'static str> {
-        let mut variables = VARIABLES.iter();
-        Some(variables.find(|it| Some(it.0) == self.missing)?.1)
+        let missing = self.missing?;
+        let (_, variable) = VARIABLES
+            .into_iter()
+            .find(|(setting, _)| *setting == missing)?;
+        Some(variable)
     }
 
     /// Whether the environment supplies the missing setting.
@@ -431,17 +473,20 @@ impl Backend {
 
 fn remove_nulls(settings: &mut Settings) {
     settings.retain(|_, value| !value.is_null());
-    let objects = settings.values_mut().filter_map(Value::as_object_mut);
-    objects.for_each(remove_nulls);
+    for object in settings.values_mut().filter_map(Value::as_object_mut) {
+        remove_nulls(object);
+    }
 }
 
 /// Makes the paths of existing files absolute. Other strings are left unchanged, because the same
 /// settings can also hold a file's contents.
 fn make_files_absolute(value: &mut Value, module: &Path) {
     match value {
-        Value::Array(values) => values
-            .iter_mut()
-            .for_each(|value| make_files_absolute(value, module)),
+        Value::Array(values) => {
+            for value in values {
+                make_files_absolute(value, module);
+            }
+        }
         Value::String(path) if module.join(&*path).is_file() => {
             *path = module.join(&*path).to_string_lossy().into_owned();
         }
@@ -475,34 +520,39 @@ fn without_credentials(address: &str) -> String {
         _ => {
             let words = shell_words::split(address).unwrap_or_default();
             let value = |prefix| words.iter().find_map(|word| word.strip_prefix(prefix));
-            Vec::from_iter(["host=", "dbname="].into_iter().filter_map(value)).join("/")
+            let parts: Vec<_> = ["host=", "dbname="].into_iter().filter_map(value).collect();
+            parts.join("/")
         }
     }
 }
 
 fn required(kind: &str) -> impl Iterator<Item = &'static str> {
-    let rows = BACKENDS.iter().filter(move |row| row.0 == kind);
-    rows.flat_map(|row| row.1.split_whitespace())
+    BACKENDS
+        .iter()
+        .filter(move |(other, ..)| *other == kind)
+        .flat_map(|(_, required, _)| required.split_whitespace())
 }
 
 /// Whether a setting is a credential or option of some backend.
 pub(crate) fn is_any_option(name: &str) -> bool {
-    BACKENDS.iter().any(|row| is_option(row.0, name))
+    BACKENDS.iter().any(|(kind, ..)| is_option(kind, name))
 }
 
 pub(crate) fn is_ever_required(name: &str) -> bool {
     BACKENDS
         .iter()
-        .any(|row| required(row.0).any(|it| it == name))
+        .any(|(kind, ..)| required(kind).any(|setting| setting == name))
 }
 
 fn is_option(kind: &str, name: &str) -> bool {
-    let rows = BACKENDS.iter().filter(|row| row.0 == kind);
-    let mut options = rows.flat_map(|row| row.2.split_whitespace());
-    options.any(|it| {
-        it.strip_suffix('*')
-            .map_or(it == name, |it| name.starts_with(it))
-    })
+    BACKENDS
+        .iter()
+        .filter(|(other, ..)| *other == kind)
+        .flat_map(|(.., options)| options.split_whitespace())
+        .any(|option| match option.strip_suffix('*') {
+            Some(prefix) => name.starts_with(prefix),
+            None => option == name,
+        })
 }
 
 /// `-backend-config` passes Booleans and numbers as strings, and `tofu` saves an absent block as an

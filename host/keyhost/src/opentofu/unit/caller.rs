@@ -66,8 +66,13 @@ impl Caller {
             Self::new(environment, Path::new("")).running(CommandLine::of_tofu(environment));
         if caller.command.words().first() == Some(&"init") {
             let variables = environment.inputs().module_environment.into_iter();
-            caller.init_variables = Some(variables.map(|(name, it)| (name, it.into())).collect());
+            caller.init_variables = Some(
+                variables
+                    .map(|(name, value)| (name, value.into()))
+                    .collect(),
+            );
         }
+
         Self {
             is_tofu: true,
             ..caller
@@ -78,10 +83,12 @@ impl Caller {
     /// be in `PATH`.
     #[must_use]
     pub(crate) fn with_environment(mut self, environment: &Environment) -> Self {
-        let parent = fs::read_link(format!("/proc/{}/exe", parent_id())).ok();
-        let tofu = parent.filter(|it| program::is_named_tofu(it));
-        let tofu = tofu.map(|path| (program::VARIABLE.into(), path.into()));
-        let others = environment.iter().filter(|it| it.0 != TF_ENCRYPTION);
+        let tofu = fs::read_link(format!("/proc/{}/exe", parent_id()))
+            .ok()
+            .filter(|parent| program::is_named_tofu(parent))
+            .map(|path| (program::VARIABLE.into(), path.into()));
+        let others = environment.iter().filter(|(name, _)| name != TF_ENCRYPTION);
+
         self.environment = Some(tofu.into_iter().chain(others).collect());
         self
     }

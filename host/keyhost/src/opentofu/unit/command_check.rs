@@ -8,7 +8,7 @@ use super::caller::Caller;
 use super::error::UnitError;
 use super::lookup::Lookup;
 use super::site::Site;
-use super::state_paths::StatePaths;
+use super::state_paths::{StatePaths, Subject};
 use crate::error::Result;
 use crate::opentofu::paths::absolute;
 
@@ -22,16 +22,23 @@ pub(crate) fn check_command(
     caller: &Caller,
 ) -> Result<()> {
     check_written_files(lookup, config, site, caller)?;
+
     let command = &caller.command;
-    let subject = match config.depends_on_workspace() {
-        _ if command.only_prints_state() => return Ok(()),
-        true if site.may_copy_other_workspaces(caller) => {
+    if command.only_prints_state() {
+        return Ok(());
+    }
+
+    let subject = if config.depends_on_workspace() {
+        if site.may_copy_other_workspaces(caller) {
             return Err(UnitError::WorkspaceMigration.into());
         }
-        true => "workspace",
-        false if config.depends_on_location() => "backend location",
-        false => return Ok(()),
+        Subject::Workspace.name()
+    } else if config.depends_on_location() {
+        Subject::Location.name()
+    } else {
+        return Ok(());
     };
+
     match command.doubt() {
         Some(cause) => Err(UnitError::UnclearCommand { subject, cause }.into()),
         None => Ok(()),
@@ -55,25 +62,31 @@ fn check_written_files(
     if !writes || !(is_plain || site.backend.is_local()) {
         return Ok(());
     }
+
     let file = |option| {
         let path = command
             .values(option)
             .pop()
-            .filter(|it| !matches!(&**it, "" | "-"))?;
+            .filter(|path| !matches!(path.as_str(), "" | "-"))?;
         Some(absolute(&site.working, path))
     };
     let encrypts = || {
-        let target = config.target(&TargetName::State);
-        target.is_ok_and(|it| !matches!(it.methods[0].method, Method::Unencrypted))
+        config
+            .target(&TargetName::State)
+            .is_ok_and(|target| !matches!(target.methods[0].method, Method::Unencrypted))
     };
+
     let workspace = site.workspace(caller);
     let own = site.backend.state_path(workspace);
     for option in ["state", "state-out", "backup", "backup-out"] {
-        let is_only_read = option == "state" && file("state-out").is_some();
-        let is_checked = |path: &_| is_plain || !is_only_read && Some(path) != own.as_ref();
-        let Some(path) = file(option).filter(is_checked) else {
+        let Some(path) = file(option) else {
             continue;
         };
+        let is_only_read = option == "state" && file("state-out").is_some();
+        if !is_plain && (is_only_read || Some(&path) == own.as_ref()) {
+            continue;
+        }
+
         let paths = StatePaths::read(lookup, std::slice::from_ref(&path));
         // With `-state`, the input is a copy that the user has already decrypted.
         let exposes = || file("state").is_none() || paths.is_state(&path);
@@ -81,7 +94,7 @@ fn check_written_files(
             return Err(UnitError::PlaintextStateFile { option }.into());
         }
         if let Some(mismatch) = paths.mismatch(&path, config, workspace)? {
-            let subject = mismatch.subject;
+            let subject = mismatch.subject.name();
             return Err(UnitError::OtherStateFile { subject, option }.into());
         }
     }

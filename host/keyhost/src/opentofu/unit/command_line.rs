@@ -51,6 +51,7 @@ impl CommandLine {
             arguments,
             ..Self::default()
         };
+
         for name in [&format!("TF_CLI_ARGS_{suffix}"), "TF_CLI_ARGS"] {
             let text = environment.get(name).unwrap_or_default().to_string_lossy();
             let (words, is_certain) = words(&text);
@@ -77,6 +78,7 @@ impl CommandLine {
             ..Self::default()
         };
         let is_tofu = |word: &String| is_tofu(word.as_ref(), environment);
+
         for (distance, ancestor) in ancestors.enumerate() {
             let is_near = distance <= MAXIMUM_WRAPPERS;
             let (program, arguments) = match ancestor {
@@ -86,6 +88,7 @@ impl CommandLine {
                 }
                 None => break,
             };
+
             // The parent can be `tofu` under any name. A wrapper has keyhost's command instead.
             let may_be_tofu = distance == 0 && arguments.iter().all(|word| word != "external");
             if is_tofu(&program) || may_be_tofu && !parse(&arguments).subcommand().is_empty() {
@@ -95,7 +98,11 @@ impl CommandLine {
                     unreadable("too many programs stand between tofu and keyhost")
                 };
             }
-            if may_be_tofu && arguments.iter().any(|it| it.contains('/') && is_tofu(it)) {
+            if may_be_tofu
+                && arguments
+                    .iter()
+                    .any(|word| word.contains('/') && is_tofu(word))
+            {
                 return unreadable("`ps` splits the path of tofu at a space");
             }
         }
@@ -171,7 +178,7 @@ impl CommandLine {
         };
         operands
             .last()
-            .is_some_and(|it| directory.join(it).is_file())
+            .is_some_and(|plan| directory.join(plan).is_file())
     }
 
     /// Whether `TF_CLI_ARGS…` names a state file or a resource for the command to work on.
@@ -187,8 +194,7 @@ impl CommandLine {
 
     /// The [options](Self::options) that have a value.
     pub(crate) fn assignments(&self) -> Vec<(&str, &str)> {
-        let options = self.options();
-        options
+        self.options()
             .filter_map(|(name, value)| Some((name, value?)))
             .collect()
     }
@@ -206,22 +212,29 @@ impl CommandLine {
 
     /// All values of an option that takes one.
     pub(crate) fn values(&self, name: &str) -> Vec<String> {
-        let named = self.options().filter(|(other, _)| *other == name);
-        named.filter_map(|(_, it)| it.map(str::to_owned)).collect()
+        self.options()
+            .filter(|(other, _)| *other == name)
+            .filter_map(|(_, value)| value.map(str::to_owned))
+            .collect()
     }
 
     /// `tofu` inserts the inherited arguments after the subcommand, and then parses the result.
     fn parsed(&self) -> Parsed<'_> {
         let own = parse(&self.arguments);
-        let last = own.subcommand().last();
-        let position = last.and_then(|last| self.arguments.iter().position(|word| word == last));
-        let global = self
-            .arguments
-            .iter()
-            .take_while(|it| it.starts_with("-chdir="));
-        let (before, after) = self
-            .arguments
-            .split_at(position.map_or(global.count(), |it| it + 1));
+        let position = own
+            .subcommand()
+            .last()
+            .and_then(|last| self.arguments.iter().position(|word| word == last));
+        let end = match position {
+            Some(position) => position + 1,
+            None => self
+                .arguments
+                .iter()
+                .take_while(|word| word.starts_with("-chdir="))
+                .count(),
+        };
+
+        let (before, after) = self.arguments.split_at(end);
         parse(before.iter().chain(&self.inherited).chain(after))
     }
 }
@@ -233,8 +246,9 @@ impl<'a> Parsed<'a> {
     }
 
     fn suspect(&mut self, name: &str, problem: &str) {
-        let describe = || format!("the option{} {problem}", quoted("-", name));
-        self.doubt.get_or_insert_with(describe);
+        if self.doubt.is_none() {
+            self.doubt = Some(format!("the option{} {problem}", quoted("-", name)));
+        }
     }
 }
 
@@ -243,6 +257,7 @@ fn parse<'a>(arguments: impl IntoIterator<Item = &'a String>) -> Parsed<'a> {
     let mut arguments = arguments.into_iter().map(String::as_str).peekable();
     let mut parsed = Parsed::default();
     let mut has_ended = false;
+
     while let Some(word) = arguments.next() {
         match option(word) {
             None => parsed.words.push(word),
@@ -253,6 +268,7 @@ fn parse<'a>(arguments: impl IntoIterator<Item = &'a String>) -> Parsed<'a> {
                     // Some versions remove options such as `-no-color` before they look for values.
                     value = arguments.next_if(|next| option(next).is_none());
                 }
+
                 match (takes_value, value) {
                     _ if has_ended => parsed.suspect(name, "follows `--`"),
                     (None, _) => parsed.suspect(name, "is unknown"),
@@ -278,7 +294,10 @@ fn option(word: &str) -> Option<(&str, Option<&str>)> {
 
 /// A name for a message, after a space. Empty if the word may be a misplaced secret instead.
 fn quoted(prefix: &str, name: &str) -> String {
-    let is_name = name.len() <= 32 && name.bytes().all(|it| it.is_ascii_lowercase() || it == b'-');
+    let is_name = name.len() <= 32
+        && name
+            .bytes()
+            .all(|byte| byte.is_ascii_lowercase() || byte == b'-');
     if is_name {
         format!(" `{prefix}{name}`")
     } else {
@@ -293,10 +312,11 @@ fn quoted(prefix: &str, name: &str) -> String {
 /// quote, or shell syntax outside quotes, where `tofu` may drop the rest of the text.
 fn words(text: &str) -> (Vec<String>, bool) {
     let mut words = Vec::new();
-    let mut word = None::<String>;
+    let mut word: Option<String> = None;
     let mut characters = text.chars();
     let mut quote = None;
     let mut is_certain = true;
+
     while let Some(character) = characters.next() {
         match (character, quote) {
             (_, Some(open)) if character == open => quote = None,
@@ -315,6 +335,7 @@ fn words(text: &str) -> (Vec<String>, bool) {
             }
         }
     }
+
     words.extend(word);
     is_certain &= quote.is_none() && words.iter().all(|word| !word.is_empty());
     (words, is_certain)

@@ -38,12 +38,16 @@ pub(super) struct Download<'a> {
 
 impl<'a> Download<'a> {
     pub(super) fn containing(working: &'a Path) -> Option<Self> {
-        let mut parents = working.ancestors();
-        let copy = parents
+        let copy = working
+            .ancestors()
             .find(|parent| parent.join(MARKER).exists())?
             .parent()?;
         let digest = copy.file_name()?.to_str()?;
-        let parent = copy.parent().filter(|_| digest.len() == hash(copy).len())?;
+        let parent = copy.parent()?;
+        if digest.len() != hash(copy).len() {
+            return None;
+        }
+
         Some(Self {
             working,
             parent,
@@ -71,13 +75,15 @@ impl<'a> Download<'a> {
     /// `terragrunt.hcl` as that unit. This identifies a unit that Terragrunt reached through a
     /// symbolic link unknown to keyhost.
     pub(super) fn containing_unit(&self) -> Option<PathBuf> {
-        let unit = self
-            .parent
-            .parent()
-            .filter(|_| self.parent.ends_with(CACHE))?;
+        if !self.parent.ends_with(CACHE) {
+            return None;
+        }
+
+        let unit = self.parent.parent()?;
         let read = |directory: &Path| {
-            let paths = UNIT_FILES.iter().map(|name| directory.join(name));
-            paths
+            UNIT_FILES
+                .iter()
+                .map(|name| directory.join(name))
                 .filter(|path| path.is_file())
                 .find_map(|path| fs::read(path).ok())
         };
@@ -88,13 +94,18 @@ impl<'a> Download<'a> {
 /// Whether Terragrunt started the caller to read a dependency's outputs, in a directory whose path
 /// does not identify that dependency.
 pub(super) fn is_unnamed_dependency(caller: &Caller) -> bool {
-    let arguments = Vec::from_iter(caller.command.arguments().iter().map(String::as_str));
+    let arguments: Vec<_> = caller
+        .command
+        .arguments()
+        .iter()
+        .map(String::as_str)
+        .collect();
     // Terragrunt puts only the generated backend there.
     let is_bare = |listing: Listing| {
-        listing.files.iter().filter(|it| is_module_file(it)).count() <= 1
-            && !listing.is_unit()
-            && !listing.has(FILE_NAME)
+        let module_files = listing.files.iter().filter(|name| is_module_file(name));
+        module_files.count() <= 1 && !listing.is_unit() && !listing.has(FILE_NAME)
     };
+
     caller.is_in_shared_download
         && matches!(
             arguments[..],
@@ -108,29 +119,38 @@ pub(super) fn is_unnamed_dependency(caller: &Caller) -> bool {
 /// or the command line of a process above it, names.
 pub(super) fn is_in_shared_download(directory: &Path, environment: &Environment) -> bool {
     let name = directory.file_name().unwrap_or_default().as_encoded_bytes();
-    let is_number = name.iter().all(u8::is_ascii_digit);
-    let Some(parent) = directory.parent().filter(|_| is_number) else {
+    if !name.iter().all(u8::is_ascii_digit) {
+        return false;
+    }
+    let Some(parent) = directory.parent() else {
         return false;
     };
+
     // A relative path starts where Terragrunt started, which `PWD` names only if a shell started it.
     let started_in = Path::new(environment.get("PWD").unwrap_or_default());
     let is_parent = |named: &Path| {
-        let names = named
+        let end: PathBuf = named
             .components()
-            .filter(|it| matches!(it, Component::Normal(_)));
-        let end = PathBuf::from_iter(names);
+            .filter(|part| matches!(part, Component::Normal(_)))
+            .collect();
         canonical(&started_in.join(named)) == parent
             || named.is_relative() && !end.as_os_str().is_empty() && parent.ends_with(end)
     };
-    let mut variables = ["TG_DOWNLOAD_DIR", "TERRAGRUNT_DOWNLOAD"].iter();
-    variables.any(|name| {
-        environment
-            .get(name)
-            .is_some_and(|it| is_parent(it.as_ref()))
-    }) || ancestors()
+
+    let is_in_environment = ["TG_DOWNLOAD_DIR", "TERRAGRUNT_DOWNLOAD"]
+        .iter()
+        .filter_map(|name| environment.get(name))
+        .any(|named| is_parent(Path::new(named)));
+    if is_in_environment {
+        return true;
+    }
+
+    ancestors()
         .flatten()
         .take(MAXIMUM_ANCESTORS)
-        .any(|(_, arguments)| directory_option(&arguments).is_some_and(|it| is_parent(it.as_ref())))
+        .any(|(_, arguments)| {
+            directory_option(&arguments).is_some_and(|named| is_parent(Path::new(named)))
+        })
 }
 
 /// The value of Terragrunt's option `--download-dir`.
@@ -155,15 +175,15 @@ fn hash(unit: &Path) -> String {
 /// Rewrites an absolute path to go through the same symbolic links as `$PWD`, as a shell would
 /// spell it.
 pub(crate) fn to_logical_path(path: &Path, environment: &Environment) -> PathBuf {
-    let mut parents = Path::new(environment.get("PWD").unwrap_or_default()).ancestors();
-    let logical_path = parents.find_map(|parent| {
-        let rest = path
-            .strip_prefix(canonical(parent))
-            .ok()
-            .filter(|_| parent.is_absolute())?;
-        Some(parent.components().chain(rest.components()).collect())
-    });
-    logical_path.unwrap_or_else(|| path.to_owned())
+    let started_in = Path::new(environment.get("PWD").unwrap_or_default());
+    for parent in started_in.ancestors() {
+        if parent.is_absolute()
+            && let Ok(rest) = path.strip_prefix(canonical(parent))
+        {
+            return parent.components().chain(rest.components()).collect();
+        }
+    }
+    path.to_owned()
 }
 
 #[cfg(test)]

@@ -47,12 +47,13 @@ impl Enclosing {
 
     /// Makes it an error to use one of these `variables` unless it has been given a value, so that
     /// neither its default nor a value that the agent overrode can apply.
-    pub(crate) fn withhold(&self, context: Context) -> Context {
-        let outranked = self.outranked.iter();
-        let context = outranked.fold(context, |context, (name, rank)| {
-            context.outrank(name, *rank)
-        });
-        let names = self.variables.iter();
-        names.fold(context, |context, name| context.withhold(name, withheld()))
+    pub(crate) fn withhold(&self, mut context: Context) -> Context {
+        for (name, rank) in &self.outranked {
+            context = context.outrank(name, *rank);
+        }
+        for name in &self.variables {
+            context = context.withhold(name, withheld());
+        }
+        context
     }
 }

@@ -48,16 +48,20 @@ impl FromIterator<(OsString, OsString)> for Environment {
 /// Omits the variables that are not UTF-8.
 impl Serialize for Environment {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let variables = self.0.iter();
-        serializer.collect_seq(variables.filter_map(|(name, it)| name.to_str().zip(it.to_str())))
+        let variables = self
+            .0
+            .iter()
+            .filter_map(|(name, value)| name.to_str().zip(value.to_str()));
+        serializer.collect_seq(variables)
     }
 }
 
 impl<'de> Deserialize<'de> for Environment {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let variables = Vec::<(String, String)>::deserialize(deserializer)?.into_iter();
+        let variables = Vec::<(String, String)>::deserialize(deserializer)?;
         Ok(variables
-            .map(|(name, it)| (name.into(), it.into()))
+            .into_iter()
+            .map(|(name, value)| (name.into(), value.into()))
             .collect())
     }
 }
@@ -83,15 +87,17 @@ impl Environment {
 
     /// Like [`Environment::text`], but an empty value counts.
     pub(crate) fn value(&self, name: &str) -> Option<&str> {
-        self.0.iter().find(|(other, _)| other == name)?.1.to_str()
+        let (_, value) = self.0.iter().find(|(other, _)| other == name)?;
+        value.to_str()
     }
 
     /// Whether a variable has the value that [`set_leased`] gave it.
     pub(crate) fn is_leased(&self, name: &str) -> bool {
-        let both = self
-            .value(&format!("{LEASED_PREFIX}{name}"))
-            .zip(self.value(name));
-        both.is_some_and(|(found, value)| found == mark(name, value))
+        let Some(found) = self.value(&format!("{LEASED_PREFIX}{name}")) else {
+            return false;
+        };
+        self.value(name)
+            .is_some_and(|value| found == mark(name, value))
     }
 
     /// The configuration inputs in these variables. Errors are ignored, because values that are not

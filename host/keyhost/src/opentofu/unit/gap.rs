@@ -77,14 +77,18 @@ impl Gap {
         module: &Path,
         path: PathBuf,
     ) -> Option<Self> {
+        if declared.excludes(&path) {
+            return None;
+        }
+
         let suggestion = Suggestion::new(declared, module);
-        let advice = match path.starts_with(directory_of(&suggestion.config)) {
-            _ if declared.excludes(&path) => return None,
-            true => format!(
+        let advice = if path.starts_with(directory_of(&suggestion.config)) {
+            format!(
                 "if there is no such state, {}",
                 suggestion.exclude_file(&path)
-            ),
-            false => "if no state needs the key file, delete that file instead".to_owned(),
+            )
+        } else {
+            "if no state needs the key file, delete that file instead".to_owned()
         };
         Some(Self::new(module, Sign::NoLocalState { path, advice }))
     }
@@ -132,8 +136,9 @@ impl Gap {
                 } else {
                     module_name(other)
                 };
-                let origin = variable.map(|name| format!(", from {name}"));
-                let origin = origin.unwrap_or_default();
+                let origin = variable
+                    .map(|name| format!(", from {name}"))
+                    .unwrap_or_default();
                 format!("{module} has the same location as {other}\n  {location}{origin}")
             }
             Sign::UnlistedWorkspaces => format!(
@@ -227,15 +232,15 @@ impl Suggestion {
                 relative_to(&canonical("".as_ref()), source),
             ),
         };
-        let directory = directory.to_string_lossy();
+        let directory = if directory.as_os_str().is_empty() {
+            ".".to_owned()
+        } else {
+            directory.to_string_lossy().into_owned()
+        };
+
         Self {
             config,
-            directory: if directory.is_empty() {
-                "."
-            } else {
-                &directory
-            }
-            .to_owned(),
+            directory,
             block: Block::Empty,
         }
     }
@@ -304,28 +309,28 @@ impl Suggestion {
 /// A pattern for all `files` if they differ in only one part of their paths, or else the first.
 pub(crate) fn pattern_of(files: &[String]) -> Option<String> {
     let first = files.first()?;
-    let parts = Vec::from_iter(first.split('/'));
-    let mut patterns = (0..parts.len()).map(|position| {
+    let parts: Vec<_> = first.split('/').collect();
+    let any_name = format!("*.{}", first.rsplit('.').next().unwrap_or_default());
+
+    for position in 0..parts.len() {
+        let is_name = position + 1 == parts.len();
         let mut pattern = parts.clone();
-        let name = format!("*.{}", first.rsplit('.').next().unwrap_or_default());
-        pattern[position] = if position + 1 == parts.len() {
-            &name
-        } else {
-            "*"
-        };
-        pattern.join("/")
-    });
-    let covers_all = |pattern: &String| {
-        let (before, after) = pattern.split_once('*').unwrap_or_default();
-        let is_match = |file: &String| {
-            let stem = file
-                .strip_prefix(before)
-                .and_then(|it| it.strip_suffix(after));
-            stem.is_some_and(|stem| !stem.contains('/'))
-        };
-        files.len() > 1 && files.iter().all(is_match)
-    };
-    patterns.find(covers_all).or_else(|| Some(first.clone()))
+        pattern[position] = if is_name { any_name.as_str() } else { "*" };
+
+        let pattern = pattern.join("/");
+        if files.len() > 1 && files.iter().all(|file| is_match(&pattern, file)) {
+            return Some(pattern);
+        }
+    }
+    Some(first.clone())
+}
+
+/// Whether `file` matches a pattern with one `*`.
+fn is_match(pattern: &str, file: &str) -> bool {
+    let (before, after) = pattern.split_once('*').unwrap_or_default();
+    file.strip_prefix(before)
+        .and_then(|rest| rest.strip_suffix(after))
+        .is_some_and(|stem| !stem.contains('/'))
 }
 
 fn escape(text: &str) -> String {

@@ -72,6 +72,7 @@ impl Loader {
     ) -> Result<Self> {
         let enclosing = Enclosing::of(&lookup.environment);
         let context = prepare(context, path, lookup.is_enabled, enclosing.as_ref());
+
         let variant = Variant {
             identity: identity(path),
             workspace: None,
@@ -82,6 +83,7 @@ impl Loader {
             variant: variant.clone(),
             config: Config::load_in(&context, path, &inputs)?,
         });
+
         let file = File {
             path: path.to_owned(),
             context,
@@ -113,18 +115,22 @@ impl Loader {
             );
             Some(SystemTime::UNIX_EPOCH.checked_add(changed)? > (*lock(&self.cutoff))?)
         };
+
         let files = lock(&self.files);
         let file = files.get(&identity(path))?;
-        let late = || (file.variants.is_empty() && is_late()?).then(|| path.to_owned());
-        file.context.changed_file().or_else(late)
+        if let Some(changed) = file.context.changed_file() {
+            return Some(changed);
+        }
+        (file.variants.is_empty() && is_late()?).then(|| path.to_owned())
     }
 
     /// Every configuration that has been loaded so far. One that was evaluated for several
     /// workspaces or sets of variables appears only once.
     pub(crate) fn loaded(&self) -> Vec<Arc<Loaded>> {
-        let files = lock(&self.files);
-        let first = |file: &File| file.variants.values().next().cloned();
-        files.values().filter_map(first).collect()
+        lock(&self.files)
+            .values()
+            .filter_map(|file| file.variants.values().next().cloned())
+            .collect()
     }
 
     /// Loads a configuration, or returns the cached one for this workspace and these variables
@@ -135,7 +141,8 @@ impl Loader {
         workspace: &str,
         variables: &StateVariables,
     ) -> Result<Arc<Loaded>> {
-        let (mut files, identity) = (lock(&self.files), identity(path));
+        let mut files = lock(&self.files);
+        let identity = identity(path);
         let file = files.entry(identity.clone()).or_insert_with(|| File {
             path: path.to_owned(),
             context: prepare(
@@ -146,10 +153,12 @@ impl Loader {
             ),
             variants: BTreeMap::new(),
         });
+
         if file.context.has_changed() {
             let message = format!("{} changed after it was loaded", shown_text::path(path));
             return Err(ConfigError::new(message).into());
         }
+
         let first = file.variants.values().next();
         let is_shared = first.is_some_and(|first| !first.config.depends_on_workspace());
         let mut variant = Variant {
@@ -157,17 +166,17 @@ impl Loader {
             workspace: (!is_shared).then(|| workspace.to_owned()),
             variables: variables.clone(),
         };
-        if let Some(current) = file
-            .variants
-            .get(&variant)
-            .filter(|it| !it.config.is_stale())
+        if let Some(current) = file.variants.get(&variant)
+            && !current.config.is_stale()
         {
             return Ok(Arc::clone(current));
         }
+
         let mut context = variables.add_to(file.context.clone().workspace(workspace));
         if let Some(time) = *lock(&self.cutoff) {
             context = context.written_before(time);
         }
+
         let mut inputs = self.inputs.clone();
         if variant.identity != self.root.variant.identity {
             // The inputs are meant for the configuration that the command started with, so others
@@ -178,8 +187,12 @@ impl Loader {
                 inputs.encryption = None;
             }
         }
+
         let config = Config::load_in(&context, &file.path, &inputs)?;
-        variant.workspace = variant.workspace.filter(|_| config.depends_on_workspace());
+        if !config.depends_on_workspace() {
+            variant.workspace = None;
+        }
+
         let loaded = Arc::new(Loaded {
             path: file.path.clone(),
             variant: variant.clone(),

@@ -80,9 +80,9 @@ impl Lookup {
         // Use `PWD` instead of the working directory, because `PWD` still names the directory in
         // which the user started Terragrunt.
         let started_in = Path::new(self.environment.get("PWD").unwrap_or_default());
-        let directory = match self.start().filter(|_| self.is_enabled) {
-            Some(config) => directory_of(config),
-            None => canonical(started_in),
+        let directory = match self.start() {
+            Some(config) if self.is_enabled => directory_of(config),
+            _ => canonical(started_in),
         };
         repository(&directory).unwrap_or(&directory).to_owned()
     }
@@ -101,10 +101,14 @@ impl Lookup {
                 Origin::Source(lookup::outside_caches(working))
             };
         };
+
         let among = |tree: &Tree| {
-            let own = tree.units.iter().map(|unit| (unit.clone(), unit));
-            let mut paths = own.chain(tree.linked_units());
-            let (_, unit) = paths.find(|(path, _)| download.belongs_to(path, environment))?;
+            let (_, unit) = tree
+                .units
+                .iter()
+                .map(|unit| (unit.clone(), unit))
+                .chain(tree.linked_units())
+                .find(|(path, _)| download.belongs_to(path, environment))?;
             Some(unit.clone())
         };
         let in_tree = || among(&self.tree());
@@ -114,45 +118,57 @@ impl Lookup {
             lock(&self.tree).take();
             in_tree()
         };
-        let unit = download
+
+        download
             .adjacent_unit(environment)
             .or_else(in_tree)
             .or_else(in_current_tree)
             .or_else(|| download.containing_unit())
-            .or_else(|| among(&self.tree().read_hidden()));
-        unit.map_or(Origin::UnknownUnit, Origin::Source)
+            .or_else(|| among(&self.tree().read_hidden()))
+            .map_or(Origin::UnknownUnit, Origin::Source)
     }
 
     /// Applies [`Lookup::check_link`] to the path by which Terragrunt reached `unit`, if `working`
     /// is its copy of that unit.
     pub(super) fn check_copy(&self, working: &Path, unit: &Path) -> Result<()> {
-        let download = Download::containing(working);
-        let Some(download) = download.filter(|it| self.is_enabled && !it.is_of(unit)) else {
+        let Some(download) = Download::containing(working) else {
             return Ok(());
         };
+        if !self.is_enabled || download.is_of(unit) {
+            return Ok(());
+        }
+
         let tree = self.tree();
         let typed = to_logical_path(unit, &self.environment);
-        let mut paths = tree.linked_units().map(|(path, _)| path).chain([typed]);
-        let used = paths.find(|path| download.belongs_to(path, &self.environment));
-        used.map_or(Ok(()), |path| self.check_link(&path))
+        let used = tree
+            .linked_units()
+            .map(|(path, _)| path)
+            .chain([typed])
+            .find(|path| download.belongs_to(path, &self.environment));
+        match used {
+            Some(path) => self.check_link(&path),
+            None => Ok(()),
+        }
     }
 
     /// Refuses a Terragrunt unit whose absolute `path` leads through a link, below a configuration
     /// that is not above the link's target. Terragrunt chooses the state by the path, so that
     /// configuration may be meant for it, whereas the lookup resolves links.
     pub(crate) fn check_link(&self, path: &Path) -> Result<()> {
+        if !self.is_enabled {
+            return Ok(());
+        }
+
         let source = canonical(path);
         let top = self.top();
-        let parents = path.ancestors().map(canonical);
-        let mut passed = parents.filter(|it| it.starts_with(&top) && !source.starts_with(it));
-        match passed.find(|parent| self.is_enabled && parent.join(FILE_NAME).exists()) {
-            None => Ok(()),
-            Some(parent) => Err(UnitError::LinkedUnit {
-                unit: path.to_owned(),
-                config: parent.join(FILE_NAME),
+        for parent in path.ancestors().map(canonical) {
+            let config = parent.join(FILE_NAME);
+            if parent.starts_with(&top) && !source.starts_with(&parent) && config.exists() {
+                let unit = path.to_owned();
+                return Err(UnitError::LinkedUnit { unit, config }.into());
             }
-            .into()),
         }
+        Ok(())
     }
 
     /// The configuration for the states of a source directory. A nearer one takes precedence if it
@@ -163,19 +179,18 @@ impl Lookup {
         provider: Option<&str>,
     ) -> Result<Option<PathBuf>> {
         let is_wanted = |block: &String| {
-            let rest = provider.and_then(|it| block.strip_prefix(it));
+            let rest = provider.and_then(|address| block.strip_prefix(address));
             matches!(block.as_str(), "state" | "plan")
                 || rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
         };
+
         self.choose(self.candidates(source), |path| {
             // An invalid file ends the search, and the caller reports the error when it loads it.
-            let blocks = self
-                .is_enabled
-                .then(|| lookup::encryption_blocks(path, &self.environment.inputs()).ok());
-            Ok((
-                path.to_owned(),
-                blocks.flatten().is_none_or(|it| it.iter().any(is_wanted)),
-            ))
+            let ends_search = !self.is_enabled
+                || lookup::encryption_blocks(path, &self.environment.inputs())
+                    .ok()
+                    .is_none_or(|blocks| blocks.iter().any(is_wanted));
+            Ok((path.to_owned(), ends_search))
         })
     }
 
@@ -207,9 +222,13 @@ impl Lookup {
         if !self.is_enabled {
             return Vec::from_iter(self.start.clone().map(Ok));
         }
+
         let boundary = self.start().map(directory_of);
-        let found = lookup::candidates(source, boundary.as_deref());
-        let mut found: Vec<_> = found.into_iter().map(|path| refuse_copy(path?)).collect();
+        let mut found: Vec<_> = lookup::candidates(source, boundary.as_deref())
+            .into_iter()
+            .map(|path| refuse_copy(path?))
+            .collect();
+
         // A file that the search passes over may be meant to choose the key.
         let mut position = 0;
         let mut passed = Vec::new();
@@ -220,17 +239,15 @@ impl Lookup {
                 position += 1;
             } else if position == 0 && !found.is_empty() && json.is_file() {
                 passed.push((0, UnitError::JsonConfiguration(shown(&json))));
-            } else {
-                passed.extend(
-                    self.omitted
-                        .hides_config_in(parent)
-                        .map(|it| (position, it)),
-                );
+            } else if let Some(error) = self.omitted.hides_config_in(parent) {
+                passed.push((position, error));
             }
+
             if parent.join(".git").exists() {
                 break;
             }
         }
+
         for (position, error) in passed.into_iter().rev() {
             found.insert(position.min(found.len()), Err(error.into()));
         }
@@ -244,27 +261,35 @@ impl Lookup {
         if self.is_enabled {
             self.check_unseen_declarations(source, &candidates)?;
         }
+
         let mut passed_over = None;
         for config in candidates.into_iter().flatten() {
             let top = directory_of(&config);
             let Ok(path) = source.strip_prefix(&top) else {
                 continue;
             };
+
             let mut states = States::read(&config)?;
             declared.is_excluded |= states.excludes(path);
             declared.locations.extend(states.locations(path, source)?);
-            let mut modules = mem::take(&mut states.modules).into_iter();
-            let sets_variables = modules.find(|it| it.applies_to(path) && !it.var_files.is_empty());
+
+            let sets_variables = mem::take(&mut states.modules)
+                .into_iter()
+                .find(|block| block.applies_to(path) && !block.var_files.is_empty());
             passed_over = passed_over.or(sets_variables);
+
             declared.nearest.get_or_insert((config, path.to_owned()));
             declared.blocks.push((top, states));
         }
+
         // A pattern also matches child modules, to which backend settings cannot apply.
-        declared.locations.retain(|it| {
-            let needs_block =
-                it.is_pattern() && it.backend.is_none() && !it.backend_config.is_empty();
+        declared.locations.retain(|location| {
+            let needs_block = location.is_pattern()
+                && location.backend.is_none()
+                && !location.backend_config.is_empty();
             !needs_block || !matches!(BackendBlock::read(source), Ok(None))
         });
+
         // The variables' defaults would choose the key of all its locations.
         if let Some(block) = passed_over
             && declared.locations.is_empty()
@@ -288,38 +313,43 @@ impl Lookup {
         source: &Path,
         candidates: &[Result<PathBuf>],
     ) -> Result<()> {
-        for error in candidates.iter().filter_map(|it| it.as_ref().err()) {
-            if let Error::Unit(error @ UnitError::OmittedConfiguration(path)) = error
+        for candidate in candidates {
+            if let Err(Error::Unit(error @ UnitError::OmittedConfiguration(path))) = candidate
                 && sparse::may_declare_variables(path)
             {
                 return Err(error.clone().into());
             }
         }
-        let seen = Vec::from_iter(candidates.iter().flatten().map(|path| identity(path)));
-        let declares = |config: &PathBuf| {
-            let modules = States::read(config).unwrap_or_default().modules;
-            let path = source.strip_prefix(config.with_file_name(""));
-            path.is_ok_and(|path| {
-                modules
-                    .iter()
-                    .any(|it| !it.var_files.is_empty() && it.applies_to(path))
-            })
-        };
-        let parents = source
-            .ancestors()
-            .take_while(|_| repository(source).is_none());
-        let mut unseen = parents
-            .map(|it| it.join(FILE_NAME))
-            .filter(|it| it.is_file() && !seen.contains(it));
-        match unseen.find(declares) {
-            None => Ok(()),
-            Some(config) => Err(UnitError::UnsearchedConfiguration {
-                directory: source.to_owned(),
-                config,
-            }
-            .into()),
+
+        if repository(source).is_some() {
+            return Ok(());
         }
+
+        let seen: Vec<_> = candidates
+            .iter()
+            .flatten()
+            .map(|path| identity(path))
+            .collect();
+        for parent in source.ancestors() {
+            let config = parent.join(FILE_NAME);
+            if config.is_file() && !seen.contains(&config) && declares_variables(&config, source) {
+                let directory = source.to_owned();
+                return Err(UnitError::UnsearchedConfiguration { directory, config }.into());
+            }
+        }
+        Ok(())
     }
+}
+
+/// Whether the `states` block of `config` has `var_files` for the module in `source`.
+fn declares_variables(config: &Path, source: &Path) -> bool {
+    let modules = States::read(config).unwrap_or_default().modules;
+    let Ok(path) = source.strip_prefix(config.with_file_name("")) else {
+        return false;
+    };
+    modules
+        .iter()
+        .any(|block| !block.var_files.is_empty() && block.applies_to(path))
 }
 
 /// Refuses a configuration that a Terragrunt stack copied from a unit's source, which may be
@@ -328,10 +358,9 @@ impl Lookup {
 pub(super) fn refuse_copy(config: PathBuf) -> Result<PathBuf> {
     let absolute = identity(&config);
     if absolute.iter().any(|part| part == STACK_DIRECTORY) {
-        Err(UnitError::CopiedConfiguration(absolute).into())
-    } else {
-        Ok(config)
+        return Err(UnitError::CopiedConfiguration(absolute).into());
     }
+    Ok(config)
 }
 
 /// The result of [`Lookup::declared`].
@@ -348,8 +377,10 @@ pub(crate) struct Declared {
 impl Declared {
     /// Whether one of the module's `states` blocks excludes the file at an absolute path.
     pub(crate) fn excludes(&self, file: &Path) -> bool {
-        let mut blocks = self.blocks.iter();
-        blocks.any(|(top, states)| file.strip_prefix(top).is_ok_and(|it| states.excludes(it)))
+        self.blocks.iter().any(|(top, states)| {
+            file.strip_prefix(top)
+                .is_ok_and(|path| states.excludes(path))
+        })
     }
 }
 

@@ -17,6 +17,7 @@ pub fn is_named_tofu(path: &Path) -> bool {
     let Some(suffix) = name.strip_prefix("tofu") else {
         return false;
     };
+
     let version = suffix
         .trim_start_matches(['-', '_'])
         .trim_start_matches('v');
@@ -33,8 +34,9 @@ pub fn real(name: &OsStr) -> Option<OsString> {
 /// The `tofu` program for the commands that keyhost runs itself. If only a shim is found, its name
 /// is returned, and the shim reports the problem when it runs.
 pub(crate) fn chosen(chosen: Option<&OsStr>, environment: &Environment) -> OsString {
-    let name = chosen.or(environment.get(VARIABLE));
-    let name = name.unwrap_or("tofu".as_ref());
+    let name = chosen
+        .or(environment.get(VARIABLE))
+        .unwrap_or("tofu".as_ref());
     skip_shims(name, environment).unwrap_or_else(|| name.to_owned())
 }
 
@@ -54,12 +56,14 @@ fn skip_shims(program: &OsStr, environment: &Environment) -> Option<OsString> {
     if is_path && !is_shim(path) {
         return Some(path::absolute(path).map_or_else(|_| program.into(), Into::into));
     }
+
     let name = path.file_name().unwrap_or(program);
     let directories = env::split_paths(environment.get("PATH").unwrap_or_default());
     let found: Vec<PathBuf> = directories
         .filter_map(|directory| path::absolute(directory.join(name)).ok())
         .filter(|path| path.is_file() && access(path, Access::EXEC_OK).is_ok())
         .collect();
+
     if is_path || found.first().is_some_and(|first| is_shim(first)) {
         found
             .into_iter()
@@ -73,8 +77,8 @@ fn skip_shims(program: &OsStr, environment: &Environment) -> Option<OsString> {
 /// Whether `path` resolves to any installation of keyhost.
 pub(crate) fn is_shim(path: &Path) -> bool {
     let own = env::current_exe().and_then(|own| own.canonicalize()).ok();
-    let target = path.canonicalize();
-    target.is_ok_and(|target| target.ends_with("keyhost") || Some(target) == own)
+    path.canonicalize()
+        .is_ok_and(|target| target.ends_with("keyhost") || Some(target) == own)
 }
 
 #[cfg(test)]

@@ -82,6 +82,7 @@ impl Resolver {
     ) -> Result<Unit> {
         let load = |path: &Path| self.loader.load(path, workspace, &site.variables);
         let start = lookup.start().unwrap_or(&self.loader.root.path);
+
         let nearest = lookup.choose(self.candidates(lookup, &site), |path| {
             let loaded = load(path).or_else(|error| {
                 let original = original_in_worktree(path, &lookup.top()).ok_or(error)?;
@@ -90,6 +91,7 @@ impl Resolver {
             let encrypts = loaded.has_targets();
             Ok((loaded, encrypts))
         })?;
+
         let loaded = match nearest {
             Some(loaded) => loaded,
             None => {
@@ -98,6 +100,7 @@ impl Resolver {
                 loaded
             }
         };
+
         Ok(Unit {
             site,
             workspace: workspace.to_owned(),
@@ -107,11 +110,12 @@ impl Resolver {
 
     /// The configurations that [`Resolver::resolve`] may load for a caller, nearest first.
     pub(crate) fn configs_for(&self, lookup: &Lookup, caller: &Caller) -> Vec<PathBuf> {
-        let site = self.site(lookup, caller).into_iter();
-        let found = site
+        self.site(lookup, caller)
+            .into_iter()
             .flat_map(|site| self.candidates(lookup, &site))
-            .flatten();
-        found.chain(lookup.start().map(Path::to_owned)).collect()
+            .flatten()
+            .chain(lookup.start().map(Path::to_owned))
+            .collect()
     }
 
     fn candidates(&self, lookup: &Lookup, site: &Site) -> Vec<Result<PathBuf>> {
@@ -128,22 +132,27 @@ impl Resolver {
     /// first loaded. For a Terragrunt dependency, they include all configurations in the repository
     /// if lookup is enabled.
     pub(crate) fn predecessors(&self, lookup: &Lookup, unit: &Unit) -> Vec<Arc<Loaded>> {
-        let mut paths = Vec::from_iter(self.candidates(lookup, &unit.site).into_iter().flatten());
+        let mut paths: Vec<_> = self
+            .candidates(lookup, &unit.site)
+            .into_iter()
+            .flatten()
+            .collect();
         paths.push(self.loader.root.path.clone());
         if unit.site.origin == Origin::Dependency && lookup.is_enabled {
             paths.extend(lookup.tree().configs.iter().map(|path| relative(path)));
         }
-        let load = |path: &PathBuf| {
-            self.loader
-                .load(path, &unit.workspace, &unit.site.variables)
-                .ok()
-        };
-        let mut found: Vec<Arc<Loaded>> = Vec::new();
-        for loaded in paths
+
+        let configs = paths
             .iter()
-            .filter_map(load)
-            .chain([Arc::clone(&self.loader.root)])
-        {
+            .filter_map(|path| {
+                self.loader
+                    .load(path, &unit.workspace, &unit.site.variables)
+                    .ok()
+            })
+            .chain([Arc::clone(&self.loader.root)]);
+
+        let mut found: Vec<Arc<Loaded>> = Vec::new();
+        for loaded in configs {
             let is_same = |other| Arc::ptr_eq(other, &loaded);
             if !is_same(&unit.loaded) && !found.iter().any(is_same) {
                 found.push(loaded);
@@ -180,9 +189,11 @@ impl Resolver {
                 .load(&path, workspace::DEFAULT, &StateVariables::default())
                 .ok()
         };
-        let loaded = tree.configs.iter().filter_map(load);
-        loaded
-            .filter(|it| it.variant.identity != self.loader.root.variant.identity)
+
+        tree.configs
+            .iter()
+            .filter_map(load)
+            .filter(|loaded| loaded.variant.identity != self.loader.root.variant.identity)
             .collect()
     }
 }
@@ -191,8 +202,9 @@ impl Resolver {
 /// run units in a temporary worktree, which lacks the untracked files, such as a passphrase.
 fn original_in_worktree(config: &Path, top: &Path) -> Option<PathBuf> {
     let directory = directory_of(config);
-    let worktree = repository(&directory).filter(|it| *it != top)?;
+    let worktree = repository(&directory).filter(|root| *root != top)?;
     let original = top.join(identity(config).strip_prefix(worktree).ok()?);
+
     let contents = |path| file::read(path, MAXIMUM_CONFIG_SIZE).ok();
     let is_copy =
         shared_data(worktree) == shared_data(top) && contents(config)? == contents(&original)?;
@@ -208,7 +220,8 @@ fn shared_data(worktree: &Path) -> PathBuf {
 
 /// The key providers' metadata in a unit's state, if it is local and encrypted.
 pub(crate) fn local_metadata(unit: &Unit) -> Option<StoredMetadata> {
-    Some(unwrap(unit.site.backend.local_metadata(&unit.workspace)?).0)
+    let (metadata, _) = unwrap(unit.site.backend.local_metadata(&unit.workspace)?);
+    Some(metadata)
 }
 
 /// The suffix that names a unit in messages: ` of DIRECTORY`, or an empty string for the working

@@ -63,18 +63,24 @@ impl StateVariables {
         if declared.iter().all(|one| one.var_files.is_empty()) {
             return Ok(variables);
         }
+
         // A declaration whose backend cannot be evaluated matches nothing, which is the safe
         // result.
         let covers = |one: &&Declaration| {
-            let own = module.backend(one).ok().zip(backend);
-            own.is_some_and(|((own, _), backend)| own.covers(backend))
+            module
+                .backend(one)
+                .is_ok_and(|(own, _)| backend.is_some_and(|backend| own.covers(backend)))
         };
-        let matching = declared.iter().filter(covers);
-        let mut matching: BTreeSet<_> = matching.map(|one| module.var_files(one)).collect();
+        let mut matching: BTreeSet<_> = declared
+            .iter()
+            .filter(covers)
+            .map(|one| module.var_files(one))
+            .collect();
         if matching.len() == 1 {
             variables.files = matching.pop_first().unwrap_or_default();
             return Ok(variables);
         }
+
         for path in declared.iter().flat_map(|one| module.var_files(one)) {
             variables
                 .undeclared
@@ -90,11 +96,10 @@ impl StateVariables {
         }
     }
 
-    pub(crate) fn add_to(&self, context: Context) -> Context {
-        let names = self.undeclared.iter();
-        let context = names.fold(context, |context, name| {
-            context.withhold(name, undeclared())
-        });
+    pub(crate) fn add_to(&self, mut context: Context) -> Context {
+        for name in &self.undeclared {
+            context = context.withhold(name, undeclared());
+        }
         context.state_files(self.files.clone())
     }
 }
@@ -113,12 +118,13 @@ impl Site {
             variables: StateVariables::default(),
         };
         lookup.check_copy(working, site.source())?;
+
         let mut inputs = lookup.environment.inputs();
         if let Some(variables) = &caller.init_variables {
-            let variables = variables
+            inputs.module_environment = variables
                 .iter()
-                .map(|(name, it)| (name.clone(), it.to_string()));
-            inputs.module_environment = variables.collect();
+                .map(|(name, value)| (name.clone(), value.to_string()))
+                .collect();
         }
         let module = Module {
             source: site.source(),
@@ -127,34 +133,16 @@ impl Site {
             inputs: &inputs,
             init: &CommandLine::default(),
         };
-        // In an initialized module, `tofu init` configures a new backend only with one of these
-        // options. Without them, it keeps the values of an earlier `-backend-config`.
+
         let init = &caller.command;
-        let options = [
-            "backend-config",
-            "reconfigure",
-            "migrate-state",
-            "force-copy",
-        ];
-        let configures = init.words().first() == Some(&"init")
-            && (!is_initialized || options.iter().any(|name| init.has(name)));
         let declared = lookup.declared(site.source())?.locations;
-        let mut block = Declaration::default();
-        block.backend = declared.iter().find_map(|it| it.backend.clone());
-        let next = configures.then(|| {
-            let module = Module { init, ..module };
-            module
-                .backend(&Declaration::default())
-                .or_else(|_| module.backend(&block))
-        });
-        let next = next.and_then(Result::ok).map(|(backend, _)| backend);
-        let backend = if configures {
-            next.as_ref()
+        if configures_backend(init, is_initialized) {
+            let next = Module { init, ..module }.next_backend(&declared);
+            site.variables = StateVariables::of(&module, &declared, next.as_ref())?;
+            site.next_backend = next;
         } else {
-            Some(&site.backend)
-        };
-        site.variables = StateVariables::of(&module, &declared, backend)?;
-        site.next_backend = next;
+            site.variables = StateVariables::of(&module, &declared, Some(&site.backend))?;
+        }
         Ok(site)
     }
 
@@ -195,21 +183,25 @@ impl Site {
         if command.words().first() != Some(&"init") {
             return false;
         }
-        let migrates = ["migrate-state", "force-copy"].map(|name| command.flag(name));
+
+        let migrates = ["migrate-state", "force-copy"]
+            .iter()
+            .any(|name| command.flag(name) == Some(true));
         // Without `-migrate-state` or `-force-copy`, `tofu` offers to copy only the local states
         // beside the module.
-        let source = match migrates.contains(&Some(true)) {
-            true => self.backend.clone(),
-            false if self.next_backend.is_some() => Backend::implicit(&self.working),
-            false => return false,
+        let source = if migrates {
+            self.backend.clone()
+        } else if self.next_backend.is_some() {
+            Backend::implicit(&self.working)
+        } else {
+            return false;
         };
-        if self
-            .next_backend
-            .as_ref()
-            .is_some_and(|next| next.covers(&source))
+        if let Some(next) = &self.next_backend
+            && next.covers(&source)
         {
             return false;
         }
+
         let is_other = |name: &String| name != caller.workspace() && source.has_local_state(name);
         match source.kind.as_str() {
             "http" => false,
@@ -217,6 +209,20 @@ impl Site {
             _ => true,
         }
     }
+}
+
+/// Whether the command is a `tofu init` that configures a new backend.
+fn configures_backend(command: &CommandLine, is_initialized: bool) -> bool {
+    // In an initialized module, it does so only with one of these options. Without them, it keeps
+    // the values of an earlier `-backend-config`.
+    let options = [
+        "backend-config",
+        "reconfigure",
+        "migrate-state",
+        "force-copy",
+    ];
+    command.words().first() == Some(&"init")
+        && (!is_initialized || options.iter().any(|name| command.has(name)))
 }
 
 /// A module with the inputs that its `backend` block is evaluated with.
@@ -233,13 +239,30 @@ pub(crate) struct Module<'a> {
 impl Module<'_> {
     /// The backend of a declared location, and the variables that it depends on.
     pub(crate) fn backend(&self, declared: &Declaration) -> Result<(Backend, BTreeSet<String>)> {
-        let own = BackendBlock::read(self.working).map_err(Into::into);
-        let own = own.and_then(|block| self.evaluate(block, declared));
+        let own = BackendBlock::read(self.working)
+            .map_err(Into::into)
+            .and_then(|block| self.evaluate(block, declared));
+
         match (&declared.backend, own) {
-            (Some(kind), Ok(own)) if own.0.kind == *kind && self.has_block() => Ok(own),
+            (Some(kind), Ok((backend, variables))) if backend.kind == *kind && self.has_block() => {
+                Ok((backend, variables))
+            }
             (Some(kind), _) => self.evaluate(empty_block(kind)?, declared),
             (None, own) => own,
         }
+    }
+
+    /// The backend that `init` configures. If the module's block cannot be evaluated, the type is
+    /// the declared one.
+    fn next_backend(&self, declared: &[Declaration]) -> Option<Backend> {
+        let mut with_type = Declaration::default();
+        with_type.backend = declared.iter().find_map(|one| one.backend.clone());
+
+        let (backend, _) = self
+            .backend(&Declaration::default())
+            .or_else(|_| self.backend(&with_type))
+            .ok()?;
+        Some(backend)
     }
 
     pub(crate) fn has_block(&self) -> bool {
@@ -254,6 +277,7 @@ impl Module<'_> {
         let Some(block) = block else {
             return Ok((Backend::implicit(self.working), BTreeSet::new()));
         };
+
         let inputs = self.backend_inputs(declared);
         let kind = block.kind().to_owned();
         let overrides = [
@@ -275,6 +299,7 @@ impl Module<'_> {
             earlier.retain(|(name, _)| !names.contains(name));
             inputs.files.push(path);
         };
+
         for option in self.init.options() {
             match option {
                 ("var-file", Some(file)) => add_file(self.working.join(file), &mut values),
@@ -285,6 +310,7 @@ impl Module<'_> {
                 _ => {}
             }
         }
+
         values.splice(..0, self.inputs.values.clone());
         for path in self.var_files(declared) {
             add_file(path, &mut values);
@@ -293,8 +319,11 @@ impl Module<'_> {
     }
 
     pub(crate) fn var_files(&self, declared: &Declaration) -> Vec<PathBuf> {
-        let files = declared.var_files.iter();
-        files.map(|file| self.source.join(file)).collect()
+        declared
+            .var_files
+            .iter()
+            .map(|file| self.source.join(file))
+            .collect()
     }
 }
 

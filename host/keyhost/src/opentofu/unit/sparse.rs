@@ -34,14 +34,16 @@ impl Omitted {
         {
             return Ok(Vec::new());
         }
+
         let written = fs::metadata(data.join("index")).and_then(|index| index.modified());
         let list = || {
             let paths = git::omitted(top, &[&format!(":(glob)**/{FILE_NAME}")])?;
             Ok(paths.iter().map(|path| top.join(path)).collect())
         };
-        let mut known = lock(&self.0);
-        let entry = known.entry((top.to_owned(), written.ok()));
-        entry.or_insert_with(list).clone()
+        lock(&self.0)
+            .entry((top.to_owned(), written.ok()))
+            .or_insert_with(list)
+            .clone()
     }
 
     /// Returns an error if `parent`, which is a module's directory or a parent of it, may have a
@@ -71,8 +73,10 @@ pub(super) fn may_declare_variables(config: &Path) -> bool {
 pub(super) fn data_directory(top: &Path) -> PathBuf {
     let path = top.join(".git");
     let text = text_of(&path);
-    let named = text.strip_prefix("gitdir: ");
-    named.map_or(path, |named| top.join(named.trim_end()))
+    match text.strip_prefix("gitdir: ") {
+        Some(named) => top.join(named.trim_end()),
+        None => path,
+    }
 }
 
 /// A Boolean that `git sparse-checkout` wrote to the repository's configuration. It is read without
@@ -80,8 +84,10 @@ pub(super) fn data_directory(top: &Path) -> PathBuf {
 fn setting(top: &Path, name: &str) -> Option<bool> {
     ["config.worktree", "config"].iter().find_map(|file| {
         let text = text_of(&data_directory(top).join(file)).to_lowercase();
-        let mut pairs = text.lines().filter_map(|line| line.split_once('='));
-        let (_, value) = pairs.rfind(|(other, _)| other.trim() == name)?;
+        let (_, value) = text
+            .lines()
+            .filter_map(|line| line.split_once('='))
+            .rfind(|(other, _)| other.trim() == name)?;
         value.trim().parse().ok()
     })
 }

@@ -33,6 +33,7 @@ pub fn find_config(directory: &Path) -> Result<Option<PathBuf>> {
     let caller = Caller::new(&environment, directory);
     let start = enclosing_config();
     let lookup = Lookup::new(environment, start.as_deref(), true);
+
     let source = match lookup.origin(&caller) {
         Origin::Source(source) => source,
         Origin::Dependency => return Ok(None),
@@ -40,6 +41,7 @@ pub fn find_config(directory: &Path) -> Result<Option<PathBuf>> {
             return Err(UnitError::UnknownUnit(caller.directory().to_owned()).into());
         }
     };
+
     let own = directory.join(lookup::FILE_NAME);
     if source == caller.directory() && own.symlink_metadata().is_ok() {
         return refuse_copy(own).map(Some);
@@ -57,16 +59,19 @@ pub fn find_state_config(directory: &Path, provider: Option<&str>) -> Result<Opt
     let Some(nearest) = find_config(directory)? else {
         return Ok(None);
     };
-    let start = enclosing_config().filter(|it| identity(&nearest).starts_with(directory_of(it)));
+
+    let start =
+        enclosing_config().filter(|config| identity(&nearest).starts_with(directory_of(config)));
     let lookup = Lookup::new(
         Environment::current(),
         start.as_deref().or(Some(&nearest)),
         true,
     );
-    let found = lookup.state_config(&directory_of(&nearest), provider)?;
-    Ok(found
-        .filter(|it| identity(it) != identity(&nearest))
-        .or(Some(nearest)))
+
+    match lookup.state_config(&directory_of(&nearest), provider)? {
+        Some(found) if identity(&found) != identity(&nearest) => Ok(Some(found)),
+        _ => Ok(Some(nearest)),
+    }
 }
 
 /// For a directory in which [`find_config`] found nothing.
@@ -85,7 +90,10 @@ pub fn refuse_unsearched_config(directory: &Path) -> Result<()> {
 /// Whether a directory below `directory` has a configuration of its own.
 pub fn has_nested_config(directory: &Path) -> bool {
     let own = directory.join(lookup::FILE_NAME);
-    Tree::read(directory).configs.iter().any(|it| *it != own)
+    Tree::read(directory)
+        .configs
+        .iter()
+        .any(|config| *config != own)
 }
 
 /// Whether `directory` is a Terragrunt unit, or Terragrunt's copy of one.
@@ -104,15 +112,17 @@ pub fn find_config_for_tofu(
     address: &Address,
     inputs: &Inputs,
 ) -> Result<Option<PathBuf>> {
-    if let Some((exported, config)) = exported.zip(named_config()) {
+    if let Some(exported) = exported
+        && let Some(config) = named_config()
+    {
         let file = |path: &Path| identity(&own_file(path).unwrap_or_else(|_| path.to_owned()));
         let exported = exported.to_owned();
-        return if file(&exported) == file(&config) {
-            Ok(Some(exported))
-        } else {
-            Err(UnitError::ExportedElsewhere { exported, config }.into())
-        };
+        if file(&exported) != file(&config) {
+            return Err(UnitError::ExportedElsewhere { exported, config }.into());
+        }
+        return Ok(Some(exported));
     }
+
     let start = match exported {
         Some(path) => path.to_owned(),
         None => match find_config(Path::new(""))? {
@@ -122,6 +132,7 @@ pub fn find_config_for_tofu(
     };
     let lookup = Lookup::new(Environment::current(), Some(&start), true);
     let caller = Caller::started_by_tofu(&lookup.environment);
+
     let mut inputs = inputs.clone();
     // A pipe can be read only once, and values do not affect which configuration applies.
     inputs.files.retain(|path| path.is_file());
@@ -132,27 +143,40 @@ pub fn find_config_for_tofu(
         // If it does not load, the agent serves it, or the caller reports the error.
         Ok(_) | Err(_) => return Ok(Some(start)),
     };
+
     let resolver = Resolver::new(lookup, loader);
     let unit = resolver.resolve(&resolver.lookup, &caller)?;
     let root = &resolver.loader.root;
-    let declares = |config: &Config| config.addresses(address.plugin()).any(|it| it == address);
     let config = unit.loaded.path.clone();
-    match (declares(&root.config), declares(&unit.loaded.config)) {
-        _ if identity(&config) == root.variant.identity => Ok(Some(start)),
-        _ if exported.is_some() => Err(UnitError::ExportedElsewhere {
+    if identity(&config) == root.variant.identity {
+        return Ok(Some(start));
+    }
+    if exported.is_some() {
+        return Err(UnitError::ExportedElsewhere {
             exported: start,
             config,
         }
-        .into()),
-        (true, true) => Err(UnitError::AmbiguousProvider {
-            address: address.to_string(),
-            nearest: start,
-            config,
-        }
-        .into()),
-        (true, false) => Ok(Some(start)),
-        (false, _) => Ok(Some(config)),
+        .into());
     }
+
+    if !declares(&root.config, address) {
+        return Ok(Some(config));
+    }
+    if !declares(&unit.loaded.config, address) {
+        return Ok(Some(start));
+    }
+    Err(UnitError::AmbiguousProvider {
+        address: address.to_string(),
+        nearest: start,
+        config,
+    }
+    .into())
+}
+
+fn declares(config: &Config, address: &Address) -> bool {
+    config
+        .addresses(address.plugin())
+        .any(|declared| declared == address)
 }
 
 /// Refuses to print settings for `config` if they would silently lose one of the `--var` values in
@@ -163,13 +187,18 @@ pub fn find_config_for_tofu(
 pub fn check_printed_values(config: &Config, path: &Path, inputs: &Inputs) -> Result<()> {
     let mut remaining = inputs.clone();
     let values = std::mem::take(&mut remaining.values);
+
     // If it does not load without the values, `tofu` gets that error too.
-    let without = Config::load_in(config.context(), path, &remaining).ok();
-    let differs = |name: &String| without.iter().any(|it| it.has_other_value(name, config));
-    match values.into_iter().map(|(name, _)| name).find(differs) {
-        Some(name) => Err(UnitError::UnprintableValue(name).into()),
-        None => Ok(()),
+    let Ok(without) = Config::load_in(config.context(), path, &remaining) else {
+        return Ok(());
+    };
+
+    for (name, _) in values {
+        if without.has_other_value(&name, config) {
+            return Err(UnitError::UnprintableValue(name).into());
+        }
     }
+    Ok(())
 }
 
 /// The configuration that the enclosing `keyhost exec` started with.
@@ -182,7 +211,8 @@ pub fn enclosing_config() -> Option<PathBuf> {
 pub fn has_enclosing_files(files: &[PathBuf]) -> bool {
     let absolute = files.iter().filter_map(|path| path::absolute(path).ok());
     files.is_empty()
-        || Enclosing::of(&Environment::current()).is_some_and(|it| absolute.eq(it.var_files))
+        || Enclosing::of(&Environment::current())
+            .is_some_and(|enclosing| absolute.eq(enclosing.var_files))
 }
 
 /// Loads a configuration for the module in the working directory. `is_found` says that `path` came
@@ -245,6 +275,7 @@ fn load(lookup: Lookup, path: &Path, inputs: &Inputs, caller: &Caller) -> Result
     let context = Context::default().workspace(site.workspace(caller));
     let context = prepare(context, path, lookup.is_enabled, enclosing.as_ref());
     let config = Config::load_in(&site.variables.add_to(context), path, inputs)?;
+
     check_command(&lookup, &config, &site, caller)?;
     Ok(config)
 }

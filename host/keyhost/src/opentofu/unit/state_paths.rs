@@ -27,10 +27,27 @@ pub struct StatePaths {
 
 /// A state that must have another key than the one that is about to encrypt it.
 pub(super) struct Mismatch<'a> {
-    /// What differs: `module`, `workspace` or `backend location`.
-    pub(super) subject: &'static str,
+    pub(super) subject: Subject,
     site: &'a Site,
     workspace: String,
+}
+
+/// What differs between two states that have different keys.
+#[derive(Clone, Copy)]
+pub(super) enum Subject {
+    Module,
+    Workspace,
+    Location,
+}
+
+impl Subject {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Module => "module",
+            Self::Workspace => "workspace",
+            Self::Location => "backend location",
+        }
+    }
 }
 
 impl StatePaths {
@@ -43,18 +60,27 @@ impl StatePaths {
     }
 
     pub(super) fn read(lookup: &Lookup, files: &[PathBuf]) -> Self {
-        let is_module = |listing: &Listing| listing.is_module() || listing.is_unit();
-        // A file may be outside the repository, or in a directory that the tree leaves out.
-        let files = Vec::from_iter(files.iter().map(|it| target(it)));
         let tree = lookup.tree();
-        let mut modules = BTreeSet::from_iter(files.iter().flat_map(|it| it.ancestors().skip(1)));
-        modules.retain(|path| Listing::read(path).is_ok_and(|it| is_module(&it)));
-        let listed = tree.listings.iter().filter(|it| is_module(it));
-        modules.extend(listed.map(|it| it.path.as_path()));
+        let is_module = |listing: &Listing| listing.is_module() || listing.is_unit();
+
+        // A file may be outside the repository, or in a directory that the tree leaves out.
+        let files: Vec<_> = files.iter().map(|file| target(file)).collect();
+        let mut modules: BTreeSet<_> = files
+            .iter()
+            .flat_map(|file| file.ancestors().skip(1))
+            .collect();
+        modules.retain(|path| Listing::read(path).is_ok_and(|listing| is_module(&listing)));
+
+        for listing in &tree.listings {
+            if is_module(listing) {
+                modules.insert(listing.path.as_path());
+            }
+        }
+
         Self {
             sites: modules
                 .iter()
-                .flat_map(|it| local_sites(lookup, it))
+                .flat_map(|module| local_sites(lookup, module))
                 .collect(),
             lookup: lookup.clone(),
         }
@@ -73,14 +99,21 @@ impl StatePaths {
         else {
             return Ok(());
         };
-        let files = site.variables.files.iter();
+
         let advice = match subject {
-            "module" => format!("run the command in {}", module_name(site.source())),
-            "workspace" => format!("set TF_WORKSPACE={}", sanitize(&workspace)),
-            _ => files.fold("outside the module, pass".to_owned(), |text, it| {
-                format!("{text} --var-file {}", shown(it))
-            }),
+            Subject::Module => format!("run the command in {}", module_name(site.source())),
+            Subject::Workspace => format!("set TF_WORKSPACE={}", sanitize(&workspace)),
+            Subject::Location => {
+                let mut advice = "outside the module, pass".to_owned();
+                for path in &site.variables.files {
+                    advice.push_str(" --var-file ");
+                    advice.push_str(&shown(path));
+                }
+                advice
+            }
         };
+
+        let subject = subject.name();
         Err(failure(message!(
             "{} belongs to another {subject}, which has its own key",
             shown(file),
@@ -109,10 +142,12 @@ impl StatePaths {
         let mut mismatch = None;
         for (site, workspace) in self.owners(file) {
             let subject = match self.lookup.state_config(site.source(), None)? {
-                Some(path) if directory_of(&path) != canonical(config.directory()) => "module",
-                _ if config.depends_on_workspace() && workspace != selected => "workspace",
+                Some(path) if directory_of(&path) != canonical(config.directory()) => {
+                    Subject::Module
+                }
+                _ if config.depends_on_workspace() && workspace != selected => Subject::Workspace,
                 Some(path) if has_other_values(&self.lookup, &path, &site.variables, config) => {
-                    "backend location"
+                    Subject::Location
                 }
                 _ => return Ok(None),
             };
@@ -139,8 +174,12 @@ impl StatePaths {
                         && (state == stem || state == stem.with_extension(""))
                     || state.canonicalize().is_ok_and(|target| target == file)
             };
-            let mut names = [workspace::DEFAULT].into_iter().chain(parent.to_str());
-            Some((site, names.find(has_file)?.to_owned()))
+
+            let workspace = [workspace::DEFAULT]
+                .into_iter()
+                .chain(parent.to_str())
+                .find(has_file)?;
+            Some((site, workspace.to_owned()))
         })
     }
 }
@@ -156,6 +195,7 @@ fn local_sites(lookup: &Lookup, working: &Path) -> Vec<Site> {
         next_backend: None,
         variables: StateVariables::default(),
     };
+
     let module = Module {
         source: base.source(),
         working,
@@ -163,24 +203,33 @@ fn local_sites(lookup: &Lookup, working: &Path) -> Vec<Site> {
         inputs: &lookup.environment.inputs(),
         init: &CommandLine::default(),
     };
+
     let declared = lookup.declared(base.source()).unwrap_or_default().locations;
-    let evaluate = |it: &Declaration| module.backend(it).map_or(base.backend.clone(), |it| it.0);
-    let saved = Backend::saved(working, &caller.data_directory());
-    let backends = declared.iter().map(evaluate).chain(saved);
-    let backends = backends.chain([evaluate(&Declaration::default())]);
-    let site = |backend: Backend| {
-        let mut site = base.clone();
-        match backend.is_local() {
-            true => {
-                let variables = StateVariables::of(&module, &declared, Some(&backend));
-                (site.variables, site.backend) = (variables.unwrap_or_default(), backend);
-            }
-            // The module can still have local states and backups from before it had this backend.
-            false => site.next_backend = Some(backend),
-        }
-        site
+    let evaluate = |declaration: &Declaration| match module.backend(declaration) {
+        Ok((backend, _)) => backend,
+        Err(_) => base.backend.clone(),
     };
-    backends.map(site).collect()
+    let saved = Backend::saved(working, &caller.data_directory());
+    let backends = declared
+        .iter()
+        .map(evaluate)
+        .chain(saved)
+        .chain([evaluate(&Declaration::default())]);
+
+    let mut sites = Vec::new();
+    for backend in backends {
+        let mut site = base.clone();
+        if backend.is_local() {
+            site.variables =
+                StateVariables::of(&module, &declared, Some(&backend)).unwrap_or_default();
+            site.backend = backend;
+        } else {
+            // The module can still have local states and backups from before it had this backend.
+            site.next_backend = Some(backend);
+        }
+        sites.push(site);
+    }
+    sites
 }
 
 /// Whether a location's `var_files` would change a variable of `config`, which is at `path`.
@@ -191,12 +240,14 @@ fn has_other_values(
     config: &Config,
 ) -> bool {
     let context = variables.add_to(config.context().fork().beside(path));
-    let files = variables.files.iter();
-    let names = files.flat_map(|it| context.variables_in(it)).flatten();
-    let mut names =
-        names.filter(|it| config.has_variable(it) && config.variable_source(it).is_none());
-    names.any(|name| {
-        let own = Config::load_in(&context, path, &lookup.environment.inputs()).ok();
-        own.is_none_or(|own| own.has_other_value(&name, config))
-    })
+    variables
+        .files
+        .iter()
+        .flat_map(|file| context.variables_in(file))
+        .flatten()
+        .filter(|name| config.has_variable(name) && config.variable_source(name).is_none())
+        .any(|name| {
+            let own = Config::load_in(&context, path, &lookup.environment.inputs()).ok();
+            own.is_none_or(|own| own.has_other_value(&name, config))
+        })
 }

@@ -48,11 +48,13 @@ impl Survey {
     /// Examines one root module and its installed child modules.
     pub(crate) fn of_module(directory: &Path, environment: &Environment) -> Self {
         let mut survey = Self::of_directory(directory);
+
         let manifest = environment
             .data_directory(directory)
             .join("modules/modules.json");
         let manifest = file::read(&manifest, MAXIMUM_FILE_SIZE).unwrap_or_default();
         let manifest: Value = serde_json::from_slice(&manifest).unwrap_or_default();
+
         let children = manifest["Modules"].as_array().into_iter().flatten();
         for child in children.filter_map(|module| module["Dir"].as_str()) {
             let child = Self::of_directory(&directory.join(child));
@@ -80,6 +82,7 @@ impl Survey {
                 let text =
                     file::read(&listing.path.join(name), MAXIMUM_FILE_SIZE).unwrap_or_default();
                 let mentions = |word: &str| memmem::find(&text, word.as_bytes()).is_some();
+
                 self.reads_remote_state |= mentions("terraform_remote_state");
                 self.sources.extend(DataSources::in_text(&text));
                 self.has_children |= is_module_file(name) && calls_module(&text);
@@ -89,23 +92,31 @@ impl Survey {
                         .any(mentions);
             }
         }
+
         if has_encryption {
-            let outline = Outline::read(&listing.path, &Inputs::default());
-            self.has_remote_default |= outline.has_remote_default;
-            self.has_other_remote_default |= outline.has_other_remote_default;
-            self.has_state_fallback |= outline.state.len() > 1;
-            self.has_plan_fallback |= outline.plan.len() > 1;
-            for (name, methods) in &outline.targets {
-                if let TargetName::Remote(name) = name
-                    && !matches!(methods.first(), Some(OwnMethod::Keyhost(_)))
-                {
-                    self.foreign_sources.insert(name.clone());
-                }
+            self.add_encryption(Outline::read(&listing.path, &Inputs::default()));
+        }
+    }
+
+    /// Adds the settings of a module's own `encryption` block.
+    fn add_encryption(&mut self, outline: Outline) {
+        self.has_remote_default |= outline.has_remote_default;
+        self.has_other_remote_default |= outline.has_other_remote_default;
+        self.has_state_fallback |= outline.state.len() > 1;
+        self.has_plan_fallback |= outline.plan.len() > 1;
+
+        for (name, methods) in &outline.targets {
+            if let TargetName::Remote(name) = name
+                && !matches!(methods.first(), Some(OwnMethod::Keyhost(_)))
+            {
+                self.foreign_sources.insert(name.clone());
             }
-            let own = outline
-                .state_provider
-                .filter(|own| own.keyhost_address.is_some());
-            self.own_keys.extend(own.map(|own| own.metadata_key));
+        }
+
+        if let Some(own) = outline.state_provider
+            && own.keyhost_address.is_some()
+        {
+            self.own_keys.insert(own.metadata_key);
         }
     }
 }
@@ -132,25 +143,36 @@ impl DataSources {
         let is_name =
             |byte: &&u8| byte.is_ascii_alphanumeric() || b"_-".contains(byte) || **byte > 127;
         let is_punctuation = |byte: &&u8| byte.is_ascii_whitespace() || br#"."\:{["#.contains(byte);
+
         let mut searched = 0;
         let mut line = 0;
-        let names = memmem::find_iter(text, TYPE).filter_map(|start| {
+        let mut names = BTreeSet::new();
+        for start in memmem::find_iter(text, TYPE) {
             if let Some(end) = memchr::memrchr(b'\n', &text[searched..start]) {
                 line = start - text[searched + end..start].trim_ascii_start().len();
             }
             searched = start;
             let is_comment = text[line..].starts_with(b"#") || text[line..].starts_with(b"//");
-            let rest = Some(&text[start + TYPE.len()..]).filter(|_| !is_comment)?;
+            if is_comment {
+                continue;
+            }
+
             // In prose, the type is not followed by a quote or by a period and a name.
-            let name = match rest.first()? {
-                b'.' => &rest[1..],
-                b'"' | b'\\' => &rest[rest.iter().take_while(is_punctuation).count()..],
-                _ => return None,
+            let rest = &text[start + TYPE.len()..];
+            let name = match rest.first() {
+                Some(b'.') => &rest[1..],
+                Some(b'"' | b'\\') => &rest[rest.iter().take_while(is_punctuation).count()..],
+                _ => continue,
             };
-            let name = Vec::from_iter(name.iter().take_while(is_name).copied());
-            String::from_utf8(name).ok().filter(|name| !name.is_empty())
-        });
-        Self(names.collect())
+
+            let name: Vec<u8> = name.iter().take_while(is_name).copied().collect();
+            if let Ok(name) = String::from_utf8(name)
+                && !name.is_empty()
+            {
+                names.insert(name);
+            }
+        }
+        Self(names)
     }
 
     pub(super) fn extend(&mut self, other: Self) {
@@ -169,8 +191,10 @@ impl DataSources {
 
 /// The data source's name in a label such as `child[0].network["a.b"]`.
 fn name_in(label: &str) -> &str {
-    let key = label.ends_with(']').then(|| label.rfind('[')).flatten();
-    let path = &label[..key.unwrap_or(label.len())];
+    let path = match label.rsplit_once('[') {
+        Some((path, _)) if label.ends_with(']') => path,
+        _ => label,
+    };
     path.rsplit('.').next().unwrap_or(path)
 }
 

@@ -39,13 +39,16 @@ impl Listing {
             path: path.to_owned(),
             ..Self::default()
         };
+
         let mut entries = fs::read_dir(path.join("."))?.collect::<io::Result<Vec<_>>>()?;
         entries.sort_by_key(DirEntry::file_name);
+
         for entry in entries {
             let name = entry.file_name();
             let kind = entry.file_type()?;
             let path = path.join(&name);
             let name = name.to_string_lossy();
+
             listing.is_repository |= name == ".git";
             match &*name {
                 name if DOWNLOADS.contains(&name) => {}
@@ -62,8 +65,9 @@ impl Listing {
     }
 
     pub(crate) fn is_module(&self) -> bool {
-        let mut names = self.files.iter();
-        names.any(|name| is_module_file(name) && name != GUARD_FILE && !name.starts_with('.'))
+        self.files
+            .iter()
+            .any(|name| is_module_file(name) && name != GUARD_FILE && !name.starts_with('.'))
     }
 
     pub(crate) fn is_unit(&self) -> bool {
@@ -79,8 +83,8 @@ impl Listing {
         // `TF_DATA_DIR` can give `.terraform` any name, so downloaded modules are recognized by
         // their manifest.
         let is_manifest = || {
-            let text = file::read(&self.path.join("modules.json"), 4 << 20);
-            text.is_ok_and(|text| text.starts_with(br#"{"Modules":["#))
+            file::read(&self.path.join("modules.json"), 4 << 20)
+                .is_ok_and(|text| text.starts_with(br#"{"Modules":["#))
         };
         self.has(MARKER)
             || self.path.ends_with(".terragrunt-cache")
@@ -134,7 +138,8 @@ impl Tree {
             hidden: Vec::new(),
             is_complete: true,
         };
-        let mut queue = VecDeque::from_iter(tops.iter().map(|top| (top.clone(), false)));
+
+        let mut queue: VecDeque<_> = tops.iter().map(|top| (top.clone(), false)).collect();
         let mut entries = 0;
         while let Some((path, is_copy)) = queue.pop_front() {
             if entries > MAXIMUM_ENTRIES {
@@ -145,6 +150,7 @@ impl Tree {
                 continue;
             };
             entries += listing.files.len() + listing.directories.len();
+
             let is_copy = is_copy || listing.is_download();
             if !is_copy && listing.has(lookup::FILE_NAME) {
                 tree.configs.push(path.join(lookup::FILE_NAME));
@@ -152,6 +158,7 @@ impl Tree {
             if !is_copy && listing.is_unit() {
                 tree.units.push(path);
             }
+
             for child in listing.directories.iter().cloned() {
                 let name = child.file_name().unwrap_or_default().as_encoded_bytes();
                 if includes_hidden || !name.starts_with(b".") || name.starts_with(b".terragrunt-") {
