@@ -13,13 +13,16 @@ struct EnvKey;
 impl KeyProvider for EnvKey {
     fn new_key(&self) -> Result<NewKey, ProviderError> {
         let metadata = "{}".to_owned();
-        self.stored_key("{}").map(|key| NewKey { key, metadata })
+        let key = self.stored_key(&metadata)?;
+        Ok(NewKey { key, metadata })
     }
 
     fn stored_key(&self, _metadata: &str) -> Result<Secret, ProviderError> {
         let failed = |error: &dyn Error| ProviderError::Failed(format!("STATE_KEY: {error}"));
         let key = env::var("STATE_KEY").map_err(|error| failed(&error))?;
-        hex::decode(key).map(Secret::new).map_err(|e| failed(&e))
+        hex::decode(key)
+            .map(Secret::new)
+            .map_err(|error| failed(&error))
     }
 
     fn explain(&self) -> String {
@@ -42,6 +45,7 @@ fn main() -> Result<process::ExitCode, Box<dyn Error>> {
         callback.respond(io::stdin(), io::stdout(), agent)?;
         return Ok(process::ExitCode::SUCCESS);
     }
+
     let server = Server::start(agent(Path::new("keyhost.hcl"))?)?;
     let mut tofu = Encryption::with_current_exe()?.command(&server, env::args_os().skip(1))?;
     let status = tofu.env_remove("STATE_KEY").status()?;

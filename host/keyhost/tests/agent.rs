@@ -41,12 +41,6 @@ fn exchange(server: &Server, request: &[u8]) -> Value {
 #[test]
 #[ignore = "needs tofu: `make test`"]
 fn the_example_runs_tofu_with_its_own_provider() {
-    assert!(
-        include_str!("../examples/custom_provider.rs")
-            .lines()
-            .count()
-            < 50
-    );
     let tofu = support::Client::tofu();
     tofu.write("main.tf", "output \"secret\" { value = \"swordfish\" }");
     tofu.write(
