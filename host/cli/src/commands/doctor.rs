@@ -446,7 +446,12 @@ fn version(client: &str) -> String {
     match program::run(&mut command, VERSION_TIMEOUT, io::empty(), output, |_| {}) {
         Ok(_) => {
             let text = String::from_utf8_lossy(&stdout);
-            text.lines().next().unwrap_or("installed").to_owned()
+            // A warning or a wrapper's output can precede the version.
+            let version = text.lines().find(|line| line.starts_with("OpenTofu v"));
+            version
+                .or(text.lines().next())
+                .unwrap_or("installed")
+                .to_owned()
         }
         Err(_) => "installed, but did not report its version".to_owned(),
     }

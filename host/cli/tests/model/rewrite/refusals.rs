@@ -111,7 +111,7 @@ fn rekey_honours_required_version_for_an_unencrypted_remote_state() {
     let operation = Operation::FromUnencrypted;
     let mut world = world_with(&newer_state(), operation, Backend::Http);
     world.write(
-        "versions.tf",
+        "versions.tofu",
         "terraform { required_version = \">= 1.99\" }\n",
     );
     world.save();
