@@ -20,9 +20,9 @@ use tokio_stream::wrappers::ReceiverStream;
 
 use crate::options::Options;
 
-/// The longest socket path, in bytes. `sun_path` in unix(7) holds 108 bytes, including the
-/// terminating NUL.
-const MAXIMUM_PATH_LENGTH: usize = 107;
+/// The longest socket path, in bytes. With the terminating NUL, `sun_path` holds 104 bytes on macOS
+/// and 108 on Linux.
+const MAXIMUM_PATH_LENGTH: usize = 103;
 
 /// The timeout for the TLS handshake. It is generous, because a local client needs only
 /// milliseconds.
