@@ -9,9 +9,8 @@ pub(super) mod process;
 pub(super) mod relay;
 pub(super) mod scratch;
 pub(super) mod terragrunt;
+pub(super) mod variables;
 pub(super) mod version;
-
-mod variables;
 
 use std::ffi::OsString;
 use std::path::Path;

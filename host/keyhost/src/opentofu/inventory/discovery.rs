@@ -304,15 +304,6 @@ impl Candidate {
         }
     }
 
-    /// The module's variables that its backend depends on.
-    pub(crate) fn backend_variables(&self) -> BTreeSet<String> {
-        BackendBlock::read(&self.source)
-            .ok()
-            .flatten()
-            .map(|block| block.variables(&self.source))
-            .unwrap_or_default()
-    }
-
     /// Whether this directory has a local state, extra local workspaces or an initialized backend,
     /// or the `states` block declares a location for it.
     pub(crate) fn is_in_use(&self, environment: &Environment) -> bool {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use std::path::{Path, PathBuf};
 
-use keyhost_config::module_values::encryption_variables;
+use keyhost_config::module_values::VariableRoles;
 
 use super::discovery::{Candidate, Found, search};
 use super::locate::{self, Located};
@@ -15,6 +15,7 @@ use crate::error::Result;
 use crate::keys::cache::lock;
 use crate::opentofu::paths::{canonical, identity};
 use crate::opentofu::runner::terragrunt::Outputs;
+use crate::opentofu::runner::variables::evaluated_variables;
 use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::gap::{Sign, Suggestion};
@@ -74,19 +75,22 @@ impl Inventory<'_> {
         Searched { top, lookup, found }
     }
 
-    /// Lets `--var` name a variable that only a module declares, for its backend or for the method
-    /// of a migration.
+    /// Lets `--var` name a variable that only a module declares, if it is `const`, or the backend or
+    /// the migration's method uses it.
     fn allow_module_values(&mut self, searches: &[Searched<'_>]) {
         if self.inputs.values.is_empty() {
             return;
         }
 
-        let found = searches.iter().flat_map(|searched| searched.found.values());
-        for candidate in found.filter_map(Found::candidate) {
-            self.module_variables.extend(candidate.backend_variables());
-            if self.migration.uses_module_method() {
-                let used = encryption_variables(&candidate.source).unwrap_or_default();
-                self.module_variables.extend(used);
+        for searched in searches {
+            let inputs = searched.lookup.environment.inputs();
+            for candidate in searched.found.values().filter_map(Found::candidate) {
+                let roles = VariableRoles::read(&candidate.source, &inputs).unwrap_or_default();
+                self.module_variables.extend(evaluated_variables(
+                    &candidate.source,
+                    &roles,
+                    &self.migration,
+                ));
             }
         }
     }

@@ -89,6 +89,11 @@ pub(super) fn is_source_snippet(line: &str) -> bool {
         || line.contains(r#"{"terraform":{"backend":"#)
 }
 
+/// Whether a line is part of the frame in which `tofu` quotes an external program's error.
+pub(super) fn is_stderr_frame(line: &str) -> bool {
+    line == "Stderr:" || line.bytes().all(|byte| byte == b'-')
+}
+
 /// The first JSON object that starts a line. A wrapper of `tofu` may print other lines around it.
 pub(crate) fn find_state(output: &[u8]) -> Option<Range<usize>> {
     let start = if output.starts_with(b"{") {

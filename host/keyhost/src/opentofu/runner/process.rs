@@ -15,7 +15,7 @@ use zeroize::Zeroizing;
 use super::error::TofuError;
 use super::messages::{
     ERROR_STARTS, INTERRUPTED, LOCK_ADVICE, LOCK_IS_HELD, LOCKED_ON_OPENING, NO_STATE,
-    QUOTED_VERSION, UNENCRYPTED, is_source_snippet,
+    QUOTED_VERSION, UNENCRYPTED, is_source_snippet, is_stderr_frame,
 };
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::opentofu::agent::journal::Refusals;
@@ -292,7 +292,7 @@ impl Observed {
 fn with_diagnostic(failure: &str, process: &Finished) -> Message {
     let known = format!("error: {}", unwrapped(failure.lines()));
     let mut lines = process.diagnostic();
-    lines.retain(|line| !known.contains(line));
+    lines.retain(|line| !known.contains(line) && !is_stderr_frame(line));
 
     Message::parse(failure).cause(&format!("tofu reported: {}", lines.join("\n  ")))
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fs::File;
+use std::path::Path;
 
 use keyhost_config::backend::BackendBlock;
 use keyhost_config::inputs::Inputs;
@@ -46,7 +47,7 @@ impl Variables {
         let roles = VariableRoles::read(&unit.site.working, &inputs).unwrap_or_default();
         let is_secret =
             |name: &str| roles.secret.contains(name) || is_secret(&unit.loaded.config, name);
-        let evaluated = evaluated_variables(module, &roles);
+        let evaluated = evaluated_variables(&unit.site.working, &roles, &module.runner.migration);
         values.retain(|name, _| !is_secret(name) || evaluated.contains(name));
 
         if module.runs_in_place() && matches!(module.runner.migration, Migration::To(_)) {
@@ -82,13 +83,16 @@ impl Variables {
 }
 
 /// The variables that are `const`, or that the backend or the migration's method uses.
-fn evaluated_variables(module: &Module<'_>, roles: &VariableRoles) -> BTreeSet<String> {
-    let working = &module.location.site.working;
+pub(crate) fn evaluated_variables(
+    module: &Path,
+    roles: &VariableRoles,
+    migration: &Migration,
+) -> BTreeSet<String> {
     let mut names = roles.constant.clone();
-    if let Ok(Some(backend)) = BackendBlock::read(working) {
-        names.extend(backend.variables(working));
+    if let Ok(Some(backend)) = BackendBlock::read(module) {
+        names.extend(backend.variables(module));
     }
-    if module.runner.migration.uses_module_method() {
+    if migration.uses_module_method() {
         names.extend(roles.encryption.iter().cloned());
     }
     names

@@ -358,6 +358,19 @@ impl Undecryptable<'_> {
         })
     }
 
+    /// Whether the data has no metadata of any configured key provider.
+    fn lacks_own_metadata(&self) -> bool {
+        self.causes.iter().all(|(_, error)| {
+            matches!(
+                error,
+                Error::Metadata {
+                    cause: MetadataError::Missing { .. },
+                    ..
+                }
+            )
+        })
+    }
+
     /// For a `terraform_remote_state` that has no method of its own.
     fn for_unnamed_source(&self, message: Message) -> Message {
         let is_named = |name| matches!(name, TargetName::Remote(label) if !label.is_empty());
@@ -403,12 +416,17 @@ impl Undecryptable<'_> {
         }
 
         let is_migration = self.resolved.call.plaintext.is_migration;
-        let message = message.or_help(Some(match (self.causes.is_empty(), is_migration) {
-            (true, true) => "if the migration's method failed too, tofu's error says why; `--migrate-from` must name the method that encrypted the state",
-            (true, false) => "run `keyhost rekey --migrate-from opentofu` if OpenTofu encrypted it with the same settings, or `keyhost rekey --migrate-from method.TYPE.NAME` for a method of the module",
-            (false, true) => "check the passphrase or key; if it was changed, add the old method as a fallback",
-            (false, false) => "check the passphrase or key; if it was changed, add the old method as a fallback, or run `keyhost rekey --migrate-from method.TYPE.NAME` for a method of the module",
-        }));
+        let message = if is_migration && self.lacks_own_metadata() {
+            message.without_help().help("`--migrate-from` must name the method that encrypted the state; if it does, see tofu's error")
+        } else if is_migration {
+            message.or_help(Some(
+                "check the passphrase or key; if it was changed, add the old method as a fallback",
+            ))
+        } else if self.causes.is_empty() {
+            message.or_help(Some("run `keyhost rekey --migrate-from opentofu` if OpenTofu encrypted it with the same settings, or `keyhost rekey --migrate-from method.TYPE.NAME` for a method of the module"))
+        } else {
+            message.or_help(Some("check the passphrase or key; if it was changed, add the old method as a fallback, or run `keyhost rekey --migrate-from method.TYPE.NAME` for a method of the module"))
+        };
 
         let lacks_own_key = self
             .causes
