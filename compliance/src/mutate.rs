@@ -24,6 +24,12 @@ const MAXIMUM_FIELDS: usize = 64;
 /// The maximum number of parts of one string that are mutated.
 const MAXIMUM_PARTS: usize = 8;
 
+/// The longest string that may name a version or an algorithm, in bytes.
+const MAXIMUM_TAG_LENGTH: usize = 10;
+
+/// The highest number that may name a version or an algorithm.
+const MAXIMUM_TAG_NUMBER: u64 = 7;
+
 /// Marks the place of a value that [`Value`] cannot hold, such as a lone surrogate.
 const MARKER: &str = "\u{1}marker";
 
@@ -100,7 +106,8 @@ impl Mutator {
             // Give one field the value of another.
             2 if !self.fields.is_empty() => {
                 let other = self.below(self.fields.len());
-                return with_value(&self.fields, field, &self.fields[other].1);
+                let (_, value) = &self.fields[other];
+                return with_value(&self.fields, field, value);
             }
             // Set one field to an array that holds a boundary value.
             _ => {
@@ -229,8 +236,13 @@ pub(crate) fn shape(metadata: &str, has_tags: bool) -> BTreeSet<String> {
     let document = serde_json::from_str(metadata).unwrap_or_default();
     let describe = |(pointer, value): (String, &Value)| {
         let is_tag = match value {
-            Value::String(text) => text.len() <= 10,
-            other => other.is_boolean() || other.as_u64().is_some_and(|number| number < 8),
+            Value::String(text) => text.len() <= MAXIMUM_TAG_LENGTH,
+            other => {
+                other.is_boolean()
+                    || other
+                        .as_u64()
+                        .is_some_and(|number| number <= MAXIMUM_TAG_NUMBER)
+            }
         };
 
         // An array's last index depends on its length.

@@ -21,6 +21,9 @@ const MAXIMUM_FOR_FORMATS: usize = 3_000;
 /// The minimum number of random mutations of each valid metadata.
 const MINIMUM_RANDOM: usize = 4;
 
+/// How many characters of an input a finding shows.
+const PREVIEW_LENGTH: usize = 160;
+
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "hostile-metadata/no-trap",
@@ -187,7 +190,7 @@ fn sources(context: &Context<'_>) -> Vec<(Settings, String)> {
 
 /// The start of an input, escaped for display.
 fn preview(text: &str) -> String {
-    let beginning: String = text.chars().take(160).collect();
+    let beginning: String = text.chars().take(PREVIEW_LENGTH).collect();
     let more = if beginning.len() < text.len() {
         " …"
     } else {

@@ -83,7 +83,7 @@ fn compare(
 
     let metadata = sample.metadata.as_deref();
     let problem = match (old.subject.kms(), new.subject.kms()) {
-        (Some(old), Some(new)) => lost_part((old, &before), (new, &after), metadata?)?,
+        (Some(old), Some(new)) => lost_part(old, &before, new, &after, metadata?)?,
         (None, None) => {
             let key = old.subject.provide(&before, metadata).ok()?.key;
             match new.subject.provide(&after, metadata) {
@@ -112,8 +112,10 @@ fn compare(
 /// URLs and field names may change with the service's API, and the operator approves those changes.
 /// But every value that the old release took from the metadata must still be sent.
 fn lost_part(
-    (old, before): (&dyn Kms, &Settings),
-    (new, after): (&dyn Kms, &Settings),
+    old: &dyn Kms,
+    before: &Settings,
+    new: &dyn Kms,
+    after: &Settings,
     metadata: &str,
 ) -> Option<Option<String>> {
     let StoredParts { fields, version } = old.stored_parts(before, metadata)?.ok()?;
