@@ -131,6 +131,7 @@ impl Config {
         let scope = Scope::new(directory, symbols);
 
         let evaluator = Evaluator::new(&sources, &scope);
+        // Validate the `states` blocks, although `Config` does not keep them.
         States::decode(&sources, &body, directory)?;
         let components = components(evaluator, &body, directory)?;
         let storage = body
@@ -139,6 +140,8 @@ impl Config {
             .map(|block| storage(evaluator, block, directory));
         let blocks = component_blocks(&sources, &body)?;
         let encryption = encryption(&sources, &body)?;
+
+        // An error in the blocks above is reported before one in `storage`.
         let (storage, storage_client_certificate) = storage.transpose()?.unwrap_or_default();
 
         let uses: Vec<_> = body.expressions().into_iter().map(Uses::of).collect();
