@@ -33,6 +33,9 @@ const TRANSPORT: [&str; 7] = [
     "tls_key_file",
 ];
 
+/// The `key_length` of an exported KMS block that sets none, in bytes. OpenTofu requires one.
+const DEFAULT_KEY_LENGTH: u16 = 32;
+
 /// The contents of an `encryption` block. The functions that declare a key provider or a method
 /// return an HCL reference to it.
 #[derive(Default)]
@@ -238,6 +241,8 @@ fn adapt_for_export(address: &Address, attributes: &mut Map<String, Value>) -> R
 
     // `additional_authenticated_data` stays. A version of OpenTofu that lacks it rejects the block.
     attributes.retain(|name, value| !TRANSPORT.contains(&name.as_str()) && !value.is_null());
-    attributes.entry("key_length").or_insert(32.into());
+    attributes
+        .entry("key_length")
+        .or_insert(DEFAULT_KEY_LENGTH.into());
     Ok(())
 }

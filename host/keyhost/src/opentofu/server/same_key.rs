@@ -97,7 +97,7 @@ pub(super) fn check_inputs(
         return Ok(());
     };
     let is_own = lock(&agent.resolver.scratch).contains_key(caller.directory());
-    // That only saves or restores a spare copy. The rewrite itself is checked.
+    // keyhost's own `state push` only saves or restores a spare copy. The rewrite is checked.
     if is_own && caller.command.words().starts_with(&["state", "push"]) {
         return Ok(());
     }

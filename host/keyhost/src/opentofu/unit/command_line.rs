@@ -17,6 +17,9 @@ use super::program::is_tofu;
 /// The most programs that may stand between `tofu` and keyhost, such as a shell or `op run`.
 const MAXIMUM_WRAPPERS: usize = 4;
 
+/// The longest command or option name that a message quotes. A longer word may be a secret.
+const MAXIMUM_QUOTED_LENGTH: usize = 32;
+
 /// The arguments after the program's name. Empty if the caller is not `tofu`.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(crate) struct CommandLine {
@@ -294,7 +297,7 @@ fn option(word: &str) -> Option<(&str, Option<&str>)> {
 
 /// A name for a message, after a space. Empty if the word may be a misplaced secret instead.
 fn quoted(prefix: &str, name: &str) -> String {
-    let is_name = name.len() <= 32
+    let is_name = name.len() <= MAXIMUM_QUOTED_LENGTH
         && name
             .bytes()
             .all(|byte| byte.is_ascii_lowercase() || byte == b'-');
