@@ -26,6 +26,9 @@ const ABI_EXPORTS: [&str; 2] = ["cabi_realloc", "memory"];
 /// The naming scheme of imports and exports in generated bindings.
 const MANGLING: ManglingAndAbi = ManglingAndAbi::Legacy(LiftLowerAbi::Sync);
 
+/// How many unavailable imports an error names.
+const MAXIMUM_LISTED_IMPORTS: usize = 20;
+
 /// How to handle imports of WASI preview 1 (`wasi_snapshot_preview1`), which most C libraries need.
 #[derive(Clone, Copy, ValueEnum)]
 pub(crate) enum Wasi {
@@ -199,7 +202,7 @@ impl Module {
             .iter()
             .filter(|import| import.module == unknown.module)
             .map(|import| shown_text::sanitize(&import.name))
-            .take(20)
+            .take(MAXIMUM_LISTED_IMPORTS)
             .collect();
         let them = if names.len() == 1 { "it" } else { "them" };
         bail!(message!(

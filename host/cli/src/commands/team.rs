@@ -26,6 +26,9 @@ use editable::Editable;
 
 const COPIED_KEYS: &str = "First replace each remaining key that they could have copied, such as a CI job's or the recovery key.\n";
 
+/// The longest public key that is shown in full, in bytes.
+const MAXIMUM_SHOWN_KEY: usize = 80;
+
 pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
     if global.recovery_identity.is_some() {
         let message = message!(
@@ -340,7 +343,7 @@ fn details(key: &KeySummary) -> String {
             match text.split_once(' ') {
                 Some((kind, _)) => format!("{kind} {fingerprint}"),
                 // Abbreviate the key, because the recipients of age plugins can be very long.
-                None if text.len() > 80 => format!("{text:.20}... {fingerprint}"),
+                None if text.len() > MAXIMUM_SHOWN_KEY => format!("{text:.20}... {fingerprint}"),
                 None => text.clone(),
             }
         }
