@@ -7,6 +7,9 @@ use redis::{ErrorKind, RedisError};
 
 use crate::error::StorageError;
 
+/// The longest error code from the server that a message quotes, in bytes.
+const MAXIMUM_CODE_LENGTH: usize = 16;
+
 /// Converts a Redis error. The result omits the server's message, because that can echo the
 /// request, including a password or a value.
 pub(super) fn to_storage_error(
@@ -134,7 +137,9 @@ fn server_reason(code: &str) -> Message {
             )
         }
         "WRONGTYPE" => message!("another program uses a key under keyhost:"),
-        code if code.len() <= 16 && code.bytes().all(|byte| byte.is_ascii_uppercase()) => {
+        code if code.len() <= MAXIMUM_CODE_LENGTH
+            && code.bytes().all(|byte| byte.is_ascii_uppercase()) =>
+        {
             message!(
                 "the server returned {code}",
                 help = "check the server's log"
