@@ -37,6 +37,8 @@ pub struct Evaluated {
     pub settings: Settings,
     /// The module's variables that the block depends on.
     pub variables: BTreeSet<String>,
+    /// The names of the settings that `-backend-config` gave.
+    pub overridden: BTreeSet<String>,
 }
 
 impl BackendBlock {
@@ -118,10 +120,12 @@ impl BackendBlock {
 
         let scope = Scope::new(directory, symbols);
         let mut settings = evaluate_body(Evaluator::new(&self.sources, &scope), &self.block.body)?;
+        let overridden = given.keys().cloned().collect();
         settings.extend(given);
         Ok(Evaluated {
             settings,
             variables,
+            overridden,
         })
     }
 

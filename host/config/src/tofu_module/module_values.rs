@@ -234,6 +234,29 @@ pub fn values(
     Ok(values)
 }
 
+/// The values that `tofu` finds itself: the defaults, `TF_VAR_…` of `inputs`, and the module's
+/// variables files. Values that keyhost cannot evaluate are left out.
+///
+/// # Errors
+/// [`ConfigError`] if a file is invalid.
+pub fn own_values(directory: &Path, inputs: &Inputs) -> Result<Map<String, Value>, ConfigError> {
+    let (sources, body) = read(directory, &Context::default())?;
+    let files = ModuleFiles::list(directory)?.variables;
+    let inputs = Inputs {
+        module_environment: inputs.module_environment.clone(),
+        ..Inputs::default()
+    };
+
+    let values = variables(&sources, &body, directory, &files, &inputs)?
+        .into_iter()
+        .filter_map(|(name, variable)| {
+            let value = serde_json::to_value(variable.value?.plain(false)).ok()?;
+            Some((name, value))
+        })
+        .collect();
+    Ok(values)
+}
+
 fn read(directory: &Path, context: &Context) -> Result<(Sources, Body), ConfigError> {
     let mut sources = Sources::new("the module".to_owned());
     sources.context = context.clone();

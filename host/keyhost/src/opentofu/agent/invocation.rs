@@ -121,7 +121,7 @@ impl Invocation {
         }
 
         match self.command.words()[..] {
-            ["state", "pull"] | ["workspace", "list" | "show"] => true,
+            ["graph", ..] | ["state", "list" | "pull", ..] | ["workspace", "list" | "show"] => true,
             ["output" | "show" | "validate", ..]
             | ["state", "show", ..]
             | ["providers", "schema"] => self.command.has("json") || self.command.has("raw"),

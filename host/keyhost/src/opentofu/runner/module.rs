@@ -234,7 +234,7 @@ impl<'a> Module<'a> {
             return Ok(());
         }
         let cause = unconfirmed.clone().or_help(Some(
-            "make `keyhost exec -- tofu init` work in the module, and give keyhost the same variables with --var-file",
+            "give keyhost the module's variables with --var-file, and check that `keyhost exec -- tofu init` works there",
         ));
         Err(TofuError::failed("cannot tell whether the state exists", cause).into())
     }

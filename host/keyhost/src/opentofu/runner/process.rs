@@ -219,13 +219,21 @@ impl Finished {
         let end = self.stderr.find(LOCK_ADVICE).unwrap_or(self.stderr.len());
         let start = self.stderr[..end].find("\nError: ").unwrap_or(0);
 
-        self.stderr[start..end]
+        let mut lines: Vec<_> = self.stderr[start..end]
             .lines()
             .map(str::trim)
             .filter(|line| !line.is_empty() && !is_source_snippet(line))
-            .take(MAXIMUM_LINES)
             .map(|line| self.secrets.sanitize(line))
-            .collect()
+            .collect();
+
+        // `tofu` wraps its lines, also at a space inside a secret.
+        let whole = unwrapped(lines.iter().map(String::as_str));
+        if self.secrets.occur_in(whole.as_bytes()) {
+            return vec![self.secrets.sanitize(&whole)];
+        }
+
+        lines.truncate(MAXIMUM_LINES);
+        lines
     }
 }
 

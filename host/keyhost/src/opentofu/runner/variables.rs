@@ -7,7 +7,7 @@ use std::path::Path;
 
 use keyhost_config::backend::BackendBlock;
 use keyhost_config::inputs::Inputs;
-use keyhost_config::module_values::{VariableRoles, values};
+use keyhost_config::module_values::{VariableRoles, own_values, values};
 use keyhost_config::workspace;
 use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text::{Redactions, sanitize};
@@ -32,7 +32,7 @@ const FILE_NAME: &str = "keyhost.tfvars.json";
 pub(super) struct Variables {
     /// The file's directory, if there are any values.
     directory: Option<TempDir>,
-    /// The secret values, including those in `TF_VAR_…`.
+    /// The values to keep out of errors, including those that `tofu` finds itself.
     pub(super) secrets: Redactions,
 }
 
@@ -54,17 +54,18 @@ impl Variables {
             check_defaults(module, &values)?;
         }
 
-        let mut secrets = Redactions::default();
-        let passed = values
-            .iter()
-            .filter_map(|(name, value)| Some((name, value.as_str()?)));
-        let inherited = inputs
+        let own = own_values(&unit.site.working, &inputs).unwrap_or_default();
+        let inherited: Map<_, _> = inputs
             .module_environment
             .iter()
-            .map(|(name, value)| (name, value.as_str()));
-        for (name, value) in passed.chain(inherited) {
-            if is_secret(name) {
-                secrets.remember(&value.as_bytes().into());
+            .map(|(name, value)| (name.clone(), value.as_str().into()))
+            .collect();
+
+        let mut secrets = Redactions::default();
+        for (name, value) in values.iter().chain(&inherited).chain(&own) {
+            // A method's passphrase is often not marked as sensitive.
+            if is_secret(name) || roles.encryption.contains(name) {
+                remember_strings(value, &mut secrets);
             }
         }
 
@@ -96,6 +97,23 @@ pub(crate) fn evaluated_variables(
         names.extend(roles.encryption.iter().cloned());
     }
     names
+}
+
+fn remember_strings(value: &Value, secrets: &mut Redactions) {
+    match value {
+        Value::String(text) => secrets.remember(&text.as_bytes().into()),
+        Value::Array(items) => {
+            for item in items {
+                remember_strings(item, secrets);
+            }
+        }
+        Value::Object(fields) => {
+            for field in fields.values() {
+                remember_strings(field, secrets);
+            }
+        }
+        _ => {}
+    }
 }
 
 fn write(values: &Map<String, Value>) -> Result<Option<TempDir>> {

@@ -106,6 +106,8 @@ pub(crate) struct Backend {
     pub(crate) settings: Settings,
     /// The first setting that the location needs and that was not given.
     pub(crate) missing: Option<&'static str>,
+    /// The settings that come from `-backend-config` or a declaration, and not from the block.
+    pub(crate) overridden: BTreeSet<String>,
 }
 
 impl Backend {
@@ -144,6 +146,7 @@ impl Backend {
             kind: kind.to_owned(),
             settings,
             missing,
+            overridden: BTreeSet::new(),
         }
     }
 
@@ -440,19 +443,23 @@ impl Backend {
         self.covers(other) && describe(self) == describe(other)
     }
 
-    /// This backend with the settings of `saved` that it lacks, if there are any.
+    /// This backend with the settings of `saved`, if they change anything. They replace the block's,
+    /// which may be placeholders, but not the overridden ones, which may be newer.
     pub(crate) fn with_saved(&self, saved: &Self) -> Option<Self> {
         let mut merged = self.clone();
         for (name, value) in &saved.settings {
-            if comparable(Some(value)).is_some() {
-                merged.settings.entry(name).or_insert_with(|| value.clone());
+            let own = comparable(self.settings.get(name));
+            let is_overridden = own.is_some() && self.overridden.contains(name);
+            let differs = comparable(Some(value)).is_some_and(|saved| Some(saved) != own);
+            if differs && !is_overridden {
+                merged.settings.insert(name.clone(), value.clone());
             }
         }
 
         merged.missing = merged
             .missing
             .filter(|name| !merged.settings.contains_key(*name));
-        (merged.settings.len() > self.settings.len()).then_some(merged)
+        (merged.settings != self.settings).then_some(merged)
     }
 
     /// The environment variable that supplies the missing setting, if the backend has one.

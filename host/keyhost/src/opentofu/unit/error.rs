@@ -249,7 +249,7 @@ impl Explain for UnitError {
                 Message::help,
             ),
             Self::StaleBackend { location } => message!(
-                "the module is initialized with another backend than it has now\n  {location}",
+                "the module is initialized with other backend settings than it has now\n  {location}",
                 help = "run `keyhost exec -- tofu init -reconfigure`, or `keyhost exec -- tofu init -migrate-state` to move the states; if both locations are in use, declare them in the `states` block"
             ),
             Self::MissingModule { place } => message!(

@@ -285,7 +285,10 @@ impl Module<'_> {
             declared.backend_config.clone(),
         ];
         let evaluated = block.evaluate(self.working, self.context, &inputs, &overrides.concat())?;
-        let backend = Backend::new(&kind, evaluated.settings, self.working);
+        let backend = Backend {
+            overridden: evaluated.overridden,
+            ..Backend::new(&kind, evaluated.settings, self.working)
+        };
         Ok((backend, evaluated.variables))
     }
 
