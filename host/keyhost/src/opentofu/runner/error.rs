@@ -118,6 +118,12 @@ impl TofuError {
         }
     }
 
+    /// `failure` is the agent's event, and `diagnostic` has the lines of `tofu`'s own error.
+    pub(super) fn undecryptable(failure: &str, diagnostic: &[String]) -> Self {
+        let cause = format!("tofu reported: {}", diagnostic.join("\n  "));
+        Self::Undecryptable(Message::parse(failure).cause(&cause).to_string())
+    }
+
     pub(crate) fn temporary(error: impl ToString) -> Self {
         Self::TemporaryDirectory(error.to_string())
     }

@@ -7,7 +7,6 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use keyhost_secrets::message::Message;
 use keyhost_secrets::shown_text::{self, Redactions};
 use rustix::process::{Pid, Signal, kill_process};
 use zeroize::Zeroizing;
@@ -276,7 +275,7 @@ impl Observed {
         let is_encrypted = self.reached_agent();
         match (self.failure, self.refusals.rekey) {
             (Some(failure), _) if self.has_other_method => {
-                TofuError::Undecryptable(with_diagnostic(&failure, &self.process).to_string())
+                with_diagnostic(&failure, &self.process)
             }
             (Some(failure), _) => TofuError::Undecryptable(failure),
             // `tofu` backs up a local state while it takes the lock, and needs a key for that.
@@ -297,10 +296,10 @@ impl Observed {
 }
 
 /// Adds the error of `tofu` to the agent's `failure`, without the lines that only repeat it.
-fn with_diagnostic(failure: &str, process: &Finished) -> Message {
+fn with_diagnostic(failure: &str, process: &Finished) -> TofuError {
     let known = format!("error: {}", unwrapped(failure.lines()));
     let mut lines = process.diagnostic();
     lines.retain(|line| !known.contains(line) && !is_stderr_frame(line));
 
-    Message::parse(failure).cause(&format!("tofu reported: {}", lines.join("\n  ")))
+    TofuError::undecryptable(failure, &lines)
 }
