@@ -417,7 +417,7 @@ impl Undecryptable<'_> {
 
         let is_migration = self.resolved.call.plaintext.is_migration;
         let message = if is_migration && self.lacks_own_metadata() {
-            message.without_help().help("`--migrate-from` must name the method that encrypted the state; if it does, see tofu's error")
+            message.without_help().help("`--migrate-from method.TYPE.NAME` must name the method that encrypted the state; if it does, see tofu's error")
         } else if is_migration {
             message.or_help(Some(
                 "check the passphrase or key; if it was changed, add the old method as a fallback",
