@@ -274,9 +274,7 @@ impl Observed {
     pub(crate) fn error(self, summary: &'static str) -> TofuError {
         let is_encrypted = self.reached_agent();
         match (self.failure, self.refusals.rekey) {
-            (Some(failure), _) if self.has_other_method => {
-                with_diagnostic(&failure, &self.process)
-            }
+            (Some(failure), _) if self.has_other_method => with_diagnostic(&failure, &self.process),
             (Some(failure), _) => TofuError::Undecryptable(failure),
             // `tofu` backs up a local state while it takes the lock, and needs a key for that.
             (None, Some(refusal)) if self.process.blames_free_lock() => {
