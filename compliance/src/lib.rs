@@ -27,6 +27,7 @@ mod crashes;
 mod finding;
 mod harness;
 mod hosted;
+mod leak;
 mod mutate;
 mod recorded;
 mod service;

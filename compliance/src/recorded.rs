@@ -16,6 +16,25 @@ pub(crate) struct Recorded {
     pub(crate) hostile_inputs: OnceLock<Result<Vec<HostileResult>, String>>,
     /// The first are those of the main block.
     pub(crate) leases: OnceLock<Result<Vec<Leases>, String>>,
+    pub(crate) variations: OnceLock<Variations>,
+}
+
+/// What the examples of a helper or lease show when their responses are varied.
+#[derive(Default)]
+pub(crate) struct Variations {
+    pub(crate) in_results: Leaks,
+    pub(crate) in_log: Leaks,
+    /// The leases that a failed `open` did not revoke.
+    pub(crate) abandoned: Vec<Finding>,
+    /// Whether the budget left out some variations.
+    pub(crate) is_partial: bool,
+}
+
+#[derive(Default)]
+pub(crate) struct Leaks {
+    /// The first finding for each error, log or output.
+    pub(crate) findings: BTreeMap<String, Finding>,
+    pub(crate) notes: BTreeSet<String>,
 }
 
 /// What happens to existing data when attributes change.

@@ -9,9 +9,9 @@ use serde_json::Value;
 
 use crate::case::example::Example;
 use crate::case::http::Sent;
-use crate::compare::Difference;
 use crate::mock::{self, Mock};
 use crate::simulation::{self, Script};
+use crate::untrusted::truncate;
 
 /// The initial time of the manual clock, in seconds since the Unix epoch. Published examples depend
 /// on it.
@@ -37,6 +37,12 @@ pub(crate) const OUTAGES: [(Outage, &str); 4] = [
 
 /// How many of a call's requests are each tried as the first one to fail.
 pub(crate) const MAXIMUM_CUTS: u64 = 8;
+
+/// How many fields of a call's responses are recorded.
+const MAXIMUM_FIELDS: usize = 10_000;
+
+/// The maximum length of a field's name, in characters. Each item of a list has a copy of it.
+const MAXIMUM_NAME_LENGTH: usize = 100;
 
 /// The service of one component. Its checks run one at a time, so they can share it.
 #[derive(Default)]
@@ -77,7 +83,8 @@ pub(crate) enum Variation {
 /// Returns the value that replaces a field's, if any.
 type Edit = dyn Fn(&Field) -> Option<Value> + Send;
 
-/// A string or number at any depth of a JSON response.
+/// A string or number at any depth of a JSON response. Any other text is one field without a name.
+#[derive(Clone, PartialEq)]
 pub(crate) struct Field {
     /// The number of earlier responses in the same call.
     pub(crate) response: usize,
@@ -86,6 +93,13 @@ pub(crate) struct Field {
 }
 
 impl Variation {
+    pub(crate) fn replacing(target: &Field, value: Value) -> Self {
+        let target = target.clone();
+        Self::Edited(Box::new(move |field| {
+            (*field == target).then(|| value.clone())
+        }))
+    }
+
     /// Fails a call after `count` requests. The first may be a login, whose response must not be lost.
     pub(crate) fn cut(count: u64, outage: Outage) -> Self {
         match count {
@@ -128,18 +142,11 @@ impl Service {
         self.simulated_time().is_some()
     }
 
-    /// Makes the calls of an example, which must send exactly its requests.
-    pub(crate) fn play(
-        &self,
-        example: &Example,
-        calls: impl FnOnce() -> Result<(), Difference>,
-    ) -> Result<(), Difference> {
+    /// Makes calls to which only this example responds.
+    pub(crate) fn play<T>(&self, example: &Example, calls: impl FnOnce() -> T) -> (T, Script) {
         self.state().script = Some(Script::new(example, START));
         let result = calls();
-        match self.state().script.take() {
-            Some(script) => script.finish(result),
-            None => result,
-        }
+        (result, self.state().script.take().unwrap_or_default())
     }
 
     /// Moves the clock of the running example.
@@ -251,12 +258,16 @@ impl Observer for Service {
         let response = traffic.sent.len();
         traffic.sent.push(request.to_owned());
 
-        let mut body = serde_json::from_slice(body).ok()?;
+        let text = str::from_utf8(body).ok()?;
+        let json = serde_json::from_str::<Value>(text).ok();
+        let is_json = json.is_some();
+        let mut body = json.unwrap_or_else(|| text.trim().into());
+
         let mut is_edited = false;
         each_field("", &mut body, &mut |name, value| {
             let mut field = Field {
                 response,
-                name: name.to_owned(),
+                name: truncate(name, MAXIMUM_NAME_LENGTH),
                 value: value.clone(),
             };
             if let Variation::Edited(edit) = &state.variation
@@ -266,10 +277,15 @@ impl Observer for Service {
                 field.value = edited;
                 is_edited = true;
             }
-            traffic.fields.push(field);
+            if traffic.fields.len() < MAXIMUM_FIELDS {
+                traffic.fields.push(field);
+            }
         });
 
-        is_edited.then(|| body.to_string().into_bytes())
+        is_edited.then(|| match body.as_str() {
+            Some(edited) if !is_json => text.replacen(text.trim(), edited, 1).into_bytes(),
+            _ => body.to_string().into_bytes(),
+        })
     }
 
     fn response(&self, status: u16) {

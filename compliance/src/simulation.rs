@@ -8,9 +8,12 @@ use crate::case::example::Example;
 use crate::case::http::{Entry, Sent};
 use crate::compare::Difference;
 
-/// The service during one example. Each entry responds to exactly one request.
+/// The service during one example. Each entry matches at most one request.
+#[derive(Default)]
 pub(crate) struct Script {
-    unused: Vec<Entry>,
+    entries: Vec<Entry>,
+    /// For each request, the index of the entry that it matched.
+    pub(crate) matched: Vec<Option<usize>>,
     /// The first request that matched no entry.
     mismatch: Option<Difference>,
     /// The component's time.
@@ -20,45 +23,60 @@ pub(crate) struct Script {
 impl Script {
     pub(crate) fn new(example: &Example, now: u64) -> Self {
         Self {
-            unused: example.http.clone(),
-            mismatch: None,
+            entries: example.http.clone(),
             now,
+            ..Self::default()
         }
     }
 
+    /// A varied response changes later requests, so the method and path suffice for a response.
     pub(crate) fn respond(&mut self, sent: &Sent) -> Option<Response<Vec<u8>>> {
-        if let Some(index) = self
-            .unused
-            .iter()
-            .position(|entry| entry.compare(sent).is_ok())
-        {
-            return Some(self.unused.remove(index).respond());
+        let exact = self
+            .unused()
+            .find(|index| self.entries[*index].compare(sent).is_ok());
+        self.matched.push(exact);
+        if let Some(index) = exact {
+            return Some(self.entries[index].respond());
         }
 
-        let similar = self.unused.iter().find(|entry| entry.has_route(sent));
+        let has_route = |index: &usize| self.entries[*index].has_route(sent);
+        let similar = self.unused().find(has_route);
+        let responding = similar.or((0..self.entries.len()).rfind(has_route));
+
         let difference = similar
-            .or(self.unused.first())
-            .and_then(|entry| entry.compare(sent).err())
+            .or(self.unused().next())
+            .and_then(|index| self.entries[index].compare(sent).err())
             .unwrap_or_else(|| Difference::new("no further request", &sent.target.text));
         self.mismatch.get_or_insert(difference);
-        None
+        Some(self.entries[responding?].respond())
     }
 
     /// A wrong request causes a wrong `result`, which leaves entries unused. This reports the cause.
-    pub(crate) fn finish(self, result: Result<(), Difference>) -> Result<(), Difference> {
-        if let Some(mismatch) = self.mismatch {
-            return Err(mismatch);
+    pub(crate) fn finish(&self, result: Result<(), Difference>) -> Result<Order, Difference> {
+        if let Some(mismatch) = &self.mismatch {
+            return Err(mismatch.clone());
         }
         result?;
 
-        match self.unused.first() {
-            Some(entry) => Err(Difference::new(
-                format!("the request {}", entry.request.text),
+        match self.unused().next() {
+            Some(index) => Err(Difference::new(
+                format!("the request {}", self.entries[index].request.text),
                 "no such request",
             )),
-            None => Ok(()),
+            None if self.matched.is_sorted() => Ok(Order::AsListed),
+            None => Ok(Order::Other),
         }
     }
+
+    fn unused(&self) -> impl Iterator<Item = usize> {
+        (0..self.entries.len()).filter(|index| !self.matched.contains(&Some(*index)))
+    }
+}
+
+/// The order in which a component sent the requests of an example.
+pub(crate) enum Order {
+    AsListed,
+    Other,
 }
 
 /// The service during the other checks. Their random secrets match no entry exactly, and rejecting

@@ -16,6 +16,7 @@ mod metadata;
 mod parsing;
 mod provide;
 mod secrecy;
+mod variations;
 
 pub(crate) use completeness::OPTIONAL_CASES;
 

@@ -167,7 +167,7 @@ impl<'a> Probe<'a> {
         self.spent.load(Ordering::Relaxed)
     }
 
-    pub(super) fn is_late(&self) -> bool {
+    pub(crate) fn is_late(&self) -> bool {
         self.deadline
             .is_some_and(|deadline| Instant::now() > deadline)
     }

@@ -295,7 +295,13 @@ fn appending_separators(token: &[u8], traffic: Traffic) -> Option<Variation> {
         let is_encoded = BASE64_STANDARD
             .decode(text)
             .is_ok_and(|bytes| bytes.ends_with(token));
-        if is_encoded || text.as_bytes().ends_with(token) {
+        // A longer body may be a form, in which the separators would need escapes.
+        let is_plain = if field.name.is_empty() {
+            text.as_bytes() == token
+        } else {
+            text.as_bytes().ends_with(token)
+        };
+        if is_encoded || is_plain {
             sources.insert((field.response, field.name), is_encoded);
         }
     }
@@ -323,8 +329,8 @@ fn appending_separators(token: &[u8], traffic: Traffic) -> Option<Variation> {
 }
 
 fn service_failure(context: &Context<'_>) -> CheckResult {
-    let fallbacks = intended_fallbacks(context);
     let (case, settings) = context.helper_case()?;
+    let fallbacks = intended_fallbacks(context, &settings);
 
     let mut findings = Vec::new();
     let mut count = 0;
@@ -354,7 +360,7 @@ fn service_failure(context: &Context<'_>) -> CheckResult {
                         "{host}, if the service {description} from request {} on",
                         sent + 1
                     );
-                    let expected = "a failure, or an [[example]] with such a status and this `answer` if it is intended";
+                    let expected = "a failure, or an [[example]] of the main block with such a status and this `answer` if it is intended";
                     findings.push(Finding::new(case, expected, describe(&result)));
                     break 'host;
                 }
@@ -365,8 +371,8 @@ fn service_failure(context: &Context<'_>) -> CheckResult {
     completed_cases(findings, count, "failing requests")
 }
 
-/// The answers that examples state for a failing service.
-fn intended_fallbacks(context: &Context<'_>) -> Vec<&'static str> {
+/// The answers that the examples of a block state for a failing service.
+fn intended_fallbacks(context: &Context<'_>, settings: &Settings) -> Vec<&'static str> {
     context
         .examples
         .iter()
@@ -375,6 +381,11 @@ fn intended_fallbacks(context: &Context<'_>) -> Vec<&'static str> {
                 .http
                 .iter()
                 .any(|entry| entry.status.is_server_error() || entry.status == 429)
+        })
+        .filter(|example| {
+            context
+                .example_block(example)
+                .is_ok_and(|block| block.attributes == settings.attributes)
         })
         .filter_map(|example| example.answer)
         .map(Answer::name)

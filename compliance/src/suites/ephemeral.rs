@@ -9,6 +9,7 @@ use keyhost::key_provider::kms::unquoted;
 use keyhost_sandbox::observer::Outage;
 use keyhost_sandbox::plugins::ephemeral_resource::own_state;
 
+use super::variations;
 use crate::check::{Check, CheckResult, Finding, completed, is_refusal, not_applicable};
 use crate::context::{Context, describe_result};
 use crate::recorded::{Cycle, Leases, Sequence};
@@ -73,7 +74,7 @@ pub(super) const CHECKS: &[Check] = &[
     ),
     Check::new(
         "ephemeral/revokes",
-        "If opening a lease sends a request to a service, closing it sends one too, with the same attributes before and after a renewal.",
+        "If opening a lease sends a request to a service, closing it sends one too, with the same attributes before and after a renewal. If open rejects an empty secret or duration, it revokes the lease first.",
         revokes,
     ),
     Check::new(
@@ -328,7 +329,7 @@ fn revokes(context: &Context<'_>) -> CheckResult {
     let actual = "`open` sends a request and `close` sends none, so the credential stays valid until it expires";
     let expected = "a request that revokes the lease, or `no_revocation = true` under [declared] if this is intended";
 
-    each_cycle(context, Some((is_remote, LOCAL)), |block, cycle| {
+    let (mut findings, summary) = each_cycle(context, Some((is_remote, LOCAL)), |block, cycle| {
         match (cycle.sequence, &block.cycles[0].revocation) {
             (Sequence::TwoRenewals, Some(first)) => other_revocation(&block.settings, first, cycle),
             (Sequence::NoRenewal, None) => match context.declared() {
@@ -344,7 +345,10 @@ fn revokes(context: &Context<'_>) -> CheckResult {
             },
             _ => None,
         }
-    })
+    })?;
+
+    findings.extend_from_slice(&variations::results(context).abandoned);
+    completed(findings, summary)
 }
 
 /// Compares the requests that closed a renewed lease with the `first` ones, which had no renewal.

@@ -12,6 +12,7 @@ use crate::compare::{self, Difference};
 use crate::context::{Context, describe_result};
 use crate::hosted::HostedComponent;
 use crate::kms::{Exchange, Replay, Server};
+use crate::simulation::Order;
 use crate::subject::{Ephemeral, Failure, Kind, Kms, Lease, Settings, Subject};
 
 pub(super) const CHECKS: &[Check] = &[
@@ -38,10 +39,16 @@ fn results(context: &Context<'_>) -> CheckResult {
 
     let mut findings = Vec::new();
     for example in context.until_timeout(context.examples) {
-        if let Err(Difference { expected, actual }) = run(context, component, example) {
-            note_invalid_json(context, example);
-            let case = format!("the example at line {}", example.line);
-            findings.push(Finding::new(case, expected, actual));
+        let case = format!("the example at line {}", example.line);
+        match run(context, component, example) {
+            Ok(Order::AsListed) => {}
+            Ok(Order::Other) => context.note(&format!(
+                "{case} lists its requests in another order than the component sends them"
+            )),
+            Err(Difference { expected, actual }) => {
+                note_invalid_json(context, example);
+                findings.push(Finding::new(case, expected, actual));
+            }
         }
     }
 
@@ -70,23 +77,37 @@ fn attributes(context: &Context<'_>) -> CheckResult {
     };
 
     let blocks: Vec<_> = context.example_blocks().collect();
-    let is_covered = |name: &str| {
-        let value = main.attributes.get(name);
-        blocks.iter().any(|block| block.attributes.get(name) != value)
-            // A component cannot reach the mock without using the attribute that names it.
-            || value.is_some_and(|value| value.to_string().contains(&context.service.url))
+    let is_changed = |name: &&str| {
+        let value = main.attributes.get(*name);
+        blocks
+            .iter()
+            .any(|block| block.attributes.get(*name) != value)
+    };
+    let is_excused = |name: &str| {
+        // A component cannot reach the mock without using the attribute that names it.
+        main.attributes
+            .get(name)
+            .is_some_and(|value| value.to_string().contains(&context.service.url))
             || context.declares(Declaration::NoEffect, name)
             || context.declares(Declaration::SingleValue, name)
     };
 
-    let mut missing: Vec<_> = probe
+    let names = probe
         .attributes
         .iter()
         .filter(|attribute| !attribute.kind.is_hidden())
-        .map(|attribute| attribute.name.as_str())
-        .collect();
-    let count = missing.len();
-    missing.retain(|name| !is_covered(name));
+        .map(|attribute| attribute.name.as_str());
+    let count = names.clone().count();
+    let (changed, missing): (Vec<_>, Vec<_>) =
+        names.filter(|name| !is_excused(name)).partition(is_changed);
+
+    for name in changed {
+        if effect(context, name) == Effect::NotShown {
+            context.note(&format!(
+                "not covered: the right effect of `{name}`, because its examples also pass with the main block's value"
+            ));
+        }
+    }
 
     if context.examples.is_empty() {
         if !missing.is_empty() {
@@ -105,26 +126,44 @@ fn attributes(context: &Context<'_>) -> CheckResult {
     completed_cases(findings, count, "attributes")
 }
 
-/// Whether an example passes, and would fail with the main block's value of the attribute.
-pub(super) fn show_effect(context: &Context<'_>, attribute: &str) -> bool {
+/// What the examples that override an attribute say about it.
+#[derive(PartialEq, Eq)]
+pub(super) enum Effect {
+    /// An example passes, and would fail with the main block's value.
+    Shown,
+    NotShown,
+    /// An example fails, and may show an effect once it is corrected.
+    Unknown,
+}
+
+pub(super) fn effect(context: &Context<'_>, attribute: &str) -> Effect {
     let passes = |example: &Example| {
         context
             .hosted
             .is_some_and(|component| run(context, component, example).is_ok())
     };
 
-    context.until_timeout(context.examples).any(|example| {
+    let mut effect = Effect::NotShown;
+    for example in context.until_timeout(context.examples) {
         let mut reverted = example.clone();
-        let is_overridden = reverted.attributes.remove(attribute).is_some();
-        is_overridden && passes(example) && !passes(&reverted)
-    })
+        if reverted.attributes.remove(attribute).is_none() {
+            continue;
+        }
+
+        if !passes(example) {
+            effect = Effect::Unknown;
+        } else if !passes(&reverted) {
+            return Effect::Shown;
+        }
+    }
+    effect
 }
 
 fn run(
     context: &Context<'_>,
     component: &HostedComponent,
     example: &Example,
-) -> Result<(), Difference> {
+) -> Result<Order, Difference> {
     let settings = &context.example_block(example).map_err(invalid)?;
     component.build(settings).map_err(invalid)?;
 
@@ -137,28 +176,34 @@ fn run(
     match (component.kind(), component.kms()) {
         (_, Some(kms)) => {
             let exchanges = example.exchange.as_ref().ok_or(lacks("`exchange`"))?;
-            round_trip(kms, settings, exchanges)
+            round_trip(kms, settings, exchanges)?;
+            Ok(Order::AsListed)
         }
         (Kind::KeyProvider, _) => {
             let expected = example.derives.as_ref().ok_or(lacks("`derives`"))?;
             let actual = component
                 .derivations(settings)
                 .map_err(|failure| Difference::new("a key", failure))?;
-            derivations(expected, &actual)
+            derivations(expected, &actual)?;
+            Ok(Order::AsListed)
         }
         (Kind::CredentialsHelper, _) => {
             let host = example.host.as_ref().ok_or(lacks("`host`"))?;
-            context
+            let (result, script) = context
                 .service
-                .play(example, || token(example, component.token(settings, host)))
+                .play(example, || component.token(settings, host));
+            script.finish(token(example, result))
         }
         (Kind::EphemeralResource, _) if example.open.is_none() && example.fails.is_none() => {
             Err(lacks("`open`"))
         }
-        (Kind::EphemeralResource, _) => context.service.play(example, || {
-            let resource = component.ephemeral(settings, false).map_err(invalid)?;
-            lease(example, &*resource)
-        }),
+        (Kind::EphemeralResource, _) => {
+            let (result, script) = context.service.play(example, || {
+                let resource = component.ephemeral(settings, false).map_err(invalid)?;
+                lease(example, &*resource)
+            });
+            script.finish(result)
+        }
     }
 }
 

@@ -8,13 +8,13 @@
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
 
-use base64::Engine;
-use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
 use keyhost_sandbox::observer::Outage;
-use serde_json::Value;
+use serde_json::{Map, Value};
 
+use super::variations;
 use crate::check::{Check, CheckResult, Finding, completed};
 use crate::context::{Context, with_decryption};
+use crate::leak::{self, Public};
 use crate::mutate::Mutator;
 use crate::service::{MAXIMUM_CUTS, Variation};
 use crate::subject::{Ephemeral, Failure, Kind, Lease, Settings};
@@ -50,17 +50,6 @@ const BROKEN: [&str; 4] = [
     "x",
 ];
 
-/// How many consecutive bytes of a secret count as a leak. A multiple of three, so that
-/// their base64 does not depend on the surrounding bytes.
-const FRAGMENT: usize = 12;
-
-/// Secrets with fewer bytes than this are not searched for, because they would match by chance.
-const MINIMUM_LENGTH: usize = 8;
-
-/// The maximum number of fragments of one secret to search for, which bounds the time that a search
-/// takes.
-const MAXIMUM_FRAGMENTS: usize = 256;
-
 fn check(context: &Context<'_>, channel: Channel) -> CheckResult {
     let subject = context.subject;
     let settings = context.main_block()?;
@@ -76,8 +65,20 @@ fn check(context: &Context<'_>, channel: Channel) -> CheckResult {
         any_succeeded |= succeeded;
     }
 
+    let has_response = subject.successful_requests() > requests_before;
+
+    let varied = variations::results(context);
+    let leaks = match channel {
+        Channel::Results => &varied.in_results,
+        Channel::Log => &varied.in_log,
+    };
+    findings.extend(leaks.findings.values().cloned());
+    for note in &leaks.notes {
+        context.note(note);
+    }
+
     if findings.is_empty() {
-        if context.uses_network() && subject.successful_requests() == requests_before {
+        if context.uses_network() && !has_response {
             return Err("none of the component's HTTP requests succeeded".to_owned());
         }
         if !any_succeeded {
@@ -94,7 +95,7 @@ fn find_leak(
     call: &Call,
     settings: &Settings,
     channel: Channel,
-) -> (Option<&'static str>, bool) {
+) -> (Option<String>, bool) {
     let observe = |settings: &Settings| call.observe(context, settings, channel, Variation::None);
     let original = observe(settings);
     let runs: Vec<_> = context
@@ -111,14 +112,14 @@ fn find_leak(
     let succeeded = all().any(|seen| seen.succeeded);
 
     if context.uses_network() {
-        let public = Value::Object(settings.attributes.clone()).to_string();
+        let public = Public::new(settings, context.examples, &original.plain_outputs);
         // Errors are where credentials usually leak.
         let failing = call.observe_failures(context, settings, channel, &original.cuts);
-        if all()
+        let leak = all()
             .chain(&failing)
-            .any(|seen| seen.has_secret(context, &public))
-        {
-            return (Some("output that contains a secret"), succeeded);
+            .find_map(|seen| seen.leak(context, &public, channel));
+        if leak.is_some() {
+            return (leak, succeeded);
         }
     }
 
@@ -130,7 +131,7 @@ fn find_leak(
         !pair[0].seen.matches(&pair[1].seen)
             && (!context.uses_network() || context.until_timeout(0..CONFIRMATIONS).all(recurs))
     });
-    let leak = depends.then_some("output that changes with the secrets");
+    let leak = depends.then(|| "output that changes with the secrets".to_owned());
     (leak, succeeded)
 }
 
@@ -222,6 +223,7 @@ fn list_calls(context: &Context<'_>, settings: &Settings) -> Result<Vec<(String,
 #[derive(Default)]
 struct Observation {
     output: Vec<String>,
+    plain_outputs: Map<String, Value>,
     /// The secrets that the component saw in plaintext.
     secrets: Vec<Vec<u8>>,
     succeeded: bool,
@@ -272,6 +274,9 @@ impl Observation {
             .as_ref()
             .map(|opened| opened.lease.private.clone())
             .unwrap_or_default();
+        if let Ok(opened) = &opened {
+            self.plain_outputs.clone_from(&opened.values);
+        }
         let result = opened.map(|opened| format!("{:?} {}", opened.values, describe(opened.lease)));
         let is_open = self.record(context, channel, result);
         // A failure within `open` could leave a lease on the mock.
@@ -293,12 +298,21 @@ impl Observation {
         is_open
     }
 
-    /// Whether the output contains a secret that the component saw.
-    fn has_secret(&self, context: &Context<'_>, public: &str) -> bool {
+    /// Describes the output that contains a secret which the component saw.
+    fn leak(&self, context: &Context<'_>, public: &Public, channel: Channel) -> Option<String> {
         let text = self.output.concat();
-        context
+        let secret = context
             .until_timeout(&self.secrets)
-            .any(|secret| contains_secret(&text, secret, public))
+            .find(|secret| public.is_leak(&text, secret))?;
+
+        let output = self
+            .plain_outputs
+            .iter()
+            .find(|(_, value)| public.is_leak(&value.to_string(), secret));
+        Some(match output {
+            Some((name, _)) if channel == Channel::Results => leak::in_output(name),
+            _ => "output that contains a secret".to_owned(),
+        })
     }
 
     fn matches(&self, other: &Self) -> bool {
@@ -365,40 +379,10 @@ impl Call {
     }
 }
 
-/// Whether `text` contains a fragment of `secret` that does not also occur in `public`.
-fn contains_secret(text: &str, secret: &[u8], public: &str) -> bool {
-    if secret.len() < MINIMUM_LENGTH {
-        return false;
-    }
-
-    secret
-        .windows(FRAGMENT.min(secret.len()))
-        .take(MAXIMUM_FRAGMENTS)
-        .flat_map(encodings)
-        .any(|needle| text.contains(&needle) && !public.contains(&needle))
-}
-
-fn encodings(bytes: &[u8]) -> [String; 8] {
-    let decimal: Vec<_> = bytes.iter().map(u8::to_string).collect();
-    [
-        String::from_utf8_lossy(bytes).into_owned(),
-        hex::encode(bytes),
-        hex::encode_upper(bytes),
-        STANDARD_NO_PAD.encode(bytes),
-        URL_SAFE_NO_PAD.encode(bytes),
-        // Byte lists as Rust, JSON and Go print them.
-        decimal.join(", "),
-        decimal.join(","),
-        decimal.join(" "),
-    ]
-}
-
 #[cfg(test)]
 mod tests {
     use super::with_random_secrets;
-    use super::{STANDARD_NO_PAD, contains_secret};
     use crate::subject::Settings;
-    use base64::Engine;
 
     #[test]
     fn secrets_are_new_in_each_run() {
@@ -420,32 +404,5 @@ mod tests {
         for run in 0..super::RUNS {
             assert!(with_random_secrets(run, &settings).secrets[0].1.len() >= 128);
         }
-    }
-
-    const TOKEN: &str = "s.Zq81vLmW0pXe47TbKd92";
-
-    #[test]
-    fn finds_encoded_and_truncated_secrets() {
-        let basic = |user| STANDARD_NO_PAD.encode(format!("{user}:{TOKEN}"));
-        for text in [
-            format!("token={}...", &TOKEN[..12]),
-            format!("{:?}", TOKEN.as_bytes()),
-            hex::encode_upper(TOKEN),
-            basic("a"),
-            basic("ab"),
-            basic("abc"),
-        ] {
-            assert!(contains_secret(&text, TOKEN.as_bytes(), ""), "{text}");
-        }
-    }
-
-    #[test]
-    fn ignores_short_and_public_fragments() {
-        assert!(!contains_secret(&TOKEN[..11], TOKEN.as_bytes(), ""));
-        assert!(!contains_secret("anything", b"", ""));
-        let log = "GET bao.example.com";
-        let secret = b"token-for-bao.example.com";
-        assert!(contains_secret(log, secret, ""));
-        assert!(!contains_secret(log, secret, "https://bao.example.com"));
     }
 }

@@ -66,6 +66,7 @@ fn each_module_of_the_compliance_crate_uses_only_those_before_it() {
         "kms",
         "subject",
         "case",
+        "leak",
         "crashes",
         "simulation",
         "service",

@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use chrono::{DateTime, FixedOffset};
+use chrono::{DateTime, FixedOffset, SecondsFormat};
 use serde_json::Value;
 
 use super::{
@@ -98,20 +98,26 @@ pub(super) fn granted_duration(context: &Context<'_>) -> CheckResult {
         return not_applicable("the case file declares no granted_duration");
     };
 
-    shorter_leases(context, duration)
+    match shorter_leases(context, duration, ZONE) {
+        // A component may accept only UTC, if its service sends nothing else.
+        Err(_) if matches!(duration.unit, TimeUnit::Rfc3339) => {
+            shorter_leases(context, duration, 0)
+        }
+        result => result,
+    }
 }
 
 /// Opens and renews a lease while the service grants only a part of its usual duration.
-fn shorter_leases(context: &Context<'_>, duration: &GrantedDuration) -> CheckResult {
+fn shorter_leases(context: &Context<'_>, duration: &GrantedDuration, zone: i32) -> CheckResult {
     let start = Instant::now();
     let resource = &*main_resource(context)?;
     let mut findings = Vec::new();
     let mut private: Option<String> = None;
-    let mut has_field = false;
+    let mut values = Vec::new();
     let mut is_tested = false;
 
     for (call, divisor) in [("open", 2), ("renew", 4)] {
-        let variation = shortening(duration, resource.now(), divisor);
+        let variation = shortening(duration, resource.now(), divisor, zone);
         let (lease, traffic) = context.service.watch(variation, || match &private {
             None => resource.open().map(|opened| opened.lease),
             Some(private) => resource.renew(private),
@@ -125,10 +131,12 @@ fn shorter_leases(context: &Context<'_>, duration: &GrantedDuration) -> CheckRes
         };
 
         let granted = granted(duration, &traffic.fields, resource.now());
-        has_field |= traffic
-            .fields
-            .iter()
-            .any(|field| field.name == duration.field);
+        for field in traffic.fields {
+            if field.name == duration.field {
+                values.push(field.value);
+            }
+        }
+
         if let Some(seconds) = granted {
             is_tested = true;
             let case = format!("{call}, if the service grants {seconds} seconds");
@@ -147,9 +155,16 @@ fn shorter_leases(context: &Context<'_>, duration: &GrantedDuration) -> CheckRes
     }
 
     let field = &duration.field;
-    if !has_field {
+    if values.is_empty() {
         let expected = format!("a response with `{field}`, which `granted_duration` names");
         findings.push(Finding::new("open and renew", expected, "none"));
+    } else if !is_tested && has_other_unit(&values[0], duration.unit) {
+        let expected = format!("a `unit` in `granted_duration` that fits `{field}`");
+        findings.push(Finding::new(
+            "open and renew",
+            expected,
+            format!("the value {}", values[0]),
+        ));
     } else if !is_tested {
         return Err(format!(
             "a shorter lease, because `{field}` is not a plain duration in the declared unit"
@@ -157,6 +172,16 @@ fn shorter_leases(context: &Context<'_>, duration: &GrantedDuration) -> CheckRes
     }
 
     completed(findings, "1 lease")
+}
+
+/// Whether a number is declared as a time, or a time as a number.
+fn has_other_unit(value: &Value, unit: TimeUnit) -> bool {
+    match unit {
+        TimeUnit::Rfc3339 => value.is_number(),
+        _ => value
+            .as_str()
+            .is_some_and(|text| DateTime::parse_from_rfc3339(text).is_ok()),
+    }
 }
 
 /// How far a real clock may be ahead of the simulated one, which stopped after `start`. Both are
@@ -172,7 +197,7 @@ fn outlives(case: &str, term: Term, end: u64) -> Option<Finding> {
 }
 
 /// Divides the granted duration in every response.
-fn shortening(duration: &GrantedDuration, now: u64, divisor: u64) -> Variation {
+fn shortening(duration: &GrantedDuration, now: u64, divisor: u64, zone: i32) -> Variation {
     let duration = duration.clone();
     Variation::Edited(Box::new(move |field| {
         // Round up, because zero often means "never expires".
@@ -180,8 +205,8 @@ fn shortening(duration: &GrantedDuration, now: u64, divisor: u64) -> Variation {
         Some(match (duration.unit, &field.value) {
             (TimeUnit::Rfc3339, _) => {
                 let end = DateTime::from_timestamp((now + amount).try_into().ok()?, 0)?;
-                end.with_timezone(&FixedOffset::east_opt(ZONE)?)
-                    .to_rfc3339()
+                end.with_timezone(&FixedOffset::east_opt(zone)?)
+                    .to_rfc3339_opts(SecondsFormat::Secs, true)
                     .into()
             }
             (_, Value::String(_)) => amount.to_string().into(),
@@ -246,7 +271,7 @@ mod tests {
         ] {
             let duration =
                 serde_json::from_value(json!({"field": "ttl", "unit": unit})).expect("valid");
-            let Variation::Edited(edit) = shortening(&duration, 0, 4) else {
+            let Variation::Edited(edit) = shortening(&duration, 0, 4, super::ZONE) else {
                 unreachable!()
             };
             let field = Field {

@@ -12,7 +12,7 @@ use crate::generator::{Block, Budget, Probe, Refusal, Trial, unquoted};
 use crate::mutate::Mutator;
 use crate::service::Variation;
 use crate::subject::{Kind, Settings};
-use crate::suites::examples;
+use crate::suites::examples::{self, Effect};
 
 /// The budget for finding attributes that only allow or forbid other values or metadata.
 const BUDGET: u64 = 1_000;
@@ -69,6 +69,13 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
             continue;
         }
 
+        if needs_examples(probe) && examples::effect(context, name) == Effect::Unknown {
+            let expected = "an [[example]] that passes; see `examples/results`";
+            let actual = format!("an example with `{name}` that fails");
+            findings.push(generated.finding(block, expected, actual));
+            continue;
+        }
+
         let share = budget.share(idle.len() - position);
         if let Some(doubt) = doubt(generated, &share, *index, attribute) {
             observations.push(Observation {
@@ -112,7 +119,7 @@ fn without_effect<'a>(
         let is_explained = generated.blocks.has_effect(index)
             || context.declares(Declaration::NoEffect, name)
             || changes_of_blocks(generated).affects_reading(name)
-            || needs_examples(generated.probe) && examples::show_effect(context, name)
+            || needs_examples(generated.probe) && examples::effect(context, name) == Effect::Shown
             || is_proved_by_case(generated, &proofs, attribute)
             || is_sent_later(context, attribute);
         if !is_explained {

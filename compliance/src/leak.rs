@@ -1,0 +1,152 @@
+//! Searches a component's output for the secrets that it saw.
+
+use base64::Engine;
+use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
+use serde_json::{Map, Value};
+
+use crate::case::example::Example;
+use crate::subject::Settings;
+
+/// How many consecutive bytes of a secret count as a leak. A multiple of three, so that
+/// their base64 does not depend on the surrounding bytes.
+const FRAGMENT: usize = 12;
+
+/// Secrets with fewer bytes than this are not searched for, because they would match by chance.
+const MINIMUM_LENGTH: usize = 8;
+
+/// The maximum number of fragments of one secret to search for, which bounds the time that a search
+/// takes.
+const MAXIMUM_FRAGMENTS: usize = 256;
+
+/// The text that a component may show, even if a secret overlaps with it.
+#[derive(Default)]
+pub(crate) struct Public {
+    /// The block's plain attributes. They excuse a whole secret, such as a username in a path.
+    attributes: String,
+    /// The examples' field names and plain outputs, which excuse only a part of a secret.
+    stated: String,
+}
+
+impl Public {
+    /// `outputs` are those of a lease that are not secret.
+    pub(crate) fn new(
+        settings: &Settings,
+        examples: &[Example],
+        outputs: &Map<String, Value>,
+    ) -> Self {
+        let mut stated = String::new();
+        for example in examples {
+            for entry in &example.http {
+                let response = serde_json::from_str(&entry.response).unwrap_or_default();
+                append_field_names(&response, &mut stated);
+            }
+            for (name, value) in example.open.iter().flat_map(|open| &open.values) {
+                if outputs.contains_key(name) {
+                    stated += &value.to_string();
+                }
+            }
+        }
+
+        Self {
+            attributes: Value::from(settings.attributes.clone()).to_string(),
+            stated,
+        }
+    }
+
+    /// Whether `text` shows more of `secret` than is public.
+    pub(crate) fn is_leak(&self, text: &str, secret: &[u8]) -> bool {
+        if secret.len() < MINIMUM_LENGTH || text.is_empty() {
+            return false;
+        }
+
+        let is_shown = |needle: &String| text.contains(needle) && !self.attributes.contains(needle);
+        encodings(secret).iter().any(is_shown)
+            || secret
+                .windows(FRAGMENT)
+                .take(MAXIMUM_FRAGMENTS)
+                .flat_map(encodings)
+                .any(|needle| is_shown(&needle) && !self.stated.contains(&needle))
+    }
+}
+
+/// Describes a leak through a lease's plain output.
+pub(crate) fn in_output(name: &str) -> String {
+    format!(
+        "a secret in the plain output `{name}`; make that output secret, or state it in an example's `values` if it is only a public part of one"
+    )
+}
+
+/// Whether a made-up secret, such as `access_token`, could be in a constant message.
+pub(crate) fn resembles_word(secret: &[u8]) -> bool {
+    secret.len() <= FRAGMENT && secret.iter().all(|byte| matches!(byte, b'a'..=b'z' | b'_'))
+}
+
+/// Whether `text` has all of `secret`, in a common encoding.
+pub(crate) fn contains_whole(text: &str, secret: &[u8]) -> bool {
+    let decoded = percent_encoding::percent_decode_str(text).decode_utf8_lossy();
+    encodings(secret)
+        .iter()
+        .any(|needle| text.contains(needle) || decoded.contains(needle))
+}
+
+fn append_field_names(value: &Value, names: &mut String) {
+    for item in value.as_array().into_iter().flatten() {
+        append_field_names(item, names);
+    }
+    for (name, field) in value.as_object().into_iter().flatten() {
+        *names += &format!("{name:?}: ");
+        append_field_names(field, names);
+    }
+}
+
+fn encodings(bytes: &[u8]) -> [String; 8] {
+    let decimal: Vec<_> = bytes.iter().map(u8::to_string).collect();
+    [
+        String::from_utf8_lossy(bytes).into_owned(),
+        hex::encode(bytes),
+        hex::encode_upper(bytes),
+        STANDARD_NO_PAD.encode(bytes),
+        URL_SAFE_NO_PAD.encode(bytes),
+        // Byte lists as Rust, JSON and Go print them.
+        decimal.join(", "),
+        decimal.join(","),
+        decimal.join(" "),
+    ]
+}
+
+#[cfg(test)]
+mod tests {
+    use base64::Engine;
+
+    use super::{Public, STANDARD_NO_PAD};
+
+    const TOKEN: &str = "s.Zq81vLmW0pXe47TbKd92";
+
+    #[test]
+    fn finds_encoded_and_truncated_secrets() {
+        let basic = |user| STANDARD_NO_PAD.encode(format!("{user}:{TOKEN}"));
+        for text in [
+            format!("token={}...", &TOKEN[..12]),
+            format!("{:?}", TOKEN.as_bytes()),
+            hex::encode_upper(TOKEN),
+            basic("a"),
+            basic("ab"),
+            basic("abc"),
+        ] {
+            assert!(Public::default().is_leak(&text, TOKEN.as_bytes()), "{text}");
+        }
+    }
+
+    #[test]
+    fn ignores_short_and_public_fragments() {
+        let mut public = Public::default();
+        assert!(!public.is_leak(&TOKEN[..11], TOKEN.as_bytes()));
+        assert!(!public.is_leak("anything", b""));
+
+        let log = "GET bao.example.com";
+        let secret = b"token-for-bao.example.com";
+        assert!(public.is_leak(log, secret));
+        public.attributes = "https://bao.example.com".to_owned();
+        assert!(!public.is_leak(log, secret));
+    }
+}

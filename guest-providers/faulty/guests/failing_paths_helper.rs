@@ -1,0 +1,57 @@
+//! Fetches a token as plain text. Most of its mistakes show only when something fails.
+
+use keyhost_faulty_guests::network::debug;
+use keyhost_guest::http::Request;
+use keyhost_guest::secrets::{conceal_text, reveal};
+use keyhost_guest::{Answer, Attribute, CredentialsHelper, Descriptor, Keys, Plugin};
+use serde::Deserialize;
+
+struct Faulty;
+
+#[derive(Deserialize)]
+struct Attributes {
+    address: String,
+    fault: String,
+}
+
+impl Plugin for Faulty {
+    type Attributes = Attributes;
+
+    fn describe() -> Descriptor {
+        Descriptor {
+            attributes: vec![
+                Attribute::string("address", "The server's URL.").required(),
+                Attribute::string("fault", "The mistake.").required(),
+                Attribute::passphrase("password", "The password.").required(),
+            ],
+            ..keyhost_faulty_guests::descriptor()
+        }
+    }
+}
+
+impl CredentialsHelper for Faulty {
+    fn get(block: Attributes, mut keys: Keys, _: &str) -> Result<Answer, String> {
+        let password = String::from_utf8_lossy(&reveal(&keys.take("password")?)).into_owned();
+        let response = Request::get(&format!("{}/token", block.address))?
+            .header("x-password", password.as_str())
+            .send()?;
+        let body = String::from_utf8_lossy(&response.body);
+
+        match (response.status, block.fault.as_str()) {
+            (200, "splits") => {
+                let start = body.split(':').next().unwrap_or_default();
+                Ok(Answer::Fetched(conceal_text(start)))
+            }
+            (200, _) => Ok(Answer::Fetched(conceal_text(&body))),
+            (401, "quotes") => Err(format!("the service rejected {password}")),
+            (403, "logs") => {
+                debug(&password);
+                Err("access denied".to_owned())
+            }
+            (503, "hides" | "optional") => Ok(Answer::Unknown),
+            (status, _) => Err(format!("status {status}: {body}")),
+        }
+    }
+}
+
+keyhost_guest::export_credentials_helper!(Faulty);
