@@ -397,8 +397,21 @@ fn config(kind: PluginKind, syntax: Syntax, block: &str) -> Result<Config, Confi
         is_foreign: true,
         ..Inputs::default()
     };
-    let source = Source::new("case".to_owned(), text);
+    let source = Source::new(SOURCE_NAME.to_owned(), text);
     Config::parse(source, syntax, Path::new("."), &inputs)
+}
+
+/// The file name that errors give to a case's block.
+const SOURCE_NAME: &str = "case";
+
+/// An error in a case's block without its position and excerpt, or `None` if it has no position.
+/// This edits text, because the public [`Failure`] holds only the rendered error.
+pub(crate) fn without_position(failure: &Failure) -> Option<String> {
+    let located = failure.message.strip_prefix(&format!("{SOURCE_NAME}:"))?;
+    let (_position, cause) = located.split_once(": ")?;
+
+    let lines: Vec<_> = cause.lines().filter(|line| !line.contains(" | ")).collect();
+    Some(lines.join("\n"))
 }
 
 /// Decodes the block that configures the component.

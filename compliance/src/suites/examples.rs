@@ -10,7 +10,7 @@ use crate::case::{Answer, Declaration};
 use crate::check::{Check, CheckResult, Finding, completed_cases, is_refusal, not_applicable};
 use crate::compare::{self, Difference};
 use crate::context::{Context, describe_result};
-use crate::hosted::HostedComponent;
+use crate::hosted::{HostedComponent, without_position};
 use crate::kms::{Exchange, Replay, Server};
 use crate::simulation::Order;
 use crate::subject::{Ephemeral, Failure, Kind, Kms, Lease, Settings, Subject};
@@ -209,13 +209,8 @@ fn run(
 
 /// Leaves out the position and excerpt of an error, which refer to a block that the author never saw.
 fn invalid(failure: Failure) -> Difference {
-    let located = failure.message.strip_prefix("case:");
-    let Some((_, cause)) = located.and_then(|text| text.split_once(": ")) else {
-        return Difference::new("a valid block", failure);
-    };
-
-    let lines: Vec<_> = cause.lines().filter(|line| !line.contains(" | ")).collect();
-    Difference::new("a valid block", lines.join("\n"))
+    let cause = without_position(&failure).unwrap_or_else(|| failure.to_string());
+    Difference::new("a valid block", cause)
 }
 
 fn derivations(expected: &[Derivation], actual: &[Kdf]) -> Result<(), Difference> {

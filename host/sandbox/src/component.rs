@@ -200,9 +200,7 @@ impl<'a> Request<'a> {
 
         match self.official {
             Some(official) => Ok(official.bytes.into()),
-            None => read_file(self.path, self.limits)
-                .map(Cow::from)
-                .map_err(|problem| Refused::Source(self.path.to_owned(), problem)),
+            None => read_file(self.path, self.limits).map(Cow::from),
         }
     }
 
@@ -250,15 +248,16 @@ impl<'a> Request<'a> {
     }
 }
 
-/// Reads a component's file, up to the limit `component_size`. The error is worded to follow
-/// the file's name.
-fn read_file(path: &Path, limits: &Limits) -> Result<Vec<u8>, String> {
+/// Reads a component's file, up to the limit `component_size`.
+fn read_file(path: &Path, limits: &Limits) -> Result<Vec<u8>, Refused> {
+    let refused = |problem| Refused::Source(path.to_owned(), problem);
+
     let maximum = usize::try_from(limits.get(Limit::ComponentSize)).unwrap_or(usize::MAX);
     let mut bytes = file::read(path, maximum).map_err(|error| {
         let length = path.metadata().map_or(0, |metadata| metadata.len());
         match limits.check(Limit::ComponentSize, length) {
-            Err(exceeded) => format!("is too large: {exceeded}"),
-            Ok(()) => format!("cannot be read: {error}"),
+            Err(exceeded) => refused(format!("is too large: {exceeded}")),
+            Ok(()) => refused(format!("cannot be read: {error}")),
         }
     })?;
 
@@ -267,7 +266,7 @@ fn read_file(path: &Path, limits: &Limits) -> Result<Vec<u8>, String> {
             "is a Git LFS pointer",
             help = "run `git lfs install` and `git lfs pull`"
         );
-        return Err(message.to_string());
+        return Err(refused(message.to_string()));
     }
 
     Ok(mem::take(&mut *bytes))

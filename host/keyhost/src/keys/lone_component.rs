@@ -19,9 +19,9 @@ use super::key_provider::graph::weakness::KeyError;
 use super::key_provider::graph::{DerivationGraph, KeyHandle};
 use super::key_provider::metadata;
 
-#[doc(hidden)]
-pub use super::key_provider::graph::Outline;
 pub use super::key_provider::graph::derived::DerivedKeys;
+#[doc(hidden)]
+pub use super::key_provider::graph::outline::Outline;
 
 /// A decoded configuration block, including its secrets.
 #[derive(Clone, Debug, Default)]

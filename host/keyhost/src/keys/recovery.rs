@@ -77,7 +77,7 @@ impl RecoveryIdentity {
             .get(RECOVERY_KEY)
             .filter(|entry| !Trace::lacks_key(entry))
             .ok_or_else(|| message!("the data was encrypted without a recovery key"))?;
-        check_size(entry).map_err(Message::new)?;
+        check_size(entry)?;
 
         self.keys.get_or_try_insert(entry, || {
             let key = self
@@ -144,9 +144,9 @@ fn load(config: &Config) -> Result<Option<Recipients>> {
     }
 }
 
-pub(crate) fn check_size(entry: &str) -> std::result::Result<(), String> {
+pub(crate) fn check_size(entry: &str) -> std::result::Result<(), Message> {
     if entry.len() > MAXIMUM_SIZE {
-        return Err(format!(
+        return Err(message!(
             "the recovery metadata exceeds {} KiB",
             MAXIMUM_SIZE >> 10
         ));

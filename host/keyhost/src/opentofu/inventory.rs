@@ -240,7 +240,8 @@ impl<'a> Inventory<'a> {
         resolver.resolve_site(&resolver.lookup, site.clone(), workspace::DEFAULT)
     }
 
-    /// How any workspace of an entry uses a key file.
+    /// How any workspace of an entry uses a key file. An entry that cannot be resolved might use it,
+    /// and so counts as [`Use::Own`].
     pub(crate) fn use_of(&mut self, entry: &Entry, file: SelectedFile<'_>) -> Use {
         self.try_use_of(entry, file).unwrap_or(Use::Own)
     }
@@ -257,11 +258,13 @@ impl<'a> Inventory<'a> {
 
         let agent = self.servers[server].agent();
         let config = &unit.loaded.config;
-        let is_fixed = matches!(entry.verdict, Verdict::Covered(_))
-                // A gap is about another location, which may have any of the module's keys.
-                && entry.gaps.is_empty()
-                && config.depends_on_location()
-                && !config.depends_on_workspace();
-        Ok(file.use_by(agent, &unit, !is_fixed))
+
+        // The configuration was evaluated for this location, and no workspace can change it. A gap
+        // is about another location, which may have any of the module's keys.
+        let is_only_variant = matches!(entry.verdict, Verdict::Covered(_))
+            && entry.gaps.is_empty()
+            && config.depends_on_location()
+            && !config.depends_on_workspace();
+        Ok(file.use_by(agent, &unit, !is_only_variant))
     }
 }

@@ -8,15 +8,6 @@ use crate::derivation::Key;
 use crate::fault::Fault;
 use crate::recipe::{Recipe, RevealKey};
 
-/// The key and metadata that a key provider returned.
-#[derive(Clone, Debug)]
-pub struct Decision {
-    /// The key.
-    pub key: Key,
-    /// The metadata to store, byte for byte.
-    pub metadata: Option<String>,
-}
-
 /// A key provider's response.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -31,33 +22,21 @@ pub struct KeyResponse {
     pub usage: Usage,
 }
 
+/// The key and metadata that [`Component::provide`] returns.
+#[derive(Clone, Debug)]
+pub struct Decision {
+    /// The key.
+    pub key: Key,
+    /// The metadata to store, byte for byte.
+    pub metadata: Option<String>,
+}
+
 impl Component {
-    /// As [`Component::provide_recipe`], but fails if the component uses Argon2id or HKDF.
-    pub fn provide(
-        &self,
-        given: &Given,
-        is_new: bool,
-        metadata: Option<&str>,
-    ) -> Result<Answered<Decision>, CallError> {
-        let response = self.provide_recipe(given, None, is_new, metadata)?;
-        let made = response
-            .recipe
-            .into_made(Vec::new())
-            .map_err(|error| CallError::Fault(Fault::internal(&error)))?;
-
-        Ok(Answered {
-            answer: Decision {
-                key: response.key,
-                metadata: response.metadata,
-            },
-            made,
-            usage: response.usage,
-        })
-    }
-
-    /// Requests a new key, or the key for stored metadata. Unless `is_new` is set, the random seed
-    /// is fixed, so that the call is repeatable. The caller must validate both the metadata that it
-    /// passes and the metadata that is returned. `reveal` takes precedence over [`Given::reveal`].
+    /// Requests a new key, or the key for stored metadata. Unless `is_new` is set, a component
+    /// without network access gets a fixed random seed, so that the call is repeatable.
+    ///
+    /// The caller must validate both the metadata that it passes and the metadata that is returned.
+    /// `reveal` takes precedence over [`Given::reveal`].
     pub fn provide_recipe(
         &self,
         given: &Given,
@@ -94,6 +73,29 @@ impl Component {
             key,
             metadata,
             usage: result.usage,
+        })
+    }
+
+    /// As [`Component::provide_recipe`], but fails if the component uses Argon2id or HKDF.
+    pub fn provide(
+        &self,
+        given: &Given,
+        is_new: bool,
+        metadata: Option<&str>,
+    ) -> Result<Answered<Decision>, CallError> {
+        let response = self.provide_recipe(given, None, is_new, metadata)?;
+        let made = response
+            .recipe
+            .into_made(Vec::new())
+            .map_err(|error| CallError::Fault(Fault::internal(&error)))?;
+
+        Ok(Answered {
+            answer: Decision {
+                key: response.key,
+                metadata: response.metadata,
+            },
+            made,
+            usage: response.usage,
         })
     }
 }

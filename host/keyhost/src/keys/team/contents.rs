@@ -173,7 +173,7 @@ impl Contents {
         };
         let entry = Key::wrap_data_key(&members, &recovery, key, prompter)
             .map_err(|error| failed(error.explain()))?;
-        recovery::check_size(&entry).map_err(|error| failed(Message::new(error)))?;
+        recovery::check_size(&entry).map_err(failed)?;
         Ok(Some(entry))
     }
 

@@ -109,7 +109,7 @@ impl Evidence<'_> {
         for declaration in &self.declared.locations {
             let (backend, _) = module
                 .backend(declaration)
-                .map_err(|error| self.unsettled(declaration, error))?;
+                .map_err(|error| self.declaration_error(declaration, error))?;
             let variables = StateVariables::declared(module.var_files(declaration));
 
             locations.push(Location {
@@ -219,7 +219,7 @@ impl Evidence<'_> {
                 && !backend.is_completed_by(self.environment)
                 && let Some(completed) = backend.with_saved(saved)
             {
-                // Nothing else supplies the connection string.
+                // Only the saved backend has the missing settings, such as a connection string.
                 *backend = completed;
             }
         }
@@ -285,8 +285,8 @@ impl Evidence<'_> {
 
 // Finding the signs of other states.
 impl Evidence<'_> {
-    /// The signs that the module has more than these `locations`. Fails if it has an unknown one
-    /// and no other.
+    /// The signs that the module has more than these `locations`. Fails if the backend is uncertain
+    /// and no location is known.
     fn location_gaps(&self, locations: &[Location], inferred: Inferred) -> Result<Vec<Gap>> {
         let mut gaps = Vec::new();
         if let Some(first) = self.declared.locations.first() {
@@ -307,8 +307,8 @@ impl Evidence<'_> {
         Ok(gaps)
     }
 
-    /// Each file is tried on top of the first declaration. One with only credentials or options, or
-    /// with the settings of a declaration, leads nowhere new.
+    /// A gap for each unused file that, added to the `first` declaration, does not lead to a declared
+    /// location. A file with only credentials or options causes none.
     fn unused_files(&self, first: &Declaration, locations: &[Location]) -> Vec<Gap> {
         let variables = self.unused_variables_files(first);
         let kinds = [
@@ -436,18 +436,20 @@ impl Evidence<'_> {
         is_missing.then(|| self.gap(Sign::NoBackend(self.suggest(Block::Empty))))
     }
 
-    /// A local state exists only in some checkouts, so its absence proves nothing.
+    /// The gap for a local state that is expected, but missing. Another checkout may have it.
     fn absence(&self, location: &Location) -> Option<Gap> {
         let suggestion = self.suggest(Block::Empty);
         let workspaces = location.site.backend.local_workspaces();
         let path = self.absent_state(location, &workspaces)?;
 
-        // `Suggestion::exclude` says with a declaration that the top module has no state.
+        // The module in the configuration's own directory cannot be excluded, so users declare it
+        // as `module "." {}` to say that it has no state.
         let is_waived = location.is_declared && suggestion.is_top();
-        let is_root = self.is_unit
+        let is_root_module = self.is_unit
             || self.module.has_block()
             || workspaces.len() + location.workspaces.len() > 1;
-        if !is_root && (is_waived || !location.is_declared) {
+        let expects_state = is_root_module || (location.is_declared && !is_waived);
+        if !expects_state {
             return None;
         }
         if !self.is_unit && path.starts_with(directory_of(&suggestion.config)) {
@@ -490,15 +492,16 @@ impl Evidence<'_> {
 impl Evidence<'_> {
     /// The error for a declaration that cannot be evaluated. If the module's own files are at
     /// fault, it says how to do without them.
-    fn unsettled(&self, declaration: &Declaration, error: Error) -> Error {
-        let mut complete = declaration.clone();
-        complete.backend = Some("local".to_owned());
+    fn declaration_error(&self, declaration: &Declaration, error: Error) -> Error {
+        // A declaration that names a backend type bypasses the module's `backend` block.
+        let mut bypassing = declaration.clone();
+        bypassing.backend = Some("local".to_owned());
         let has_files = declaration
             .var_files
             .iter()
             .all(|file| self.module.source.join(file).exists());
 
-        if has_files && self.module.backend(&complete).is_ok() {
+        if has_files && self.module.backend(&bypassing).is_ok() {
             self.unknown(cause_of(&error), self.suggest(Block::Everything))
                 .into()
         } else {
@@ -547,7 +550,7 @@ impl Evidence<'_> {
         !block.variables(working).is_empty()
     }
 
-    /// The variables files beside the module that `tofu` does not load by itself.
+    /// The `.tfvars` files in the module's directory. Empty if `tofu` loads any of them by itself.
     fn variables_files(&self) -> Vec<String> {
         let mut names: Vec<_> = fs::read_dir(self.module.source)
             .into_iter()

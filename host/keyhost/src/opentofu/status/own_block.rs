@@ -40,22 +40,25 @@ pub(crate) fn problem(agent: &Agent, unit: &Unit) -> Option<Message> {
         }
     }
 
-    let is_stale = |(name, methods): &&(TargetName, Vec<OwnMethod>)| {
-        let is_accepted = |method| match is_accepted(session.providers(), name, method) {
-            Some(is_accepted) => is_accepted,
-            // keyhost cannot judge a key that the configuration lacks. Another module's state may
-            // need one, but not as a fallback.
-            None => matches!(name, TargetName::Remote(_)) && Some(method) == methods.first(),
-        };
-        !methods.iter().all(is_accepted)
-    };
-    let (name, _) = targets.iter().find(is_stale)?;
+    let (name, _) = targets
+        .iter()
+        .find(|(name, methods)| is_stale(session.providers(), name, methods))?;
 
     Some(message!(
         "the module's own `encryption` block accepts {} from outside the team",
         fallbacks::data_of(name),
         help = "delete that block, or regenerate it with `keyhost init --print hcl`"
     ))
+}
+
+fn is_stale(providers: &KeyProviders<'_>, name: &TargetName, methods: &[OwnMethod]) -> bool {
+    !methods.iter().all(|method| {
+        // keyhost cannot judge a key that the configuration lacks. Another module's state may need
+        // one, but not as a fallback.
+        let may_be_foreign =
+            matches!(name, TargetName::Remote(_)) && Some(method) == methods.first();
+        is_accepted(providers, name, method).unwrap_or(may_be_foreign)
+    })
 }
 
 fn methods_of<'a>(outline: &'a Outline, name: &TargetName) -> Option<&'a [OwnMethod]> {
@@ -117,11 +120,11 @@ fn is_accepted(
         _ => return None,
     };
 
-    let unit = Circumstances {
+    let circumstances = Circumstances {
         needs_key: provider.is_some(),
         ..Circumstances::default()
     };
-    let readers = decide(providers, name, &unit, &Migration::None)
+    let readers = decide(providers, name, &circumstances, &Migration::None)
         .ok()?
         .readers;
     let forgeable = fallbacks::forgeable_in(providers, name);

@@ -1,4 +1,4 @@
-//! Combines the generations of two versions, and decides which of them stay accepted.
+//! Combines the generations of two versions of a team key file, and decides which stay accepted.
 //!
 //! A generation that either version has retired stays retired. Once a version has retired a
 //! removal, every generation that the removed holder may know is retired too.
@@ -21,8 +21,10 @@ pub(crate) struct Exposure {
     pub(crate) names: String,
 }
 
-/// Returns the generations of both versions. `dropped` has the holders that each version loses, and
-/// `result` those that remain.
+/// Returns the generations of both versions, and those among them that the merge retires.
+///
+/// `dropped` has the holders that each version loses, and `result` those that remain.
+/// `starts_generation` says whether the caller will append a new generation.
 pub(super) fn merge(
     sides: [&Contents; 2],
     dropped: &[Vec<Removal>; 2],
@@ -58,8 +60,8 @@ pub(super) fn merge(
     (all, exposures)
 }
 
-/// The generations of both versions, without the notes on who knows them, in an order that depends
-/// only on themselves.
+/// The generations of both versions, without the notes on who knows them. They are sorted by number,
+/// removed names and ID, so that swapping the versions gives the same order.
 fn union(sides: &[Side<'_>; 2]) -> Vec<Generation> {
     let mut all = BTreeMap::new();
     for generation in sides.iter().flat_map(|side| &side.contents.generations) {
@@ -99,7 +101,7 @@ fn retire_exposed(all: &mut [Generation], exposures: &[Exposure]) {
 /// Notes the removals that would look retired in the result, although neither version has retired
 /// them. `pending` has the positions of all removals that are not retired.
 fn note_pending(all: &mut [Generation], pending: &[usize], starts_generation: bool) {
-    // Without an accepted generation, `retire` has nothing left to do.
+    // If all generations but the current one are retired, `retire` has nothing left to do.
     let live = all
         .iter()
         .filter(|generation| !generation.is_retired)
@@ -125,7 +127,8 @@ struct JointView<'a> {
 impl<'a> JointView<'a> {
     /// `members` has the fingerprints of the result's members.
     fn new(sides: &'a [Side<'a>; 2], removal: &'a Generation, members: &BTreeSet<String>) -> Self {
-        // A key that is a member again has every secret anyway, but its old name may drop another.
+        // A removed key that is a member again knows every secret, so its removal no longer matters.
+        // But a removal also applies by name, and may drop another key from the version that lacks it.
         let matters = |holder: &Removal| {
             !members.contains(&holder.id)
                 || sides.iter().any(|side| {
@@ -255,11 +258,15 @@ impl<'a> View<'a> {
 
     /// Whether this version lacks the removal, and may have given the holders a generation.
     fn objects_to(&self, generation: &Generation) -> bool {
+        // A removal looks retired once a generation directly before it is. If this version retired
+        // that generation, `retire` may never have run after the removal.
+        let may_only_look_retired =
+            history::follows_retired(&self.side.contents.generations, self.removal);
+
         !self.has_removal
             && self.has(generation)
             && !self.rules_out(generation)
-            // Otherwise the removal may only look retired, because of this version's retirement.
-            && !history::follows_retired(&self.side.contents.generations, self.removal)
+            && !may_only_look_retired
     }
 
     /// Whether this version accepts a generation in spite of the retired removal, without a note
