@@ -2,10 +2,12 @@
 
 mod external;
 
+use keyhost_config::Config;
 use keyhost_config::decode::KeySource;
 use keyhost_config::method::Method;
 use keyhost_config::reference::Address;
 use keyhost_config::target::NamedMethod;
+use keyhost_sandbox::plugins::error::{CallError, ErrorKind};
 use keyhost_secrets::crypto::{CryptoError, aead};
 use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
@@ -19,8 +21,13 @@ use crate::error::{Error, Result};
 pub use external::read_external_answer;
 
 /// Decrypts `data`. On failure, `data` is unchanged, so that another method can be tried.
-pub(crate) fn open(method: &Method, data: &mut Vec<u8>, find: KeyLookup<'_>) -> Result<Secret> {
-    let key = |source| stored_key(source, find);
+pub(crate) fn open(
+    config: &Config,
+    method: &Method,
+    data: &mut Vec<u8>,
+    find: KeyLookup<'_>,
+) -> Result<Secret> {
+    let key = |source| stored_key(config, source, find);
     match method {
         Method::Unencrypted => Err(Error::Method("the data is encrypted".to_owned())),
         Method::Unknown(kind) => Err(unknown(kind)),
@@ -112,7 +119,11 @@ pub(crate) fn new_key(source: Option<&KeySource>, providers: &KeyProviders<'_>) 
 pub(crate) type KeyLookup<'a> = &'a dyn Fn(&Address) -> Result<DecryptionKey>;
 
 /// Returns the key for existing data, and a description of it for error messages.
-fn stored_key(source: &KeySource, find: KeyLookup<'_>) -> Result<(Secret, String)> {
+fn stored_key(
+    config: &Config,
+    source: &KeySource,
+    find: KeyLookup<'_>,
+) -> Result<(Secret, String)> {
     match source {
         KeySource::Literal(pair) => {
             let key = pair.decryption_key.clone().ok_or_else(|| {
@@ -121,13 +132,52 @@ fn stored_key(source: &KeySource, find: KeyLookup<'_>) -> Result<(Secret, String
             Ok((key, "the literal key".to_owned()))
         }
         KeySource::Provider(address) => {
-            let found = find(address)?;
+            let other_releases = other_releases(config, address);
+            let found = find(address).map_err(|mut error| {
+                if let Some(reason) = metadata_refusal(&mut error) {
+                    *reason += &other_releases;
+                }
+                error
+            })?;
+
             let mut name = format!("the key of {address}");
             if !found.metadata_keys.is_empty() {
                 name += &format!(" (metadata {})", listed(&found.metadata_keys));
             }
-            Ok((found.key, name))
+            Ok((found.key, name + &other_releases))
         }
+    }
+}
+
+/// A further line of an error for each component of a chain that is not bundled. Stored data does
+/// not record a component's release, so this cause looks like a wrong key or damaged metadata.
+fn other_releases(config: &Config, address: &Address) -> String {
+    let chain = config.providers_behind(address);
+    config
+        .components()
+        .filter(|component| component.official.is_none())
+        .map(|component| &component.name)
+        .filter(|name| chain.iter().any(|provider| provider.kind() == *name))
+        .map(|name| format!("\n  if another release of the component \"{name}\" wrote the data, pin that release"))
+        .collect()
+}
+
+/// The reason in an error with which a provider refuses stored metadata.
+fn metadata_refusal(error: &mut Error) -> Option<&mut String> {
+    match error {
+        Error::Call {
+            cause:
+                CallError::Guest {
+                    kind: ErrorKind::InvalidMetadata,
+                    message,
+                },
+            ..
+        }
+        | Error::Native {
+            cause: keyhost_native::Error::Metadata(message),
+            ..
+        } => Some(message),
+        _ => None,
     }
 }
 

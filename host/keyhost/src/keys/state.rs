@@ -178,7 +178,7 @@ impl<'a> StateEncryption<'a> {
 
         let mut attempts = Vec::new();
         for (position, NamedMethod { address, method }) in self.target.methods.iter().enumerate() {
-            let plaintext = match method::open(method, &mut data, &find) {
+            let plaintext = match method::open(self.providers.config, method, &mut data, &find) {
                 Ok(plaintext) => plaintext,
                 Err(error) => {
                     attempts.push((address.clone(), error));

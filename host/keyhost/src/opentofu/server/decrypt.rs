@@ -239,7 +239,7 @@ fn try_methods(
             _ => agent.stored_key(session, &call.target, address, stored),
         };
         for (position, named) in ciphers() {
-            match method::open(&named.method, data, &find) {
+            match method::open(session.config(), &named.method, data, &find) {
                 Ok(plaintext) => return Ok((position, plaintext)),
                 Err(error) => causes.push((format!("{}: ", named.address), error)),
             }

@@ -119,7 +119,7 @@ fn plan_changes<'a>(
     let (stored, _) = unwrap(plan.metadata);
     let own = &providers.config.target(&TargetName::Plan).ok()?.methods[0].method;
     let find = |address: &Address| providers.shared_provider_key(address, &stored);
-    method::open(own, &mut plan.encrypted_data, &find).ok()?;
+    method::open(providers.config, own, &mut plan.encrypted_data, &find).ok()?;
 
     let new = providers.session_key(&address).ok()?;
     Some((first, access_changes(&stored, &new.metadata)))
