@@ -111,6 +111,12 @@ impl Check {
         self
     }
 
+    /// Whether a component that loads can fail the check. If not, summaries do not count it as passed.
+    #[doc(hidden)]
+    pub fn tests_component(&self) -> bool {
+        !matches!(self.id, "limits/imports" | "kms/failing-responses")
+    }
+
     /// The suite that the check belongs to, as `--suite` names it.
     pub fn suite(&self) -> &'static str {
         self.id.split('/').next().unwrap_or(self.id)

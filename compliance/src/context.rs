@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use keyhost_policy::limits::{Limit, Limits};
 use serde_json::{Value, json};
 
 use crate::case::example::Example;
@@ -65,7 +66,7 @@ pub struct Options {
     pub hostile_inputs: usize,
     /// The component's memory budget, in bytes.
     pub memory: u64,
-    /// The component's instruction budget.
+    /// The instruction budget of each call. It can be above the host's default limit.
     pub fuel: u64,
     /// The timeout for all checks of a component together.
     pub time: Duration,
@@ -77,7 +78,7 @@ impl Default for Options {
             seed: 1,
             hostile_inputs: 1_000,
             memory: 32 << 20,
-            fuel: 100_000_000,
+            fuel: Limits::default().get(Limit::Fuel),
             time: Duration::from_secs(300),
         }
     }

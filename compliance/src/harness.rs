@@ -4,6 +4,7 @@ mod configured_blocks;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use keyhost::unit::Evaluated;
 use keyhost_config::components::ComponentConfig;
@@ -192,7 +193,7 @@ impl Harness {
         report.cases_sha256 = cases.as_ref().map(|cases| cases.digest.to_string());
 
         let cases = self.parse_cases(cases)?;
-        let release = self.load(path, cases, &self.grants, &Limits::default())?;
+        let release = self.load(path, cases, &self.grants, &self.limits())?;
         self.describe_component(&release.component, report);
 
         let previous = self.load_previous(&release)?;
@@ -235,7 +236,10 @@ impl Harness {
         report.crash = first_crash(&release.component, &report.verdict.component, &judgements);
         report.verdict.result = Ok(judgements);
         if self.allows_gaps {
-            report.verdict.allow_gaps();
+            let ignores_required = &context.recorded.ignores_required_attribute;
+            report
+                .verdict
+                .allow_gaps(ignores_required.load(Ordering::Relaxed));
         }
         report.notes = [notes, report.verdict.unexplained_skips()].concat();
         report.selects_key = attributes_that_select_the_key(&context);
@@ -281,7 +285,7 @@ impl Harness {
         let cases = self
             .parse_cases(own_cases)?
             .or_else(|| current.cases.clone());
-        let previous = self.load(path, cases, &self.upgrade_grants(), &Limits::default())?;
+        let previous = self.load(path, cases, &self.upgrade_grants(), &self.limits())?;
         Ok(Some(previous))
     }
 
@@ -338,6 +342,14 @@ impl Harness {
         .map_err(|refused| explain(&refused, limits))?
         .with_exchanges(exchanges);
         Ok(LoadedRelease { component, cases })
+    }
+
+    /// The host's default limits, with more fuel if the options ask for it. `limits/fuel` reports a
+    /// call that exceeds a smaller budget.
+    fn limits(&self) -> Limits {
+        let mut limits = Limits::default();
+        limits.set(Limit::Fuel, limits.get(Limit::Fuel).max(self.options.fuel));
+        limits
     }
 
     /// The only host that a component can reach is the mock.

@@ -12,7 +12,7 @@ use crate::subject::Settings;
 const FRAGMENT: usize = 12;
 
 /// Secrets with fewer bytes than this are not searched for, because they would match by chance.
-const MINIMUM_LENGTH: usize = 8;
+pub(crate) const MINIMUM_LENGTH: usize = 8;
 
 /// The maximum number of fragments of one secret to search for, which bounds the time that a search
 /// takes.
@@ -23,7 +23,7 @@ const MAXIMUM_FRAGMENTS: usize = 256;
 pub(crate) struct Public {
     /// The block's plain attributes. They excuse a whole secret, such as a username in a path.
     attributes: String,
-    /// The examples' field names and plain outputs, which excuse only a part of a secret.
+    /// The examples' hosts, field names and plain outputs, which excuse only a part of a secret.
     stated: String,
 }
 
@@ -36,6 +36,7 @@ impl Public {
     ) -> Self {
         let mut stated = String::new();
         for example in examples {
+            stated.extend(example.host.as_deref());
             for entry in &example.http {
                 let response = serde_json::from_str(&entry.response).unwrap_or_default();
                 append_field_names(&response, &mut stated);
@@ -55,7 +56,7 @@ impl Public {
 
     /// Whether `text` shows more of `secret` than is public.
     pub(crate) fn is_leak(&self, text: &str, secret: &[u8]) -> bool {
-        if secret.len() < MINIMUM_LENGTH || text.is_empty() {
+        if secret.len() < MINIMUM_LENGTH || text.len() < MINIMUM_LENGTH {
             return false;
         }
 
@@ -67,6 +68,12 @@ impl Public {
                 .flat_map(encodings)
                 .any(|needle| is_shown(&needle) && !self.stated.contains(&needle))
     }
+}
+
+/// How many bytes of `secret` remain if `part` is shown. `None` unless it is a long part of it.
+pub(crate) fn length_beside(part: &str, secret: &[u8]) -> Option<usize> {
+    let is_part = part.len() >= FRAGMENT && str::from_utf8(secret).ok()?.contains(part);
+    is_part.then(|| secret.len() - part.len())
 }
 
 /// Describes a leak through a lease's plain output.
@@ -83,6 +90,11 @@ pub(crate) fn resembles_word(secret: &[u8]) -> bool {
 
 /// Whether `text` has all of `secret`, in a common encoding.
 pub(crate) fn contains_whole(text: &str, secret: &[u8]) -> bool {
+    // No encoding is shorter than its input.
+    if text.len() < secret.len() {
+        return false;
+    }
+
     let decoded = percent_encoding::percent_decode_str(text).decode_utf8_lossy();
     encodings(secret)
         .iter()

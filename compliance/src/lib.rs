@@ -27,6 +27,7 @@ mod crashes;
 mod finding;
 mod harness;
 mod hosted;
+mod interruption;
 mod leak;
 mod mutate;
 mod recorded;

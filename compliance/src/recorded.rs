@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
+use std::sync::atomic::AtomicBool;
 
 use crate::finding::Finding;
 use crate::generator::Exploration;
@@ -17,6 +18,8 @@ pub(crate) struct Recorded {
     /// The first are those of the main block.
     pub(crate) leases: OnceLock<Result<Vec<Leases>, String>>,
     pub(crate) variations: OnceLock<Variations>,
+    /// Whether `generated/effect` found a required attribute that no block uses.
+    pub(crate) ignores_required_attribute: AtomicBool,
 }
 
 /// What the examples of a helper or lease show when their responses are varied.
@@ -26,6 +29,13 @@ pub(crate) struct Variations {
     pub(crate) in_log: Leaks,
     /// The leases that a failed `open` did not revoke.
     pub(crate) abandoned: Vec<Finding>,
+    /// The calls that trapped during an outage.
+    pub(crate) traps: Vec<Finding>,
+    /// The first outage that a call did not report, by the line of an example with its own block.
+    pub(crate) hidden_outages: BTreeMap<usize, String>,
+    pub(crate) count: usize,
+    /// Whether an example of the main block has run with every variation.
+    pub(crate) covers_main_block: bool,
     /// Whether the budget left out some variations.
     pub(crate) is_partial: bool,
 }
@@ -35,6 +45,8 @@ pub(crate) struct Leaks {
     /// The first finding for each error, log or output.
     pub(crate) findings: BTreeMap<String, Finding>,
     pub(crate) notes: BTreeSet<String>,
+    /// Whether a secret was found that may be a word of a constant message.
+    pub(crate) has_unclear_match: bool,
 }
 
 /// What happens to existing data when attributes change.
@@ -44,6 +56,8 @@ pub(crate) struct Changes {
     pub(crate) lost: BTreeMap<String, Finding>,
     /// The other attributes that make data unreadable, with an example.
     pub(crate) selecting: BTreeMap<String, Finding>,
+    /// The attributes that change only the host or a header of a KMS's request, with an example.
+    pub(crate) rerouting: BTreeMap<String, Finding>,
     /// The attributes that were changed in every planned way.
     pub(crate) tested: BTreeSet<String>,
     /// The attributes for which the budget left out some changes.
@@ -53,7 +67,9 @@ pub(crate) struct Changes {
 
 impl Changes {
     pub(crate) fn affects_reading(&self, name: &str) -> bool {
-        self.lost.contains_key(name) || self.selecting.contains_key(name)
+        self.lost.contains_key(name)
+            || self.selecting.contains_key(name)
+            || self.rerouting.contains_key(name)
     }
 
     /// The attributes whose change was seen to make existing data unreadable.

@@ -150,8 +150,8 @@ impl Verdict {
     }
 
     /// Skips each check that only asked for another case, and only warns about an attribute whose
-    /// effect another case might show.
-    pub(crate) fn allow_gaps(&mut self) {
+    /// effect another case might show. No case excuses a component that ignores a required attribute.
+    pub(crate) fn allow_gaps(&mut self, ignores_required_attribute: bool) {
         for Judgement { check, outcome, .. } in self.result.iter_mut().flatten() {
             if let Outcome::Failed(findings) | Outcome::Warned(findings) = outcome
                 && let [missing] = &findings[..]
@@ -160,6 +160,7 @@ impl Verdict {
                 *outcome = Outcome::Skipped(format!("the case file lacks {}", missing.expected));
             } else if let Outcome::Failed(findings) = outcome
                 && matches!(check.id, "generated/effect" | "kms/attribute-use")
+                && !ignores_required_attribute
             {
                 *outcome = Outcome::Warned(std::mem::take(findings));
             }
@@ -219,6 +220,7 @@ impl Verdict {
             }
 
             match outcome {
+                Outcome::Passed(_) if !check.tests_component() => counts.not_applicable += 1,
                 Outcome::Passed(_) | Outcome::Warned(_) => counts.passed += 1,
                 Outcome::Failed(_) => counts.failed += 1,
                 Outcome::Skipped(_) if outcome.is_not_applicable() => counts.not_applicable += 1,

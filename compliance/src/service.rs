@@ -26,18 +26,6 @@ pub(crate) fn take_visible_secrets() -> Vec<Vec<u8>> {
     SECRETS.take()
 }
 
-/// Failures that say nothing about a token or lease. A service may use the other statuses below 500
-/// for one that does not exist.
-pub(crate) const OUTAGES: [(Outage, &str); 4] = [
-    (Outage::Unreachable, "is unreachable"),
-    (Outage::Status(429), "returns status 429"),
-    (Outage::Status(500), "returns status 500"),
-    (Outage::Status(503), "returns status 503"),
-];
-
-/// How many of a call's requests are each tried as the first one to fail.
-pub(crate) const MAXIMUM_CUTS: u64 = 8;
-
 /// How many fields of a call's responses are recorded.
 const MAXIMUM_FIELDS: usize = 10_000;
 
@@ -98,14 +86,6 @@ impl Variation {
         Self::Edited(Box::new(move |field| {
             (*field == target).then(|| value.clone())
         }))
-    }
-
-    /// Fails a call after `count` requests. The first may be a login, whose response must not be lost.
-    pub(crate) fn cut(count: u64, outage: Outage) -> Self {
-        match count {
-            0 => Self::FailsAfter(0, outage),
-            _ => Self::LosesAfter(count, outage),
-        }
     }
 }
 
@@ -309,5 +289,24 @@ fn each_field(name: &str, value: &mut Value, visit: &mut impl FnMut(&str, &mut V
         }
         Value::String(_) | Value::Number(_) => visit(name, value),
         Value::Null | Value::Bool(_) => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use keyhost_sandbox::observer::Observer;
+    use serde_json::json;
+
+    use super::{Service, Variation};
+
+    #[test]
+    fn a_long_name_is_not_recorded_for_each_item_of_its_list() {
+        let body = json!({ "k".repeat(5_000): vec![1; 20_000] }).to_string();
+        let service = Service::default();
+
+        let (_, traffic) = service.watch(Variation::None, || service.exchange("", body.as_bytes()));
+
+        let size: usize = traffic.fields.iter().map(|field| field.name.len()).sum();
+        assert!((1..2 << 20).contains(&size), "{size}");
     }
 }

@@ -197,6 +197,24 @@ impl Request {
         in_url + in_parts
     }
 
+    /// Whether another request has the same path and body, whatever its host and headers.
+    pub(crate) fn has_path_and_body_of(&self, other: &Self) -> bool {
+        self.path() == other.path()
+            && self.integers == other.integers
+            && self.without_headers().eq(other.without_headers())
+    }
+
+    /// What follows `SCHEME://HOST/`.
+    fn path(&self) -> Option<&str> {
+        self.url.splitn(4, '/').nth(3)
+    }
+
+    fn without_headers(&self) -> impl Iterator<Item = &(PartName, String)> {
+        self.parts
+            .iter()
+            .filter(|(name, _)| !matches!(name, PartName::Header(_)))
+    }
+
     /// Names the first part in which another request differs.
     pub(crate) fn difference(&self, other: &Self) -> String {
         if self.url != other.url {

@@ -3,9 +3,11 @@
 use std::cell::RefCell;
 use std::sync::Arc;
 
+use keyhost_policy::limits::Limit;
 use keyhost_policy::log::{Crash, Level, LogSink};
 use keyhost_sandbox::fault::Fault;
 use keyhost_sandbox::plugins::error::{CallError, ErrorKind};
+use keyhost_secrets::message::Explain;
 use keyhost_secrets::shown_text;
 
 use crate::crashes::Crashes;
@@ -67,6 +69,11 @@ pub(super) fn failure(error: CallError) -> Failure {
 
     match error {
         CallError::Guest { message, .. } => Failure { kind, message },
+        CallError::Fault(Fault::Limit(exceeded)) if exceeded.limit == Limit::Fuel => failed(kind)(
+            exceeded
+                .explain()
+                .help("to test with that limit, pass `--fuel` to `keyhost compliance`"),
+        ),
         other => failed(kind)(other),
     }
 }

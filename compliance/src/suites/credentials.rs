@@ -6,12 +6,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::Value;
 
+use super::variations::{intended_fallbacks, report_outages};
 use crate::case::{Answer, HelperCase};
 use crate::check::{
     Check, CheckResult, Finding, completed, completed_cases, is_refusal, not_applicable,
 };
 use crate::context::{Context, describe_result};
-use crate::service::{MAXIMUM_CUTS, OUTAGES, Traffic, Variation};
+use crate::interruption::{Interruption, OUTAGES};
+use crate::service::{Traffic, Variation};
 use crate::subject::{Change, Failure, Settings};
 
 pub(super) const CHECKS: &[Check] = &[
@@ -344,52 +346,30 @@ fn service_failure(context: &Context<'_>) -> CheckResult {
             continue;
         };
 
-        'host: for sent in context.until_timeout(0..traffic.requests.min(MAXIMUM_CUTS)) {
-            for (outage, description) in OUTAGES {
-                count += 1;
-                let (result, _) = get(Variation::cut(sent, outage));
+        for interruption in context.until_timeout(Interruption::all(&OUTAGES, traffic.requests)) {
+            count += 1;
+            let (result, _) = get(interruption.losing_responses());
 
-                // A request such as a logout may be optional, and each login may give a new token.
-                let is_usual = |token: &Token| {
-                    *token == usual
-                        || sent > 0 && token.source == usual.source
-                        || fallbacks.contains(&token.source.as_str())
-                };
-                if !is_refusal(&result) && !result.as_ref().is_ok_and(is_usual) {
-                    let case = format!(
-                        "{host}, if the service {description} from request {} on",
-                        sent + 1
-                    );
-                    let expected = "a failure, or an [[example]] of the main block with such a status and this `answer` if it is intended";
-                    findings.push(Finding::new(case, expected, describe(&result)));
-                    break 'host;
-                }
+            // A request such as a logout may be optional, and each login may give a new token.
+            let is_usual = |token: &Token| {
+                *token == usual
+                    || interruption.after > 0 && token.source == usual.source
+                    || fallbacks.contains(&token.source.as_str())
+            };
+            if !is_refusal(&result) && !result.as_ref().is_ok_and(is_usual) {
+                let case = format!("{host}, if {interruption}");
+                let expected = "a failure, or an [[example]] of the main block with such a status and this `answer` if it is intended";
+                findings.push(Finding::new(case, expected, describe(&result)));
+                break;
             }
         }
     }
 
+    if findings.is_empty() {
+        findings = report_outages(context);
+        count += findings.len();
+    }
     completed_cases(findings, count, "failing requests")
-}
-
-/// The answers that the examples of a block state for a failing service.
-fn intended_fallbacks(context: &Context<'_>, settings: &Settings) -> Vec<&'static str> {
-    context
-        .examples
-        .iter()
-        .filter(|example| {
-            example
-                .http
-                .iter()
-                .any(|entry| entry.status.is_server_error() || entry.status == 429)
-        })
-        .filter(|example| {
-            context
-                .example_block(example)
-                .is_ok_and(|block| block.attributes == settings.attributes)
-        })
-        .filter_map(|example| example.answer)
-        .map(Answer::name)
-        .collect()
 }
 
 /// The hosts that the case file expects to get a token.

@@ -12,8 +12,9 @@ use keyhost_sandbox::plugins::ephemeral_resource::own_state;
 use super::variations;
 use crate::check::{Check, CheckResult, Finding, completed, is_refusal, not_applicable};
 use crate::context::{Context, describe_result};
+use crate::interruption::{self, Interruption, OUTAGES};
 use crate::recorded::{Cycle, Leases, Sequence};
-use crate::service::{MAXIMUM_CUTS, OUTAGES, Variation};
+use crate::service::Variation;
 use crate::subject::{Ephemeral, Failure, FailureKind, Opened, Settings};
 
 pub(super) const CHECKS: &[Check] = &[
@@ -411,6 +412,9 @@ fn service_failure(context: &Context<'_>) -> CheckResult {
     }
 
     findings.extend(retries);
+    if findings.is_empty() {
+        findings = variations::report_outages(context);
+    }
     completed(findings, format!("{} outages", OUTAGES.len()))
 }
 
@@ -425,12 +429,12 @@ fn fails_in_outages(
     let count = findings.len();
     let mut needs_service = false;
 
-    for (outage, description) in OUTAGES {
+    for outage in OUTAGES {
         resource.set_outage(Some(outage));
         let (result, has_request) = with_request(resource, call);
         if has_request {
             needs_service = true;
-            let case = format!("{name} while the service {description}");
+            let case = format!("{name} while {}", interruption::describe(outage));
             findings.extend(not_refused(&case, &result));
         }
     }
@@ -441,16 +445,20 @@ fn fails_in_outages(
 
 /// Fails each later request of `open`. It is not sent, because nobody could close its lease.
 fn interrupted_openings(context: &Context<'_>) -> Result<Vec<Finding>, String> {
+    let requests = first_cycle(context)?.opening.requests;
+
     let mut findings = Vec::new();
-    for sent in 1..first_cycle(context)?.opening.requests.min(MAXIMUM_CUTS) {
+    for Interruption { after, outage } in
+        Interruption::all(&[Outage::Status(503)], requests).skip(1)
+    {
         let resource = main_resource(context)?;
-        let variation = Variation::FailsOnceAfter(sent, Outage::Status(503));
+        let variation = Variation::FailsOnceAfter(after, outage);
         let (result, traffic) = context.service.watch(variation, || resource.open());
 
-        let case = format!("opening, if request {} fails", sent + 1);
+        let case = format!("opening, if request {} fails", after + 1);
         if result.is_err() {
             findings.extend(not_refused(&case, &result));
-            if traffic.requests == sent + 1 {
+            if traffic.requests == after + 1 {
                 context.note(&format!(
                     "{case}: no request undoes the earlier ones, so a login may stay open"
                 ));

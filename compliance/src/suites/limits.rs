@@ -18,7 +18,7 @@ pub(super) const CHECKS: &[Check] = &[
     .only(Kind::KeyProvider),
     Check::new(
         "limits/fuel",
-        "Each call stays within the suite's instruction budget, 100 million by default.",
+        "Each call stays within the instruction budget, which by default is the host's limit.",
         |context| check(context, "instructions", context.options.fuel, |used| used.fuel),
     )
     .only(Kind::KeyProvider),

@@ -8,15 +8,15 @@
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
 
-use keyhost_sandbox::observer::Outage;
 use serde_json::{Map, Value};
 
 use super::variations;
 use crate::check::{Check, CheckResult, Finding, completed};
 use crate::context::{Context, with_decryption};
+use crate::interruption::{Interruption, OUTAGES, REJECTIONS};
 use crate::leak::{self, Public};
 use crate::mutate::Mutator;
-use crate::service::{MAXIMUM_CUTS, Variation};
+use crate::service::Variation;
 use crate::subject::{Ephemeral, Failure, Kind, Lease, Settings};
 
 pub(super) const CHECKS: &[Check] = &[
@@ -38,9 +38,6 @@ const RUNS: u8 = 12;
 /// How many times a difference must recur before it is attributed to the secrets, rather than to
 /// timestamps, nonces or the service.
 const CONFIRMATIONS: usize = 12;
-
-/// Failures of the service, whose error messages are searched too.
-const FAILURES: [Outage; 2] = [Outage::Unreachable, Outage::Status(503)];
 
 /// Invalid metadata, so that error messages are also checked for leaks.
 const BROKEN: [&str; 4] = [
@@ -114,7 +111,10 @@ fn find_leak(
     if context.uses_network() {
         let public = Public::new(settings, context.examples, &original.plain_outputs);
         // Errors are where credentials usually leak.
-        let failing = call.observe_failures(context, settings, channel, &original.cuts);
+        let failing: Vec<_> = context
+            .until_timeout(call.failures(context, original.requests))
+            .map(|variation| call.observe(context, settings, channel, variation))
+            .collect();
         let leak = all()
             .chain(&failing)
             .find_map(|seen| seen.leak(context, &public, channel));
@@ -227,8 +227,8 @@ struct Observation {
     /// The secrets that the component saw in plaintext.
     secrets: Vec<Vec<u8>>,
     succeeded: bool,
-    /// The numbers of requests after which a failure of the service is worth trying.
-    cuts: Vec<u64>,
+    /// How many requests the call sent. For a lease, these are only the ones of `open`.
+    requests: u64,
     /// The records in the component's storage. They are compared between runs but not searched for
     /// secrets: the host encrypts them, so they may hold a secret that the component fetched.
     records: Vec<(String, Vec<u8>)>,
@@ -279,8 +279,7 @@ impl Observation {
         }
         let result = opened.map(|opened| format!("{:?} {}", opened.values, describe(opened.lease)));
         let is_open = self.record(context, channel, result);
-        // A failure within `open` could leave a lease on the mock.
-        self.cuts = vec![0, resource.requests()];
+        self.requests = resource.requests();
 
         self.record(context, channel, resource.renew(&private).map(describe));
         if channel == Channel::Results {
@@ -321,26 +320,30 @@ impl Observation {
 }
 
 impl Call {
-    /// Makes the call while the service fails after each of these numbers of requests.
-    fn observe_failures(
-        &self,
-        context: &Context<'_>,
-        settings: &Settings,
-        channel: Channel,
-        cuts: &[u64],
-    ) -> Vec<Observation> {
-        let mut observations = Vec::new();
-        for &count in context.until_timeout(cuts) {
-            for outage in FAILURES {
-                let variation = match self {
-                    // A lost renewal could replace the handle that closes the lease.
-                    Self::Lease => Variation::FailsAfter(count, outage),
-                    _ => Variation::cut(count, outage),
-                };
-                observations.push(self.observe(context, settings, channel, variation));
-            }
+    /// The failures of the service to try, for a call that usually sends this many `requests`. The
+    /// variations of the examples may have covered them.
+    fn failures(&self, context: &Context<'_>, requests: u64) -> Vec<Variation> {
+        let varied = variations::results(context);
+        let is_unclear = varied.in_results.has_unclear_match || varied.in_log.has_unclear_match;
+        let outages = if !context.service.is_simulated() {
+            [&REJECTIONS[..], &OUTAGES].concat()
+        } else if is_unclear || !varied.covers_main_block {
+            OUTAGES.to_vec()
+        } else {
+            Vec::new()
+        };
+
+        match self {
+            // A failure within `open` could leave a lease on the mock, and a lost response to a
+            // renewal could hold the handle that closes it.
+            Self::Lease => Interruption::at(&outages, 0)
+                .chain(Interruption::at(&outages, requests))
+                .map(Interruption::losing_requests)
+                .collect(),
+            _ => Interruption::all(&outages, requests)
+                .map(Interruption::losing_responses)
+                .collect(),
         }
-        observations
     }
 
     fn observe(
@@ -369,9 +372,8 @@ impl Call {
                 Err(_) => false,
             },
         };
-        if seen.cuts.is_empty() {
-            seen.cuts
-                .extend(0..(service.requests() - start).min(MAXIMUM_CUTS));
+        if !matches!(self, Self::Lease) {
+            seen.requests = service.requests() - start;
         }
 
         service.vary(Variation::None);

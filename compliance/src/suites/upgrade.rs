@@ -2,6 +2,7 @@
 
 mod outputs;
 mod requests;
+mod rollback;
 mod samples;
 
 use super::properties::{Generated, blocks_for_salts, example_exchange};
@@ -86,6 +87,7 @@ fn compare_keys(previous: &Previous<'_>, context: &Context<'_>) -> CheckResult {
         if sample_count + count + own_count == 0 || old_probe.uses_network() && sample_count == 0 {
             return Err(samples.err().unwrap_or(NO_CASE.to_owned()));
         }
+        rollback::note_if_one_way(previous, context, &releases);
     }
 
     let own = match own_count {
@@ -163,6 +165,11 @@ impl<'a> Releases<'a> {
             tolerance,
             sample,
         }
+    }
+
+    /// The comparison in which the new release writes, and the old one reads.
+    fn reversed(&self, new: &Context<'_>) -> Self {
+        Self::new(new, self.new, self.old, false)
     }
 
     /// What the old release writes for a block. A network component writes nothing without a

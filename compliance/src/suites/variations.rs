@@ -1,6 +1,7 @@
 //! Derives failures from the examples of a helper or lease, because authors rarely write them. The
-//! `secrecy` checks and `ephemeral/revokes` report the results.
+//! `secrecy` and `service-failure` checks and `ephemeral/revokes` report the results.
 
+mod outages;
 mod revocation;
 mod run;
 
@@ -8,27 +9,26 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use chrono::DateTime;
-use keyhost_sandbox::observer::Outage;
 use serde_json::Value;
 
 use crate::case::example::Example;
 use crate::check::Finding;
 use crate::context::Context;
 use crate::generator::Probe;
+use crate::interruption::{Interruption, OUTAGES, REJECTIONS};
 use crate::leak::{self, Public};
 use crate::recorded::{Leaks, Variations};
-use crate::service::{Field, MAXIMUM_CUTS, OUTAGES, Variation};
+use crate::service::{Field, Variation};
 use crate::subject::Settings;
 use run::Run;
+
+pub(super) use outages::{intended_fallbacks, report_outages};
 
 /// The maximum number of variations of all examples together.
 const BUDGET: usize = 400;
 
-/// A service may use these for a token that does not exist, so they test only secrecy.
-const REJECTIONS: [(Outage, &str); 2] = [
-    (Outage::Status(401), "returns status 401"),
-    (Outage::Status(403), "returns status 403"),
-];
+/// How many variations run even if the generated blocks have used up their time.
+const MINIMUM: usize = 24;
 
 /// Runs the examples and their variations on the first call.
 pub(super) fn results<'a>(context: &'a Context<'_>) -> &'a Variations {
@@ -48,7 +48,6 @@ fn run_all(context: &Context<'_>) -> Variations {
     examples.sort_by_key(|example| (example.has_failure(), !example.attributes.is_empty()));
 
     let mut results = Variations::default();
-    let mut budget = BUDGET;
     let mut waiting = examples
         .iter()
         .filter(|example| !example.has_failure())
@@ -65,9 +64,11 @@ fn run_all(context: &Context<'_>) -> Variations {
         let usual = usual_secrets.get_or_insert_with(|| original.secrets.clone());
         original.secrets.extend(usual.iter().cloned());
         original.search(&original.run, &original.name(), &mut results);
+        original.review_public_parts(&mut results.in_results);
 
         if !example.has_failure() {
-            budget -= original.vary(budget.div_ceil(waiting), &mut results);
+            let share = (BUDGET - results.count).div_ceil(waiting);
+            original.vary(share, &mut results);
             waiting -= 1;
         }
     }
@@ -103,51 +104,57 @@ impl<'a> Original<'a> {
         format!("the example at line {}", self.example.line)
     }
 
-    /// Runs at most `share` variations, and returns their number.
-    fn vary(&self, share: usize, results: &mut Variations) -> usize {
-        let context = self.context;
-
-        let mut count = 0;
-        for change in self.changes() {
-            if count == share || context.probe().is_some_and(Probe::is_late) {
+    /// Runs at most `share` variations.
+    fn vary(&self, share: usize, results: &mut Variations) {
+        for (index, change) in self.changes().enumerate() {
+            let is_late =
+                results.count >= MINIMUM && self.context.probe().is_some_and(Probe::is_late);
+            if index == share || is_late || self.context.has_timed_out() {
                 results.is_partial = true;
-                break;
+                return;
             }
-            count += 1;
 
-            let Some(run) = Run::new(context, self.example, &self.settings, change.variation())
-            else {
-                continue;
-            };
-            let case = format!("{}, if {change}", self.name());
-            self.search(&run, &case, results);
-
-            if let Change::Emptied(field) = change
-                && let Some(request) = revocation::omitted(self, field, &run)
-            {
-                results.abandoned.push(Finding::new(
-                    case,
-                    format!("the request {request} before `open` fails, because keyhost then does not call `close`"),
-                    "no such request, so the credential stays valid until it expires",
-                ));
-            }
+            results.count += 1;
+            self.try_change(&change, results);
         }
-        count
+
+        results.covers_main_block |= self.example.attributes.is_empty();
     }
 
-    /// The outages come last, because the other checks also try them with the main block.
+    fn try_change(&self, change: &Change<'_>, results: &mut Variations) {
+        let Some(run) = Run::new(
+            self.context,
+            self.example,
+            &self.settings,
+            change.variation(),
+        ) else {
+            return;
+        };
+        let case = format!("{}, if {change}", self.name());
+        self.search(&run, &case, results);
+
+        match *change {
+            Change::Rejection(_) => {}
+            Change::Outage(interruption) => {
+                outages::judge(self, interruption, &run, &case, results)
+            }
+            Change::Emptied(field) => {
+                if let Some(request) = revocation::omitted(self, field, &run) {
+                    results.abandoned.push(Finding::new(
+                        case,
+                        format!("the request {request} before `open` fails, because keyhost then does not call `close`"),
+                        "no such request, so the credential stays valid until it expires",
+                    ));
+                }
+            }
+        }
+    }
+
+    /// The outages come last, because the other checks can try them with the main block.
     fn changes(&self) -> impl Iterator<Item = Change<'_>> {
         let traffic = &self.run.traffic;
-        let at_each_request = |(outage, description)| {
-            (0..traffic.requests.min(MAXIMUM_CUTS)).map(move |after| Change::Fails {
-                after,
-                outage,
-                description,
-            })
-        };
-
-        let rejections = REJECTIONS.into_iter().flat_map(at_each_request);
-        let outages = OUTAGES.into_iter().flat_map(at_each_request);
+        let rejections = Interruption::all(&REJECTIONS, traffic.requests).map(Change::Rejection);
+        let outages = Interruption::all(&OUTAGES, traffic.requests).map(Change::Outage);
         let fields = traffic
             .fields
             .iter()
@@ -162,7 +169,7 @@ impl<'a> Original<'a> {
         let search = |text: &str, leak: String, leaks: &mut Leaks| {
             let secrets = self.secrets.union(&calls.secrets);
             for secret in self.context.until_timeout(secrets) {
-                if !self.is_leak(text, secret) {
+                if !self.is_leak(text, secret) || self.is_unknown_in(run, secret) {
                     continue;
                 }
 
@@ -172,6 +179,7 @@ impl<'a> Original<'a> {
                         self.name()
                     ));
                 } else if leak::resembles_word(secret) {
+                    leaks.has_unclear_match = true;
                     leaks.notes.insert(format!(
                         "{} shows a secret that may be an ordinary word; give it a random value",
                         self.name()
@@ -184,13 +192,14 @@ impl<'a> Original<'a> {
         };
 
         let advice = "quote neither a credential nor a successful response";
-        for (call, failure) in &calls.failures {
-            let leak = format!("a secret in the error of `{call}`; {advice}");
-            search(&failure.message, leak, &mut results.in_results);
-        }
-        for (call, log) in &calls.logs {
-            let leak = format!("a secret in the log of `{call}`; {advice}");
-            search(log, leak, &mut results.in_log);
+        for call in &calls.all {
+            if let Some(failure) = &call.failure {
+                let leak = format!("a secret in the error of `{}`; {advice}", call.name);
+                search(&failure.message, leak, &mut results.in_results);
+            }
+
+            let leak = format!("a secret in the log of `{}`; {advice}", call.name);
+            search(&call.log, leak, &mut results.in_log);
         }
         for (name, value) in &calls.plain_outputs {
             let leak = leak::in_output(name);
@@ -198,13 +207,63 @@ impl<'a> Original<'a> {
         }
     }
 
+    /// Only the author knows whether a stated output is the public part of a secret, such as its
+    /// ID. It is not if too little else remains, such as `Bearer `.
+    fn review_public_parts(&self, leaks: &mut Leaks) {
+        let calls = &self.run.calls;
+        for (name, value) in &calls.plain_outputs {
+            if self.settings.attributes.values().any(|own| own == value) {
+                continue;
+            }
+
+            let text = value.as_str().unwrap_or_default();
+            let remainder = self
+                .context
+                .until_timeout(&calls.secrets)
+                .filter(|secret| !self.is_response(secret) && !self.public.is_leak(text, secret))
+                .filter_map(|secret| leak::length_beside(text, secret))
+                .min();
+            match remainder {
+                None => {}
+                Some(..leak::MINIMUM_LENGTH) => {
+                    let leak = format!(
+                        "nearly all of a secret in the plain output `{name}`; make that output secret"
+                    );
+                    let finding = Finding::new(self.name(), "no secret", &leak);
+                    leaks.findings.entry(leak).or_insert(finding);
+                }
+                Some(_) => {
+                    leaks.notes.insert(format!("the plain output `{name}` is a part of a secret; check that this part is public"));
+                }
+            }
+        }
+    }
+
     fn is_leak(&self, text: &str, secret: &[u8]) -> bool {
-        // An output may hold the whole response, parts of which are public, such as a warning.
-        let is_response = || {
-            !self.is_configured(secret)
-                && serde_json::from_slice::<Value>(secret).is_ok_and(|value| value.is_object())
+        // This comes first, because searching for each fragment of a long secret is slow.
+        if self.is_response(secret) && !leak::contains_whole(text, secret) {
+            return false;
+        }
+        self.public.is_leak(text, secret)
+    }
+
+    /// An output may hold a whole response, parts of which are public, such as a warning.
+    fn is_response(&self, secret: &[u8]) -> bool {
+        !self.is_configured(secret)
+            && serde_json::from_slice::<Value>(secret).is_ok_and(|value| value.is_object())
+    }
+
+    /// Whether the secret is in a response that this run never got, so that a match is a coincidence.
+    fn is_unknown_in(&self, run: &Run, secret: &[u8]) -> bool {
+        let text = String::from_utf8_lossy(secret);
+        let is_received_by = |run: &Run| {
+            run.traffic
+                .fields
+                .iter()
+                .filter_map(|field| field.value.as_str())
+                .any(|value| value.contains(&*text))
         };
-        self.public.is_leak(text, secret) && (!is_response() || leak::contains_whole(text, secret))
+        !run.calls.secrets.contains(secret) && is_received_by(&self.run) && !is_received_by(run)
     }
 
     fn is_repeated_by_service(&self, secret: &[u8]) -> bool {
@@ -224,12 +283,8 @@ impl<'a> Original<'a> {
 
 /// How a variation differs from its example.
 enum Change<'a> {
-    Fails {
-        /// How many requests succeed.
-        after: u64,
-        outage: Outage,
-        description: &'static str,
-    },
+    Rejection(Interruption),
+    Outage(Interruption),
     /// No field is removed, because a typed parser could then not even read the lease's ID.
     Emptied(&'a Field),
 }
@@ -237,7 +292,9 @@ enum Change<'a> {
 impl Change<'_> {
     fn variation(&self) -> Variation {
         match *self {
-            Self::Fails { after, outage, .. } => Variation::FailsAfter(after, outage),
+            Self::Rejection(interruption) | Self::Outage(interruption) => {
+                interruption.losing_requests()
+            }
             Self::Emptied(field) => Variation::replacing(field, emptied(&field.value)),
         }
     }
@@ -246,13 +303,9 @@ impl Change<'_> {
 impl fmt::Display for Change<'_> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Fails {
-                after, description, ..
-            } => write!(
-                formatter,
-                "the service {description} from request {} on",
-                after + 1
-            ),
+            Self::Rejection(interruption) | Self::Outage(interruption) => {
+                interruption.fmt(formatter)
+            }
             Self::Emptied(field) => {
                 if !field.name.is_empty() {
                     write!(formatter, "`{}` in ", field.name)?;

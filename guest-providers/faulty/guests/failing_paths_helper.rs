@@ -48,6 +48,7 @@ impl CredentialsHelper for Faulty {
                 debug(&password);
                 Err("access denied".to_owned())
             }
+            (500, "traps") => unreachable!(),
             (503, "hides" | "optional") => Ok(Answer::Unknown),
             (status, _) => Err(format!("status {status}: {body}")),
         }

@@ -463,6 +463,9 @@ pub(crate) struct Compliance {
     /// Memory limit for each component, such as 64KiB or 64MiB
     #[arg(long, value_name = "SIZE", default_value = "32MiB", value_parser = parse_bytes)]
     pub(crate) memory: u64,
+    /// Instruction limit for each call, like a component's `limits { fuel = N }`
+    #[arg(long, value_name = "N", default_value_t = keyhost_compliance::runner::Options::default().fuel)]
+    pub(crate) fuel: u64,
     /// Time limit for all checks of one component, such as 30s, 5m or 1h
     #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = parse_time_limit)]
     pub(crate) time_limit: Duration,

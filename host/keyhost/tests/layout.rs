@@ -70,6 +70,7 @@ fn each_module_of_the_compliance_crate_uses_only_those_before_it() {
         "crashes",
         "simulation",
         "service",
+        "interruption",
         "hosted",
         "generator",
         "recorded",

@@ -8,7 +8,7 @@ use super::{Generated, Observation, listed};
 use crate::case::Declaration;
 use crate::check::{CheckResult, Finding, completed, not_applicable};
 use crate::context::Context;
-use crate::generator::{Block, Budget, KeySource, Refusal, Trial};
+use crate::generator::{Block, Budget, KeySource, Probe, Refusal, Trial};
 use crate::mutate::shape;
 use crate::recorded::Changes;
 use crate::subject::Kind;
@@ -22,6 +22,8 @@ const MAXIMUM_VALUES: usize = 8;
 const MAXIMUM_FORMATS: usize = 4;
 
 const EXPECTED: &str = "the key that encrypted the data";
+
+const UNREADABLE: &str = "makes existing data unreadable";
 
 /// Metadata of the case file, with its block and key.
 struct Stored {
@@ -90,6 +92,13 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     });
     let mut findings: Vec<_> = changes.lost.values().cloned().collect();
     findings.extend(generated.settle(observations.collect()));
+
+    for (name, finding) in &changes.rerouting {
+        if !context.declares(Declaration::SelectsKey, name) && !changes.selecting.contains_key(name)
+        {
+            context.note(&finding.actual);
+        }
+    }
 
     // A network component may use an attribute only in a later request.
     if !generated.probe.uses_network() {
@@ -293,37 +302,7 @@ fn try_edits(
     changes.count += count;
 
     for (read, edit) in results {
-        let Some((result, is_lost)) = problem(&edit, &read) else {
-            continue;
-        };
-
-        let changed = edit.before.differences(&edit.after, &probe.attributes);
-        let examples = if is_lost {
-            &mut changes.lost
-        } else {
-            &mut changes.selecting
-        };
-        // `generated/round-trip` reports data that its own block cannot read.
-        if changed
-            .iter()
-            .all(|attribute| examples.contains_key(&attribute.name))
-            || probe.read(edit.before, edit.metadata).ok().as_ref() != Some(edit.key)
-        {
-            continue;
-        }
-
-        let edits = changed
-            .iter()
-            .map(|attribute| edit.describe(attribute))
-            .collect::<Vec<_>>()
-            .join(" and ");
-        let actual = format!("{edits} makes existing data unreadable: {result}");
-        let finding = generated.finding(&edit.after, EXPECTED, actual);
-        for attribute in changed {
-            examples
-                .entry(attribute.name.clone())
-                .or_insert_with(|| finding.clone());
-        }
+        record(generated, &edit, &read, changes);
     }
 
     changes
@@ -332,9 +311,65 @@ fn try_edits(
     count
 }
 
-/// Why the data is unreadable after an edit, and whether the cause is a cost, hash or length.
-fn problem(edit: &Edit<'_>, read: &Result<KeySource, Refusal>) -> Option<(String, bool)> {
-    let result = match (edit.key, read) {
+/// Why an edit may make data unreadable.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Cause {
+    /// A cost, hash or length is not taken from the metadata.
+    Parameters,
+    /// Only the host or a header of a KMS's request changes, so the service decides.
+    Route,
+    OtherKey,
+}
+
+fn record(
+    generated: &Generated<'_>,
+    edit: &Edit<'_>,
+    read: &Result<KeySource, Refusal>,
+    changes: &mut Changes,
+) {
+    let Generated { context, probe, .. } = generated;
+    let Some(problem) = problem(edit, read) else {
+        return;
+    };
+
+    // A declared attribute explains the result of a joint change, so the others are not blamed.
+    let changed = edit.before.differences(&edit.after, &probe.attributes);
+    let mut blamed: Vec<_> = changed.iter().map(|attribute| &attribute.name).collect();
+    let is_declared = |name: &&String| context.declares(Declaration::SelectsKey, name);
+    let is_explained = blamed.len() > 1 && blamed.iter().any(is_declared);
+    let cause = cause(probe, edit, read, is_explained);
+    if is_explained && cause != Cause::Parameters {
+        blamed.retain(is_declared);
+    }
+
+    let (examples, consequence) = match cause {
+        Cause::Parameters => (&mut changes.lost, UNREADABLE),
+        Cause::OtherKey => (&mut changes.selecting, UNREADABLE),
+        Cause::Route => (
+            &mut changes.rerouting,
+            "keeps existing data readable only if the service still uses the same key",
+        ),
+    };
+    blamed.retain(|name| !examples.contains_key(*name));
+    // `generated/round-trip` reports data that its own block cannot read.
+    if blamed.is_empty() || probe.read(edit.before, edit.metadata).ok().as_ref() != Some(edit.key) {
+        return;
+    }
+
+    let edits: Vec<_> = changed
+        .iter()
+        .map(|attribute| edit.describe(attribute))
+        .collect();
+    let actual = format!("{} {consequence}: {problem}", edits.join(" and "));
+    let finding = generated.finding(&edit.after, EXPECTED, actual);
+    for name in blamed {
+        examples.insert(name.clone(), finding.clone());
+    }
+}
+
+/// How reading the data differs after an edit, if it does.
+fn problem(edit: &Edit<'_>, read: &Result<KeySource, Refusal>) -> Option<String> {
+    Some(match (edit.key, read) {
         (key, Ok(read)) if key == read => return None,
         // The host's limits depend on the operator's configuration.
         (_, Err(Refusal::Limit(_))) => return None,
@@ -344,16 +379,36 @@ fn problem(edit: &Edit<'_>, read: &Result<KeySource, Refusal>) -> Option<(String
         }
         (KeySource::Recipe(key), Ok(KeySource::Recipe(read))) => key.difference(read),
         _ => "the key is different".to_owned(),
-    };
+    })
+}
+
+/// `is_explained` says that the edit also changes an attribute that is declared to select the key.
+fn cause(
+    probe: &Probe<'_>,
+    edit: &Edit<'_>,
+    read: &Result<KeySource, Refusal>,
+    is_explained: bool,
+) -> Cause {
+    if let (KeySource::Request(key), Ok(KeySource::Request(read))) = (edit.key, read)
+        && probe.is_kms()
+        && key.has_path_and_body_of(read)
+    {
+        return Cause::Route;
+    }
 
     // A reader of an old format may have no other source for a parameter than the block.
-    let is_lost = edit.next_key.is_some_and(|next| {
-        differs_in_parameters(edit.key, next)
-            || read
-                .as_ref()
-                .is_ok_and(|read| differs_in_parameters(edit.key, read))
-    });
-    Some((result, is_lost))
+    let Some(next) = edit.next_key else {
+        return Cause::OtherKey;
+    };
+    let reads_others = read
+        .as_ref()
+        .is_ok_and(|read| differs_in_parameters(edit.key, read));
+    let writes_others = differs_in_parameters(edit.key, next);
+    if reads_others || (writes_others && !is_explained) {
+        Cause::Parameters
+    } else {
+        Cause::OtherKey
+    }
 }
 
 fn differs_in_parameters(key: &KeySource, other: &KeySource) -> bool {

@@ -170,19 +170,31 @@ fn same_effect(
         }
     }
 
-    let (first, second) = pairs.into_iter().min_by_key(|(_, block)| block.size())?;
+    // Only the service knows whether case matters. In a UUID or a host name, it does not.
+    let is_up_to_service = |first: &Block, second: &Block| {
+        let lowercase = |block| Some(spelling(block, attribute)?.to_string().to_lowercase());
+        generated.probe.is_kms() && lowercase(first) == lowercase(second)
+    };
+    let (first, second) = pairs
+        .into_iter()
+        .min_by_key(|(first, second)| (is_up_to_service(first, second), second.size()))?;
+
     let one = first.assignment(attribute);
     let other = second.assignment(attribute);
+    let actual =
+        format!("{other:.80} has the same effect as {one:.80}, so a user's change may do nothing");
+    let is_declared = generated
+        .context
+        .declares(Declaration::SameEffect, &attribute.name);
+    if is_up_to_service(first, second) && !is_declared {
+        generated.context.note(&actual);
+        return None;
+    }
+
     Some(Observation {
         declaration: Declaration::SameEffect,
         name: attribute.name.clone(),
-        finding: generated.finding(
-            second,
-            "different effects",
-            format!(
-                "{other:.80} has the same effect as {one:.80}, so a user's change may do nothing"
-            ),
-        ),
+        finding: generated.finding(second, "different effects", actual),
     })
 }
 

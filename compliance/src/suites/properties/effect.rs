@@ -1,5 +1,7 @@
 //! Checks that no attribute is ignored.
 
+use std::sync::atomic::Ordering;
+
 use keyhost_policy::descriptor::Attribute;
 use keyhost_policy::kind::PluginKind;
 
@@ -77,7 +79,16 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
         }
 
         let share = budget.share(idle.len() - position);
-        if let Some(doubt) = doubt(generated, &share, *index, attribute) {
+        let doubt = doubt(generated, &share, *index, attribute);
+        // The suite sees every request of a KMS, so there no other case could show an effect.
+        if attribute.required && (doubt.is_none() || probe.is_kms()) {
+            context
+                .recorded
+                .ignores_required_attribute
+                .store(true, Ordering::Relaxed);
+        }
+
+        if let Some(doubt) = doubt {
             observations.push(Observation {
                 declaration: Declaration::NoEffect,
                 name: name.clone(),
@@ -111,21 +122,22 @@ fn without_effect<'a>(
     tested: &[(usize, &'a Attribute)],
 ) -> Vec<(usize, &'a Attribute)> {
     let context = generated.context;
-    let proofs = Budget::new(generated.probe, BUDGET);
 
-    let mut idle = Vec::new();
-    for &(index, attribute) in tested {
+    let mut idle = tested.to_vec();
+    idle.retain(|(index, attribute)| {
         let name = &attribute.name;
-        let is_explained = generated.blocks.has_effect(index)
+        let is_explained = generated.blocks.has_effect(*index)
             || context.declares(Declaration::NoEffect, name)
             || changes_of_blocks(generated).affects_reading(name)
-            || needs_examples(generated.probe) && examples::effect(context, name) == Effect::Shown
-            || is_proved_by_case(generated, &proofs, attribute)
-            || is_sent_later(context, attribute);
-        if !is_explained {
-            idle.push((index, attribute));
-        }
-    }
+            || needs_examples(generated.probe) && examples::effect(context, name) == Effect::Shown;
+        !is_explained
+    });
+
+    // This budget starts only now, so that `changes_of_blocks` does not spend it.
+    let proofs = Budget::new(generated.probe, BUDGET);
+    idle.retain(|(_, attribute)| {
+        !is_proved_by_case(generated, &proofs, attribute) && !is_sent_later(context, attribute)
+    });
     idle
 }
 

@@ -38,6 +38,20 @@ pub(super) fn compare_samples(
     Ok((findings, count))
 }
 
+/// Why the old release does not recover a key that the new one makes for the old main block.
+pub(super) fn loss_on_rollback(old: &Context<'_>, new: &Context<'_>) -> Option<String> {
+    let (case, _) = old.provide_case().ok()?;
+    let settings = new.settings(&case.attributes).ok()?;
+    let sample = Sample {
+        name: "new metadata",
+        attributes: &case.attributes,
+        metadata: new.subject.decide(&settings, None).ok()?.metadata,
+    };
+
+    let finding = compare(new, old, &sample)?.err()?;
+    Some(finding.actual)
+}
+
 /// Collects fresh metadata from the old release, and the valid metadata of its cases. Fails if
 /// there is no fresh response, because only that shows what the release actually writes.
 fn samples<'a>(old: &Context<'a>) -> Result<Vec<Sample<'a>>, String> {

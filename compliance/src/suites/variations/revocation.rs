@@ -19,19 +19,12 @@ pub(super) fn omitted<'a>(original: &Original<'a>, field: &Field, varied: &Run) 
     if !varied.calls.is_refused || varied.entries.contains(&None) {
         return None;
     }
-    if !run.calls.failures.is_empty() || !is_revocable_without(original, field) {
+    if !run.calls.have_succeeded() || !is_revocable_without(original, field) {
         return None;
     }
 
     let revocation = Revocation::of(run)?;
-    let issuing_response = run
-        .traffic
-        .fields
-        .iter()
-        .filter(|field| is_secret_output(run, field))
-        .map(|field| field.response)
-        .fold(revocation.issuing_response, usize::max);
-    let is_issued = varied.entries.len() > issuing_response;
+    let is_issued = varied.entries.len() > revocation.issuing_response;
     let is_revoked = varied
         .entries
         .iter()
@@ -100,7 +93,8 @@ fn closing_bytes(run: &Run) -> Vec<u8> {
 
 /// How an example's lease is issued and revoked, among requests such as a login and a logout.
 struct Revocation {
-    /// The last response of `open` with an ID that `close` sends, or else the very last one.
+    /// The last response of `open` with a secret output or with an ID that `close` sends. Without
+    /// such an ID, it is the very last one.
     issuing_response: usize,
     /// The `http` entries of `close` with such an ID, or else all of them.
     entries: Vec<usize>,
@@ -132,8 +126,15 @@ impl Revocation {
                 .collect();
 
             if !entries.is_empty() {
+                let issuing_response = run
+                    .traffic
+                    .fields
+                    .iter()
+                    .filter(|field| is_secret_output(run, field))
+                    .map(|field| field.response)
+                    .fold(response, usize::max);
                 return Some(Self {
-                    issuing_response: response,
+                    issuing_response,
                     entries,
                 });
             }

@@ -1,6 +1,7 @@
 //! Makes the calls of an example, and records them without comparing them with it.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use serde_json::{Map, Value};
 
@@ -8,7 +9,7 @@ use crate::case::example::Example;
 use crate::check::is_refusal;
 use crate::context::Context;
 use crate::service::{Traffic, Variation};
-use crate::subject::{Ephemeral, Failure, Kind, Settings, Subject};
+use crate::subject::{Ephemeral, Failure, Kind, Settings};
 
 /// One run of an example.
 pub(super) struct Run {
@@ -28,7 +29,7 @@ impl Run {
     ) -> Option<Self> {
         let service = &context.service;
         let ((calls, traffic), script) = service.play(example, || {
-            service.watch(variation, || Calls::new(context.subject, example, settings))
+            service.watch(variation, || Calls::new(context, example, settings))
         });
 
         Some(Self {
@@ -42,10 +43,9 @@ impl Run {
 /// What the calls of a run returned.
 #[derive(Default)]
 pub(super) struct Calls {
-    /// The errors, each with the name of its call.
-    pub(super) failures: Vec<(&'static str, Failure)>,
-    /// The log of each call, with its name.
-    pub(super) logs: Vec<(&'static str, String)>,
+    pub(super) all: Vec<Call>,
+    /// The source of the token that a helper chose.
+    pub(super) answer: Option<String>,
     /// The secrets that the component saw in plaintext.
     pub(super) secrets: BTreeSet<Vec<u8>>,
     pub(super) plain_outputs: Map<String, Value>,
@@ -56,27 +56,39 @@ pub(super) struct Calls {
     pub(super) requests_before_close: usize,
 }
 
+/// One call of the component.
+pub(super) struct Call {
+    pub(super) name: &'static str,
+    pub(super) failure: Option<Failure>,
+    pub(super) log: String,
+    /// Its requests, numbered from the first one of the run.
+    pub(super) requests: Range<u64>,
+}
+
 impl Calls {
-    fn new(subject: &dyn Subject, example: &Example, settings: &Settings) -> Option<Self> {
+    fn new(context: &Context<'_>, example: &Example, settings: &Settings) -> Option<Self> {
+        let subject = context.subject;
         let mut calls = Self::default();
         match subject.kind() {
             Kind::KeyProvider => return None,
             Kind::CredentialsHelper => {
-                let answer = subject.answer(settings, example.host.as_ref()?);
-                calls.record(subject, "get", answer);
+                let host = example.host.as_ref()?;
+                calls.answer = calls
+                    .record(context, "get", || subject.answer(settings, host))
+                    .ok();
             }
             Kind::EphemeralResource => {
                 let resource = subject.ephemeral(settings, false).ok()?;
-                calls.record_lease(subject, example, &*resource);
+                calls.record_lease(context, example, &*resource);
             }
         }
         Some(calls)
     }
 
-    fn record_lease(&mut self, subject: &dyn Subject, example: &Example, resource: &dyn Ephemeral) {
-        let opened = resource.open();
+    fn record_lease(&mut self, context: &Context<'_>, example: &Example, resource: &dyn Ephemeral) {
+        let opened = self.record(context, "open", || resource.open());
         self.is_refused = is_refusal(&opened);
-        let Some(opened) = self.record(subject, "open", opened) else {
+        let Ok(opened) = opened else {
             return;
         };
         self.requests_of_open = resource.requests() as usize;
@@ -88,26 +100,37 @@ impl Calls {
             && let Some(due) = lease.renew_at
         {
             resource.set_now(resource.now().midpoint(due));
-            let renewed = resource.renew(&lease.private);
-            lease = self.record(subject, "renew", renewed).unwrap_or(lease);
+            let renewed = self.record(context, "renew", || resource.renew(&lease.private));
+            lease = renewed.unwrap_or(lease);
         }
 
         self.requests_before_close = resource.requests() as usize;
-        self.record(subject, "close", resource.close(&lease.private));
+        let _ = self.record(context, "close", || resource.close(&lease.private));
     }
 
-    /// Records the call that has just returned.
+    /// Makes a call, and records it.
     fn record<T>(
         &mut self,
-        subject: &dyn Subject,
-        call: &'static str,
-        result: Result<T, Failure>,
-    ) -> Option<T> {
-        self.secrets.extend(subject.visible_secrets());
-        self.logs.push((call, subject.log().concat()));
-        if let Err(failure) = &result {
-            self.failures.push((call, failure.clone()));
-        }
-        result.ok()
+        context: &Context<'_>,
+        name: &'static str,
+        call: impl FnOnce() -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
+        let before = context.service.requests();
+        let result = call();
+        let sent = context.service.requests() - before;
+
+        let start = self.all.last().map_or(0, |last| last.requests.end);
+        self.secrets.extend(context.subject.visible_secrets());
+        self.all.push(Call {
+            name,
+            failure: result.as_ref().err().cloned(),
+            log: context.subject.log().concat(),
+            requests: start..start + sent,
+        });
+        result
+    }
+
+    pub(super) fn have_succeeded(&self) -> bool {
+        self.all.iter().all(|call| call.failure.is_none())
     }
 }

@@ -97,6 +97,7 @@ pub(super) fn harness(global: &Global, command: &Compliance) -> anyhow::Result<H
     let options = Options {
         seed: command.seed,
         memory: command.memory,
+        fuel: command.fuel,
         time: command.time_limit,
         ..Options::default()
     };
@@ -184,6 +185,9 @@ fn rerun_flags(command: &Compliance) -> Vec<String> {
     }
     if command.memory != defaults.memory {
         add("--memory", &command.memory);
+    }
+    if command.fuel != defaults.fuel {
+        add("--fuel", &command.fuel);
     }
     flags
 }

@@ -245,17 +245,13 @@ fn every_check_that_a_guest_can_fail_has_a_guest_that_fails_it() {
         include_str!("../transcripts/compliance-services.md"),
     ]
     .concat();
-    // No guest can fail these checks: the host never passes a failing response to a guest, and
-    // does not load one with an unknown import.
-    let test_the_host = ["kms/failing-responses", "limits/imports"];
     let checks = runner::checks();
     let uncovered: Vec<_> = checks
         .iter()
+        .filter(|check| check.tests_component())
         .map(|check| check.id)
         .filter(|id| !failed.contains(id))
-        .filter(|id| {
-            !transcripts.contains(&format!("FAILED {id} of")) && !test_the_host.contains(id)
-        })
+        .filter(|id| !transcripts.contains(&format!("FAILED {id} of")))
         .filter(|id| !transcripts.contains(&format!("WARNING {id} of")))
         .collect();
     assert!(uncovered.is_empty(), "{uncovered:?}");
@@ -316,6 +312,7 @@ fn each_faulty_guest_fails_only_its_expected_check() {
     }
     let mut arguments: Vec<_> = expected.keys().map(String::as_str).collect();
     arguments.extend(["--jobs", "2", "--format", "json", "--time-limit=30m"]);
+    arguments.extend(["--fuel", "100000000"]);
     arguments.extend(["--grant", "secrets", "--grant", "network"]);
     let run = run_compliance(&arguments);
     assert_eq!(run.code, Some(1), "{}", run.stderr);

@@ -132,6 +132,7 @@ fn report(report: &Report) -> anyhow::Result<String> {
     let mut details = String::new();
     for result in results {
         let (label, findings): (_, &[_]) = match &result.outcome {
+            Outcome::Passed(_) if !result.check.tests_component() => continue,
             Outcome::Passed(_) => ("passed", &[]),
             Outcome::Warned(findings) => ("warned", findings),
             Outcome::Failed(findings) => ("failed", findings.get(..1).unwrap_or_default()),
@@ -156,12 +157,7 @@ fn report(report: &Report) -> anyhow::Result<String> {
         }
     }
 
-    // The line about the key summarizes the notes of that check.
-    for note in report
-        .notes
-        .iter()
-        .filter(|note| note.check != "generated/changed-block")
-    {
+    for note in &report.notes {
         details += &format!("  note: {}\n", note.text);
     }
     if !report.selects_key.is_empty() {

@@ -1,0 +1,69 @@
+//! The ways in which the suite makes a component's service fail.
+
+use std::fmt;
+
+use keyhost_sandbox::observer::Outage;
+
+use crate::service::Variation;
+
+/// Failures that say nothing about a token or lease, and that a component must report.
+pub(crate) const OUTAGES: [Outage; 4] = [
+    Outage::Unreachable,
+    Outage::Status(429),
+    Outage::Status(500),
+    Outage::Status(503),
+];
+
+/// A service may use these for a token that does not exist, so they test only secrecy.
+pub(crate) const REJECTIONS: [Outage; 2] = [Outage::Status(401), Outage::Status(403)];
+
+/// How many of a call's requests are each tried as the first one to fail.
+const MAXIMUM_REQUESTS: u64 = 8;
+
+/// A failure of the service that starts at one request, and lasts.
+#[derive(Clone, Copy)]
+pub(crate) struct Interruption {
+    /// How many requests succeed.
+    pub(crate) after: u64,
+    pub(crate) outage: Outage,
+}
+
+impl Interruption {
+    /// Each of the `outages` at each request of a call.
+    pub(crate) fn all(outages: &[Outage], requests: u64) -> impl Iterator<Item = Self> {
+        (0..requests.min(MAXIMUM_REQUESTS)).flat_map(|after| Self::at(outages, after))
+    }
+
+    /// Each of the `outages`, once `after` requests have succeeded.
+    pub(crate) fn at(outages: &[Outage], after: u64) -> impl Iterator<Item = Self> {
+        outages.iter().map(move |&outage| Self { after, outage })
+    }
+
+    /// The failing requests never reach the service.
+    pub(crate) fn losing_requests(self) -> Variation {
+        Variation::FailsAfter(self.after, self.outage)
+    }
+
+    /// The failing requests reach the service, so that a logout takes effect. The first one may be a
+    /// login, which nobody could then undo, so it does not.
+    pub(crate) fn losing_responses(self) -> Variation {
+        match self.after {
+            0 => self.losing_requests(),
+            after => Variation::LosesAfter(after, self.outage),
+        }
+    }
+}
+
+impl fmt::Display for Interruption {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let failure = describe(self.outage);
+        write!(formatter, "{failure} from request {} on", self.after + 1)
+    }
+}
+
+pub(crate) fn describe(outage: Outage) -> String {
+    match outage {
+        Outage::Status(status) => format!("the service returns status {status}"),
+        _ => "the service is unreachable".to_owned(),
+    }
+}
