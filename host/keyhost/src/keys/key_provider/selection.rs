@@ -49,8 +49,10 @@ const AWS_REGION: Setting = Setting {
     advice: "`region`",
 };
 
-/// The attributes of `aws_kms` that fix the account.
-const AWS_ACCOUNT: [&str; 3] = ["access_key", "assume_role", "assume_role_with_web_identity"];
+pub(crate) const AWS_WEB_IDENTITY: &str = "assume_role_with_web_identity";
+
+/// The attributes that give an `aws_kms` block its own identity.
+const AWS_IDENTITY: [&str; 3] = ["access_key", "assume_role", AWS_WEB_IDENTITY];
 
 /// Whether an environment variable may select any provider's key.
 pub(crate) fn is_setting(name: &str) -> bool {
@@ -82,12 +84,13 @@ pub(crate) fn of<'a>(providers: &KeyProviders<'a>, addresses: &[Address]) -> Sel
     for address in all {
         let (attributes, mut settings) = selectors(providers, &address);
         if is_alias(providers, &address) {
-            if AWS_ACCOUNT
+            let has_identity = AWS_IDENTITY
                 .iter()
-                .any(|name| sets(providers, &address, name))
-            {
+                .any(|name| sets(providers, &address, name));
+            if has_identity {
                 settings = &[AWS_REGION];
-            } else {
+            }
+            if !has_identity || role_without_arn(providers, &address).is_some() {
                 selection.aliases.push(address.clone());
             }
         }
@@ -176,6 +179,22 @@ fn is_alias(providers: &KeyProviders<'_>, address: &Address) -> bool {
     address.kind() == "aws_kms"
         && providers.blocks.registered(address).is_some()
         && plain_value(providers, address, "kms_key_id").is_some_and(is_alias)
+}
+
+/// The web identity of an `aws_kms` block, if it leaves the account to `AWS_ROLE_ARN`. It may hold
+/// a token.
+pub(crate) fn role_without_arn(providers: &KeyProviders<'_>, address: &Address) -> Option<Value> {
+    if !sets(providers, address, AWS_WEB_IDENTITY) || sets(providers, address, "assume_role") {
+        return None;
+    }
+
+    let descriptor = providers.blocks.descriptor(address).ok()?;
+    let mut block = providers.config.decode(address, &descriptor).ok()?;
+    let role = block.attributes.remove(AWS_WEB_IDENTITY)?;
+    role["role_arn"]
+        .as_str()
+        .is_none_or(str::is_empty)
+        .then_some(role)
 }
 
 /// Whether a variable is marked as secret, or has a `command` or `file`.

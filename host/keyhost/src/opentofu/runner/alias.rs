@@ -18,13 +18,15 @@ use super::scratch::Scratch;
 use crate::error::Error;
 use crate::keys::envelope::Contents;
 use crate::keys::key_provider::KeyProviders;
-use crate::keys::key_provider::selection::is_secret;
+use crate::keys::key_provider::selection::{AWS_WEB_IDENTITY, is_secret, role_without_arn};
 use crate::opentofu::agent::difference::Comparison;
 use crate::opentofu::unit::backend::MAXIMUM_STATE_SIZE;
 use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::program;
 
 const TIMEOUT: Duration = Duration::from_secs(15);
+
+const ROLE_ARN: &str = "AWS_ROLE_ARN";
 
 /// The attributes whose paths start in the configuration's directory, where `tofu` does not run.
 const FILES: [&str; 3] = [
@@ -33,13 +35,34 @@ const FILES: [&str; 3] = [
     "shared_credentials_files",
 ];
 
-/// Has the client's `tofu` encrypt an empty plan with the block at `address`, and returns whether
-/// keyhost can decrypt its data key. Returns `None` if that shows nothing.
+/// Whether the alias of the block at `address` names the same key for the client as for keyhost.
+/// Returns `None` if that is unknown.
 pub(crate) fn is_same_key(
     comparison: &Comparison<'_>,
     module: &Path,
     address: &Address,
 ) -> Option<bool> {
+    if role_without_arn(comparison.providers, address).is_none() {
+        return probe(comparison, module, address);
+    }
+
+    // Only the role selects this block's account, and the region is compared as a setting.
+    let own = comparison.own.value(ROLE_ARN).unwrap_or_default();
+    let theirs = comparison.theirs.value(ROLE_ARN).unwrap_or_default();
+    if theirs == own || theirs.is_empty() || comparison.theirs.is_leased(ROLE_ARN) {
+        return Some(true);
+    }
+    probe(comparison, module, address).or_else(|| Some(account(own)? == account(theirs)?))
+}
+
+/// The account in `arn:aws:iam::ACCOUNT:role/NAME`.
+fn account(arn: &str) -> Option<&str> {
+    arn.split(':').nth(4)
+}
+
+/// Has the client's `tofu` encrypt an empty plan with the block at `address`, and returns whether
+/// keyhost can decrypt its data key. Returns `None` if that shows nothing.
+fn probe(comparison: &Comparison<'_>, module: &Path, address: &Address) -> Option<bool> {
     let providers = comparison.providers;
     let theirs = comparison.theirs;
     let encryption = encryption(providers, address)?;
@@ -100,6 +123,13 @@ fn encryption(providers: &KeyProviders<'_>, address: &Address) -> Option<String>
     }
 
     let mut block = providers.blocks.plain_attributes(address).ok()?;
+    if let Some(role) = role_without_arn(providers, address) {
+        if !role["web_identity_token"].is_null() {
+            return None;
+        }
+        block.insert(AWS_WEB_IDENTITY.to_owned(), role);
+    }
+
     // OpenTofu 1.11 lacks the first, and inverts the second.
     let omitted = ["encryption_context", "skip_metadata_api_check"];
     block.retain(|name, value| !value.is_null() && !omitted.contains(&name.as_str()));
