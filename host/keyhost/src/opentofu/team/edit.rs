@@ -12,6 +12,7 @@ use super::changes::{self, Outcome};
 use super::draft::Draft;
 use super::new_member::{Candidate, NewMember, refuse_shared_names};
 use crate::error::Result;
+use crate::keys::state::drift::changed_context;
 use crate::keys::team::contents::Contents;
 use crate::keys::team::error::refused;
 use crate::keys::team::member::{Holder, Member, NamedKey};
@@ -55,8 +56,8 @@ impl TeamKey<'_> {
         self.commit(&lock, &Contents::default(), &draft)
     }
 
-    /// Adds members. Adding a provider again after its key has changed removes the old key, in a new
-    /// generation, because that key still unlocks earlier versions of the file.
+    /// Adds members. Adding a provider again after its key or context has changed removes the old
+    /// key, in a new generation, because that key still unlocks earlier versions of the file.
     ///
     /// # Errors
     /// If the file cannot be unlocked or written, a member is unusable, or a key that was removed
@@ -126,9 +127,7 @@ impl TeamKey<'_> {
                     contents.members[existing].holder = Holder::Key(key.clone());
                 }
                 (_, Some(existing))
-                    if self
-                        .mismatch(&contents.members[existing], &draft.secrets)
-                        .is_none() => {}
+                    if self.is_current(&contents.members[existing], &draft.secrets) => {}
                 (Candidate::Key(key) | Candidate::Named(key), _) => {
                     contents
                         .members
@@ -161,6 +160,20 @@ impl TeamKey<'_> {
         departure.start_generation(draft, removed)?;
         self.warn_about_other_blocks(&replaced);
         Ok(())
+    }
+
+    /// Whether a member's entry has the configured key and context. An entry with another context
+    /// still works, because it is decrypted with the stored one.
+    fn is_current(&self, member: &Member, secrets: &[Secret]) -> bool {
+        let Holder::Provider(key) = &member.holder else {
+            return true;
+        };
+
+        let chain = self.providers.config.providers_behind(&key.address);
+        let has_other_context = chain
+            .iter()
+            .any(|block| changed_context(self.providers, block, &key.metadata).is_some());
+        !has_other_context && self.mismatch(member, secrets).is_none()
     }
 
     fn refuse_replaced_key(
