@@ -63,7 +63,11 @@ pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
             with_key(global, team, |key| {
                 let outcome = key.remove(&names, &|shared| confirm(revoked, shared))?;
                 report(global, key, &outcome, COPIED_KEYS)?;
-                suggest_check(global, &names)
+                suggest_check(global, &names)?;
+                for warning in key.removed_but_listed_elsewhere() {
+                    stderr::warning(&warning);
+                }
+                Ok(())
             })
         }
         TeamCommand::Rotate => edit(&|key| key.rotate()),

@@ -144,7 +144,6 @@ impl TeamKey<'_> {
 
     /// One line for each key in another key file that has the fingerprint or the name of a holder
     /// whom the current generation removed.
-    #[deprecated(note = "use `keyhost status --without`, which also checks generations and states")]
     pub fn removed_but_listed_elsewhere(&self) -> Vec<String> {
         let own = KeyFile::read(self.path());
         let removed = own
