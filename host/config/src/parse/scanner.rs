@@ -17,6 +17,34 @@ pub(crate) struct Scanned {
     /// The text, with spaces in place of comments and of line breaks that have no meaning. Offsets
     /// are unchanged.
     pub(crate) plain: Zeroizing<Vec<u8>>,
+    /// The offsets in expressions, outside literal text, at which a word starts with `var` or `local`.
+    roots: Vec<usize>,
+}
+
+/// A reference such as `var.name` or `local["name"]`.
+pub(crate) struct Reference<'a> {
+    pub(crate) offset: usize,
+    /// `var` or `local`.
+    pub(crate) root: &'a str,
+    pub(crate) name: &'a str,
+}
+
+impl Scanned {
+    /// The references to variables and local values.
+    pub(crate) fn references(&self) -> impl Iterator<Item = Reference<'_>> {
+        self.roots.iter().filter_map(|&offset| {
+            let text = &self.plain[offset..];
+            let mut words = text
+                .split(|byte| !is_word_part(byte))
+                .filter(|word| !word.is_empty());
+            let root = str::from_utf8(words.next()?).ok()?;
+            let name = str::from_utf8(words.next()?).ok()?;
+
+            let operator = text[root.len()..].trim_ascii_start().first()?;
+            let is_reference = matches!(root, "var" | "local") && matches!(operator, b'.' | b'[');
+            is_reference.then_some(Reference { offset, root, name })
+        })
+    }
 }
 
 /// An attribute or a block.
@@ -30,25 +58,29 @@ pub(crate) struct Item {
 
 /// Scans a file. Returns `None` if its structure is invalid.
 pub(crate) fn scan(text: &[u8]) -> Option<Scanned> {
-    let mut scanner = Scanner {
-        text,
-        plain: text.to_vec().into(),
-        at: 0,
-        depth: 0,
-        heredoc_end: 0,
-    };
-
+    let mut scanner = Scanner::new(text);
     scanner.eat("\u{feff}".as_bytes());
     let items = scanner.body()?;
-    scanner.peek().is_none().then_some(Scanned {
-        items,
-        plain: scanner.plain,
-    })
+    scanner.finish(items)
+}
+
+/// Scans a template without quotes, such as a string of a JSON file.
+pub(crate) fn scan_template(text: &[u8]) -> Option<Scanned> {
+    let mut scanner = Scanner::new(text);
+    while scanner.peek().is_some() {
+        scanner.template_part()?;
+    }
+    scanner.finish(Vec::new())
+}
+
+fn is_word_part(byte: &u8) -> bool {
+    byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-' | 128..)
 }
 
 struct Scanner<'a> {
     text: &'a [u8],
     plain: Zeroizing<Vec<u8>>,
+    roots: Vec<usize>,
     at: usize,
     depth: usize,
     /// The offset of the line break that ends the last heredoc, which the parser needs.
@@ -56,6 +88,26 @@ struct Scanner<'a> {
 }
 
 impl<'a> Scanner<'a> {
+    fn new(text: &'a [u8]) -> Self {
+        Self {
+            text,
+            plain: text.to_vec().into(),
+            roots: Vec::new(),
+            at: 0,
+            depth: 0,
+            heredoc_end: 0,
+        }
+    }
+
+    /// Fails if any text is left.
+    fn finish(self, items: Vec<Item>) -> Option<Scanned> {
+        self.peek().is_none().then_some(Scanned {
+            items,
+            plain: self.plain,
+            roots: self.roots,
+        })
+    }
+
     /// Reads items up to a closing brace or the end of the file.
     fn body(&mut self) -> Option<Vec<Item>> {
         let mut items = Vec::new();
@@ -131,6 +183,10 @@ impl<'a> Scanner<'a> {
 
     /// Skips a string, a heredoc, a pair of brackets or a single byte.
     fn token(&mut self) -> Option<()> {
+        if self.is_at_root() {
+            self.roots.push(self.at);
+        }
+
         match self.next()? {
             b'"' => self.string(),
             b'<' if self.eat(b"<") => self.heredoc(),
@@ -139,12 +195,18 @@ impl<'a> Scanner<'a> {
             b'{' => {
                 self.skip_lines()?;
                 // Line breaks separate the items of an object, but mean nothing in a `for`.
-                let has_lines = !matches!(self.word(), Some(b"for"));
+                let has_lines = self.is_at_root() || !matches!(self.word(), Some(b"for"));
                 self.brackets(b'}', has_lines)
             }
             b')' | b']' | b'}' => None,
             _ => Some(()),
         }
+    }
+
+    fn is_at_root(&self) -> bool {
+        let continues_name = |byte: &u8| is_word_part(byte) || *byte == b'.';
+        (self.rest().starts_with(b"var") || self.rest().starts_with(b"local"))
+            && !self.text[..self.at].last().is_some_and(continues_name)
     }
 
     fn brackets(&mut self, close: u8, has_lines: bool) -> Option<()> {
@@ -246,9 +308,7 @@ impl<'a> Scanner<'a> {
     }
 
     fn word(&mut self) -> Option<&'a [u8]> {
-        let is_part =
-            |byte: &u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-' | 128..);
-        let word = self.rest().split(|byte| !is_part(byte)).next()?;
+        let word = self.rest().split(|byte| !is_word_part(byte)).next()?;
         self.at += word.len();
         (!word.is_empty()).then_some(word)
     }

@@ -79,43 +79,68 @@ fn references(directory: &Path) -> Option<BTreeSet<[String; 3]>> {
 
     let mut references = BTreeSet::new();
     for path in files.primary.iter().chain(&files.overrides) {
-        // Only the text is searched, because keyhost cannot parse every expression of a resource.
-        for (kind, text) in top_level_blocks(path)? {
-            let words: Vec<_> = text
-                .split(|next: char| !next.is_alphanumeric() && !"_-".contains(next))
-                .filter(|word| !word.is_empty())
-                .collect();
-            for pair in words.windows(2) {
-                if let [root @ ("local" | "var"), name] = *pair {
-                    references.insert([kind.as_str(), root, name].map(str::to_owned));
-                }
+        // The file is only scanned, because keyhost cannot parse every expression of a resource.
+        let source = load::read::read(path).ok()?;
+        if Syntax::of(path) == Syntax::Json {
+            references.extend(json_references(source.text())?);
+        } else {
+            references.extend(native_references(source.text())?);
+        }
+    }
+    Some(references)
+}
+
+fn native_references(text: &str) -> Option<Vec<[String; 3]>> {
+    let scanned = scanner::scan(text.as_bytes())?;
+
+    let mut references = Vec::new();
+    for reference in scanned.references() {
+        let started = scanned
+            .items
+            .partition_point(|item| item.name.start < reference.offset);
+        let block = scanned.items[..started].last()?;
+        let kind = &text[block.name.clone()];
+        references.push([kind, reference.root, reference.name].map(str::to_owned));
+    }
+    Some(references)
+}
+
+fn json_references(text: &str) -> Option<Vec<[String; 3]>> {
+    let mut references = Vec::new();
+    for (kind, body) in serde_json::from_str::<Map<_, _>>(text).ok()? {
+        for template in templates(&body) {
+            // Some strings, such as descriptions, need not be valid templates.
+            let Some(scanned) = scanner::scan_template(template.as_bytes()) else {
+                continue;
+            };
+            for reference in scanned.references() {
+                references.push([kind.as_str(), reference.root, reference.name].map(str::to_owned));
             }
         }
     }
     Some(references)
 }
 
-/// The type and the text of each block in a file, without comments.
-fn top_level_blocks(path: &Path) -> Option<Vec<(String, String)>> {
-    let source = load::read::read(path).ok()?;
-    if Syntax::of(path) == Syntax::Json {
-        let blocks = serde_json::from_str::<Map<_, _>>(source.text())
-            .ok()?
-            .into_iter()
-            .map(|(kind, body)| (kind, body.to_string()))
-            .collect();
-        return Some(blocks);
+/// The strings and keys in a JSON value, as templates.
+fn templates(value: &Value) -> Vec<String> {
+    let mut found = Vec::new();
+    match value {
+        Value::String(text) => found.push(text.clone()),
+        Value::Array(items) => found.extend(items.iter().flat_map(templates)),
+        Value::Object(fields) => {
+            for (key, field) in fields {
+                let inner = templates(field);
+                // These hold addresses such as `aws.region[var.name]`, which are bare expressions.
+                if matches!(key.as_str(), "provider" | "providers" | "to") {
+                    found.extend(inner.iter().map(|address| format!("${{{address}}}")));
+                }
+                found.push(key.clone());
+                found.extend(inner);
+            }
+        }
+        _ => {}
     }
-
-    let scanner::Scanned { items, plain } = scanner::scan(source.text().as_bytes())?;
-    let text = |range| String::from_utf8_lossy(&plain[range]).into_owned();
-    let ends = items.iter().skip(1).map(|next| next.name.start);
-    let blocks = items
-        .iter()
-        .zip(ends.chain([plain.len()]))
-        .map(|(item, end)| (text(item.name.clone()), text(item.end..end)))
-        .collect();
-    Some(blocks)
+    found
 }
 
 /// The variables that a module's own `encryption` block depends on.
