@@ -118,6 +118,11 @@ pub fn unwrap(stored: StoredMetadata) -> (StoredMetadata, Wrapping) {
 }
 
 impl Wrapping {
+    /// Whether any entry holds keyhost's metadata.
+    pub(crate) fn has_keyhost(&self) -> bool {
+        !self.keyhost.is_empty()
+    }
+
     /// Rebuilds the entries of configured `external` key providers whose program is keyhost itself.
     /// [`unwrap`] replaces such an entry with the entries inside it, but the provider needs it
     /// whole. `external` lists the metadata keys of the configured `external` providers.

@@ -1,6 +1,6 @@
-//! Finds the states that a program wrote unencrypted under `keyhost exec`, because it ignores
-//! `TF_ENCRYPTION` or did not get it. Such a program never calls the agent, so this can only be
-//! found out afterwards.
+//! Finds the states that a program wrote unencrypted or with another key under `keyhost exec`,
+//! because it ignores keyhost's `TF_ENCRYPTION` or did not get it. Such a program never calls the
+//! agent, so this can only be found out afterwards.
 
 use std::collections::BTreeSet;
 use std::ffi::{OsStr, OsString};
@@ -10,20 +10,22 @@ use std::time::{Duration, Instant, SystemTime};
 
 use keyhost_config::{lookup, workspace};
 use keyhost_secrets::file;
-use keyhost_secrets::message::Explain;
+use keyhost_secrets::message::{Explain, message, shell_word};
 use serde_json::Value;
 
 use super::diagnosis::{self, Finding};
 use super::{guard, plaintext};
 use crate::error::Result;
 use crate::keys::cache::lock;
+use crate::keys::envelope::Contents;
+use crate::keys::external_key_provider::metadata::unwrap;
 use crate::keys::migration::Migration;
 use crate::opentofu::agent::Agent;
 use crate::opentofu::agent::invocation::{Invocation, Mode};
-use crate::opentofu::paths::{canonical, shown};
+use crate::opentofu::paths::{canonical, module_name, shown};
 use crate::opentofu::runner::error::TofuError;
 use crate::opentofu::server::Server;
-use crate::opentofu::unit::backend::{Backend, STATE_FILE, is_file_encrypted};
+use crate::opentofu::unit::backend::{Backend, MAXIMUM_STATE_SIZE, STATE_FILE, is_file_encrypted};
 use crate::opentofu::unit::download::{MARKER, directory_option};
 use crate::opentofu::unit::tree::{Listing, Tree};
 
@@ -88,6 +90,7 @@ impl Check {
         let mut others = BTreeSet::new();
         for directory in self.modules(agent) {
             self.warn_about_test_state(agent, &directory);
+            self.warn_about_other_key(agent, &directory);
             if self.invocation.is_test() || !self.has_plaintext(agent, &directory, deadline) {
                 continue;
             }
@@ -132,6 +135,48 @@ impl Check {
         }
     }
 
+    /// Warns about a local state that the command encrypted without keyhost.
+    fn warn_about_other_key(&self, agent: &Agent, directory: &Path) {
+        if was_served(agent, directory) {
+            return;
+        }
+
+        let data = self.data_directory(agent, directory);
+        let backend =
+            Backend::saved(directory, &data).unwrap_or_else(|| Backend::implicit(directory));
+        if !backend.is_local() || !self.new_states(&backend).any(|state| has_other_key(&state)) {
+            return;
+        }
+
+        let lookup = &agent.resolver.lookup;
+        let site = agent.resolver.site(lookup, &agent.caller(directory));
+        let source = site.as_ref().map_or(directory, |site| site.source());
+        if lookup
+            .declared(source)
+            .is_ok_and(|declared| declared.is_excluded)
+        {
+            return;
+        }
+
+        let argument = shell_word(&shown(source));
+        let warning = message!(
+            "the command wrote a state in {} that keyhost did not encrypt",
+            module_name(source),
+            cause = "a script or wrapper may have replaced or unset TF_ENCRYPTION",
+            help = "run `keyhost rekey --migrate-from method.TYPE.NAME {argument}` with the script's TF_ENCRYPTION and method, then stop the script from replacing that variable"
+        );
+        agent.warn_once(&warning.to_string());
+    }
+
+    /// The files of a local backend that the command wrote.
+    fn new_states(&self, backend: &Backend) -> impl Iterator<Item = PathBuf> {
+        backend
+            .local_workspaces()
+            .into_iter()
+            .filter_map(|name| backend.state_path(&name))
+            .filter(|state| self.is_new(state))
+    }
+
     fn modules(&self, agent: &Agent) -> Vec<PathBuf> {
         if self.invocation.is_test() {
             return vec![canonical(&self.invocation.directory)];
@@ -158,20 +203,15 @@ impl Check {
         let backend =
             Backend::saved(directory, &data).unwrap_or_else(|| Backend::implicit(directory));
         let is_required = || !diagnosis::reads_unencrypted(agent, directory);
-        let was_served = || {
-            lock(&agent.journal.activity)
-                .keys()
-                .any(|(served, _)| served == directory)
-        };
 
         if backend.is_local() {
-            let has_new_plaintext = backend
-                .local_workspaces()
-                .into_iter()
-                .filter_map(|name| backend.state_path(&name))
-                .any(|state| self.is_new(&state) && is_file_encrypted(&state) == Some(false));
+            let has_new_plaintext = self
+                .new_states(&backend)
+                .any(|state| is_file_encrypted(&state) == Some(false));
             // During a migration, Terragrunt copies a unit's unencrypted state for `tofu` to read.
-            return has_new_plaintext && !(self.is_migration && was_served()) && is_required();
+            return has_new_plaintext
+                && !(self.is_migration && was_served(agent, directory))
+                && is_required();
         }
 
         // Reading a remote state takes a run of `tofu`, so it needs a sign that the module was used.
@@ -186,7 +226,7 @@ impl Check {
 
         let workspace = workspace::selected(agent.environment().get("TF_WORKSPACE"), &data);
         was_used
-            && !was_served()
+            && !was_served(agent, directory)
             && is_required()
             && plaintext::is_in(agent, directory, backend, &workspace, deadline)
     }
@@ -225,6 +265,22 @@ impl Check {
             .and_then(|file| file.modified())
             .is_ok_and(|time| time > self.start)
     }
+}
+
+fn was_served(agent: &Agent, directory: &Path) -> bool {
+    lock(&agent.journal.activity)
+        .keys()
+        .any(|(served, _)| served == directory)
+}
+
+fn has_other_key(state: &Path) -> bool {
+    let Ok(Ok(Contents::Encrypted(envelope))) =
+        file::read(state, MAXIMUM_STATE_SIZE).map(Contents::of)
+    else {
+        return false;
+    };
+    let (metadata, wrapping) = unwrap(envelope.metadata);
+    !metadata.is_empty() && !wrapping.has_keyhost()
 }
 
 /// The error that names `modules`, if there are any.
