@@ -22,11 +22,11 @@ pub(super) fn own_method(config: &Path) -> Option<String> {
 /// that directory, but none in a directory that only holds other modules.
 /// Returns the report for the user.
 pub(crate) fn install_chosen(config: &Path, guards: &Guards) -> anyhow::Result<String> {
+    let directory = files::parent(config);
     let is_wanted = own_method(config).is_none() && !guards.no_guard;
 
     let mut report = String::new();
     if guards.all_guards {
-        let directory = files::parent(config);
         let roots = find_root_modules(directory)?;
         let unused = guard::find_unused_modules(directory);
         let is_empty = roots.is_empty() && unused.is_empty();
@@ -44,9 +44,12 @@ pub(crate) fn install_chosen(config: &Path, guards: &Guards) -> anyhow::Result<S
             report += &Finding::UnguardedStack(stack).message("keyhost", files::in_shell);
             report += "\n";
         }
+        report += &report_encrypted(directory, &[roots, unused].concat());
     } else if is_wanted {
         report += &install(config)?;
-        report += &report_missing(&find_root_modules(files::parent(config)).unwrap_or_default());
+        let roots = find_root_modules(directory).unwrap_or_default();
+        report += &report_missing(&roots);
+        report += &report_encrypted(directory, &roots);
     }
     Ok(report)
 }
@@ -90,6 +93,34 @@ fn report_unused(modules: &[PathBuf]) -> String {
             guard::FILE_NAME
         )
     }
+}
+
+/// The steps for the modules below `directory` that encrypt their states without keyhost.
+fn report_encrypted(directory: &Path, modules: &[PathBuf]) -> String {
+    let mut commands = String::new();
+    for module in modules.iter().filter(|module| *module != directory) {
+        let outline = Outline::read(module, &Inputs::default());
+        let uses_keyhost = outline
+            .state_provider
+            .as_ref()
+            .is_some_and(|provider| provider.keyhost_address.is_some());
+
+        if !uses_keyhost && let Some(method) = guard::own_method(&outline) {
+            let module = files::in_shell(module.strip_prefix(".").unwrap_or(module));
+            commands += &format!("  keyhost rekey --migrate-from {method} {module}\n");
+        }
+    }
+    if commands.is_empty() {
+        return commands;
+    }
+
+    format!(
+        "
+A module with its own `encryption` block gets no guard. To move its states to keyhost, run once:
+{commands}Then delete each block, and write the guards:
+  keyhost init --all-guards
+"
+    )
 }
 
 /// Lists the modules below `directory` that lack a guard.
