@@ -8,7 +8,7 @@ use crate::message::Message;
 #[allow(deprecated)]
 pub use crate::compat::message::UNAVAILABLE;
 
-const PROMPT_FIRST: &str = "if a prompt is needed, exit the shell and start `keyhost exec` again in the module's directory, where it prompts first";
+const USE_FOREGROUND: &str = "if a prompt is needed, exit the shell and run the command in the foreground, as `keyhost exec -- COMMAND`";
 
 static IS_RELEASED: AtomicBool = AtomicBool::new(false);
 
@@ -25,12 +25,15 @@ pub fn is_released() -> bool {
 /// The cause of a failure that a prompt on the terminal might have prevented.
 pub fn unavailable() -> Message {
     Message::new("`keyhost exec` cannot prompt on the terminal, because it is in the background")
-        .help(PROMPT_FIRST)
+        .help(USE_FOREGROUND)
 }
 
 /// Whether [`unavailable`] is among the causes of a failure.
 pub fn was_needed(failure: &Message) -> bool {
-    failure.advice().iter().any(|advice| advice == PROMPT_FIRST)
+    failure
+        .advice()
+        .iter()
+        .any(|advice| advice == USE_FOREGROUND)
 }
 
 /// Set on Ctrl-C by a program that finishes its work in progress before it exits. No prompt may
