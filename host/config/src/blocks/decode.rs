@@ -150,9 +150,10 @@ impl Decoder<'_> {
         if !kind.is_hidden()
             && let Some(secret) = self.evaluator.secret_in(&written.value)
         {
+            let help = secret_advice(descriptor, name);
             let message = message!(
                 "the attribute \"{name}\" of {block} is not secret, but refers to {secret}",
-                help = "if the component may see this value, wrap it in nonsensitive(…)"
+                help = "{help}"
             );
             return Err(self.evaluator.error(&written.value.span, message));
         }
@@ -248,6 +249,30 @@ impl Decoder<'_> {
             decryption_key: key("decryption_key")?,
         })
     }
+}
+
+/// The advice for a secret in the plain attribute `name`.
+fn secret_advice(descriptor: &Descriptor, name: &str) -> String {
+    let secret: Vec<_> = descriptor
+        .attributes
+        .iter()
+        .filter(|other| other.kind.is_hidden() && other.kind != AttributeType::KeyProvider)
+        .map(|other| other.name.as_str())
+        .collect();
+
+    let counterpart = format!("secret_{name}");
+    if secret.contains(&counterpart.as_str()) {
+        return format!("move the secret to `{counterpart}`");
+    }
+
+    let reveal = "if the component may see this value, wrap it in nonsensitive(…)";
+    if secret.is_empty() {
+        return reveal.to_owned();
+    }
+    format!(
+        "put a secret in a secret attribute ({}); {reveal}",
+        secret.join(", ")
+    )
 }
 
 /// Whether an attribute is a number of seconds, which can also be written as a duration. The plugin
