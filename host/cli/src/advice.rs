@@ -4,12 +4,14 @@
 //! Messages contain plain commands, such as `keyhost rekey`. [`crate::stderr`] completes those in
 //! the advice of errors and warnings. Any other output goes through [`Advice::complete`].
 
+mod suggested;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;
 use std::path::{Path, PathBuf};
 use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 
-use clap::CommandFactory;
+use keyhost::key_provider::KeyProviders;
 use keyhost::team::{Selector, TeamKey};
 use keyhost::tofu::diagnosis::Finding;
 use keyhost::tofu::{Invocation, Module, program};
@@ -21,11 +23,11 @@ use keyhost_config::{Config, workspace};
 use keyhost_secrets::message::help_line;
 use serde::{Deserialize, Serialize};
 
-use crate::cli::help::affects;
 use crate::cli::team::{PROVIDER, TeamCommand};
 use crate::cli::values::{method_name, variable};
 use crate::cli::{Cli, Command, Exec, Global, Modules, Rekey, Status};
 use crate::operands::{in_shell, is_standard_stream, parent};
+use suggested::{Kind, PROGRAM, Suggested};
 
 /// The environment variable in which `exec` passes on its [`Advice`], as JSON.
 const VARIABLE: &str = "KEYHOST_RUN_ADVICE";
@@ -34,8 +36,6 @@ const WORKSPACE: &str = "TF_WORKSPACE";
 
 static CURRENT: LazyLock<Mutex<Advice>> =
     LazyLock::new(|| Mutex::new(inherited().unwrap_or_default()));
-
-const PROGRAM: &str = "keyhost ";
 
 /// The options of suggested commands. It holds no value that may be secret.
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -50,9 +50,6 @@ pub(crate) struct Advice {
     /// The environment variables that override a default with a value that cannot be repeated.
     #[serde(default)]
     required: BTreeSet<String>,
-    /// The variables whose default may be another environment's, so that `rekey` must not use it.
-    #[serde(default)]
-    guessed: Vec<String>,
     is_workspace_unknown: bool,
     config: Option<PathBuf>,
     is_config_from_environment: bool,
@@ -154,11 +151,6 @@ pub(crate) fn add_config(config: &Config, options: &[String]) {
             .collect();
         advice.declared.insert(canonical(config.directory()), names);
     }
-}
-
-/// Makes a suggested `rekey` ask for the values of these variables.
-pub(crate) fn add_guesses(names: Vec<String>) {
-    lock().guessed = names;
 }
 
 /// Lets the keyhost processes below a command repeat this one's options.
@@ -289,6 +281,23 @@ impl Advice {
         }
 
         self.complete_help(&finding.plain_message(self.entered.is_some(), in_shell))
+    }
+
+    /// Like [`Self::describe`], but suggests no `rekey` that could give `module` the wrong key.
+    pub(crate) fn describe_in(
+        self,
+        finding: &Finding,
+        providers: &KeyProviders<'_>,
+        module: &Path,
+    ) -> String {
+        let text = self.describe(finding);
+        if let Finding::UnencryptedState(_) | Finding::PossiblyUnencryptedBackend(_) = finding
+            && let Some(advice) = providers.advice_before_rekey(module)
+            && let Some(summary) = text.lines().next()
+        {
+            return format!("{summary}\n{}", help_line(&advice));
+        }
+        text
     }
 
     fn plain() -> Self {
@@ -434,23 +443,19 @@ impl Advice {
 
     /// Completes a command or a pipeline. One that is complete already stays as it is.
     pub(crate) fn command(&self, plain: &str) -> String {
-        let Some(arguments) = plain
-            .strip_prefix(PROGRAM)
-            .filter(|arguments| takes_options(arguments))
-        else {
+        let Some(commands) = Suggested::pipeline(plain) else {
             return plain.to_owned();
         };
 
-        // These commands cannot be given a module.
-        if let ("doctor" | "pin" | "pull" | "team", _) = split(arguments)
+        if commands.iter().any(Suggested::needs_working_directory)
             && let Some(module) = &self.module
             && self.entered.is_none()
             && self.base.join(module).is_dir()
             && self.has_other_config(module)
         {
-            return self.clone().enter(module).pipeline(arguments);
+            return self.clone().enter(module).pipeline(&commands);
         }
-        self.pipeline(arguments)
+        self.pipeline(&commands)
     }
 
     /// Like [`Self::command`], for a script whose next line must start in the same directory.
@@ -462,16 +467,9 @@ impl Advice {
         }
     }
 
-    fn pipeline(&self, arguments: &str) -> String {
-        // Only a decrypted state is piped. In other commands, a `|` is part of a quoted name.
-        let count = if arguments.starts_with("state decrypt ") {
-            2
-        } else {
-            1
-        };
-
-        let line = arguments
-            .splitn(count, " | keyhost ")
+    fn pipeline(&self, commands: &[Suggested<'_>]) -> String {
+        let line = commands
+            .iter()
             .map(|command| self.words(command).join(" "))
             .collect::<Vec<_>>()
             .join(" | ");
@@ -482,48 +480,18 @@ impl Advice {
         }
     }
 
-    fn words(&self, arguments: &str) -> Vec<String> {
-        let (name, rest) = split(arguments);
-        let is_retire = arguments.starts_with("team retire");
-        let searches = matches!(name, "rekey" | "status");
-        let opens_leases = name == "exec" && !self.has_other_config(self.here());
-
+    fn words(&self, command: &Suggested<'_>) -> Vec<String> {
         let mut words = self.environment_words();
-        if is_retire && let Some(tofu) = self.tofu_word() {
-            words.push(format!("{}={tofu}", program::VARIABLE));
-        }
+        words.extend(match command.kind {
+            Kind::Credentials => self.credentials_words(command),
+            Kind::Exec => self.exec_words(command),
+            Kind::Search => self.search_words(command),
+            Kind::Retire => self.retire_words(command),
+            Kind::Team => self.team_words(command),
+            Kind::Other => self.plain_words(command, None),
+        });
 
-        // The backend may need a leased password.
-        if opens_leases {
-            words.extend(self.enclosing_lease_words(self.here()));
-        } else if searches || is_retire || name == "exec" {
-            words.extend(self.lease_words(self.here()));
-        }
-
-        // `rekey` and `status` also take the variables of the modules that they find.
-        words.extend(self.program_words(|variable| {
-            let is_for_module = !self.declared.values().any(|names| names.contains(variable));
-            self.declares(variable) || searches && (self.entered.is_none() || is_for_module)
-        }));
-        if name == "rekey" {
-            for variable in &self.guessed {
-                let value = placeholder(&format!("VALUE_OF_{variable}"));
-                words.push(format!("--var {variable}={value}"));
-            }
-        }
-
-        let arguments = match name {
-            "credentials" => {
-                let helper = self.helper.as_ref().map(|helper| in_shell(helper.as_ref()));
-                with_option(rest, "--helper", helper)
-            }
-            "team" => with_option(rest, "--key", self.key.clone()),
-            "exec" => self.exec_arguments(rest, opens_leases),
-            "rekey" | "status" => self.search_arguments(name, rest),
-            _ => vec![rest.to_owned()],
-        };
-        words.push(name.to_owned());
-        words.extend(arguments.into_iter().filter(|word| !word.is_empty()));
+        words.retain(|word| !word.is_empty());
         words
     }
 
@@ -550,43 +518,89 @@ impl Advice {
         words
     }
 
-    /// Completes the arguments of `exec`.
-    fn exec_arguments(&self, plain: &str, opens_leases: bool) -> Vec<String> {
-        let rest = plain.replacen("-- tofu ", &format!("-- {} ", self.runner(plain)), 1);
-
-        let mut words = Vec::new();
-        if opens_leases && let Some(leases) = &self.leases {
-            words.push(leases.clone());
-        }
-        if let Some(method) = &self.migrate_from {
-            words.push(format!("--migrate-from {method}"));
-        }
-        words.extend_from_slice(&self.exec_options);
-        words.retain(|option| lacks_option(&rest, option));
-
-        words.push(rest);
+    /// A command with the global options, and with one more `option` unless it has that already.
+    fn plain_words(&self, command: &Suggested<'_>, option: Option<String>) -> Vec<String> {
+        let mut words = self.program_words(|variable| self.declares(variable));
+        words.push(command.name.to_owned());
+        words.push(command.arguments.to_owned());
+        words.extend(option.filter(|option| command.lacks(option)));
         words
     }
 
-    /// Completes the arguments of `rekey` or `status`.
-    fn search_arguments(&self, command: &str, plain: &str) -> Vec<String> {
+    fn credentials_words(&self, command: &Suggested<'_>) -> Vec<String> {
+        let option = self
+            .helper
+            .as_ref()
+            .map(|helper| format!("--helper {}", in_shell(helper.as_ref())));
+        self.plain_words(command, option)
+    }
+
+    fn team_words(&self, command: &Suggested<'_>) -> Vec<String> {
+        let option = self.key.as_ref().map(|key| format!("--key {key}"));
+        self.plain_words(command, option)
+    }
+
+    fn retire_words(&self, command: &Suggested<'_>) -> Vec<String> {
         let mut words = Vec::new();
+        if let Some(tofu) = self.tofu_word() {
+            words.push(format!("{}={tofu}", program::VARIABLE));
+        }
+        words.extend(self.lease_words(self.here()));
+        words.extend(self.team_words(command));
+        words
+    }
+
+    fn exec_words(&self, command: &Suggested<'_>) -> Vec<String> {
+        // Under another configuration, an outer `exec` has to open the leases.
+        let mut options = Vec::new();
+        let mut words = if self.has_other_config(self.here()) {
+            self.lease_words(self.here())
+        } else {
+            options.extend(self.leases.clone());
+            self.enclosing_lease_words(self.here())
+        };
+        options.extend(self.migration_option());
+        options.extend_from_slice(&self.exec_options);
+        options.retain(|option| command.lacks(option));
+
+        let runner = format!("-- {} ", self.runner(command.arguments));
+        words.extend(self.program_words(|variable| self.declares(variable)));
+        words.push(command.name.to_owned());
+        words.extend(options);
+        words.push(command.arguments.replacen("-- tofu ", &runner, 1));
+        words
+    }
+
+    fn search_words(&self, command: &Suggested<'_>) -> Vec<String> {
+        let mut options = Vec::new();
         if let Some(path) = &self.key_file {
-            words.push(format!("--key-file {}", self.path_word(path)));
+            options.push(format!("--key-file {}", self.path_word(path)));
         }
         if let Some(tofu) = self.tofu_word() {
-            words.push(format!("--tofu {tofu}"));
+            options.push(format!("--tofu {tofu}"));
         }
-        if let Some(method) = &self.migrate_from {
-            words.push(format!("--migrate-from {method}"));
-        }
-        words.retain(|option| lacks_option(plain, option));
+        options.extend(self.migration_option());
+        options.retain(|option| command.lacks(option));
 
-        words.push(plain.to_owned());
-        if self.directories != [Path::new(".")] && lacks_directory(command, plain) {
+        // These commands also take the variables of the modules that they find.
+        let takes = |variable: &str| {
+            let is_for_module = !self.declared.values().any(|names| names.contains(variable));
+            self.declares(variable) || self.entered.is_none() || is_for_module
+        };
+
+        let mut words = self.lease_words(self.here());
+        words.extend(self.program_words(takes));
+        words.push(command.name.to_owned());
+        words.extend(options);
+        words.push(command.arguments.to_owned());
+        if self.directories != [Path::new(".")] && command.lacks_directory() {
             words.extend(self.directories.iter().map(|path| self.path_word(path)));
         }
         words
+    }
+
+    fn migration_option(&self) -> Option<String> {
+        Some(format!("--migrate-from {}", self.migrate_from.as_ref()?))
     }
 
     /// The words that replace `tofu` in these arguments of `exec`.
@@ -638,6 +652,7 @@ impl Advice {
     }
 
     /// The `exec` commands that open this command's leases again, for a keyhost that runs in `here`.
+    /// The backend may need a leased password.
     fn lease_words(&self, here: &Path) -> Vec<String> {
         let mut words = self.enclosing_lease_words(here);
         if let Some(leases) = &self.leases {
@@ -732,70 +747,6 @@ fn lease_arguments(exec: &Exec) -> String {
         words.push("--file-descriptor".into());
     }
     words.join(" ")
-}
-
-/// Whether the arguments are a plain command that loads the configuration. Some messages only name
-/// a command, as in "start `keyhost exec` again".
-fn takes_options(arguments: &str) -> bool {
-    if arguments.contains(" -- keyhost ") {
-        return false;
-    }
-
-    match split(arguments) {
-        ("exec", rest) => rest.contains("-- tofu ") || rest == "-- COMMAND",
-        ("external" | "", _) => false,
-        (group @ ("credentials" | "state" | "team"), rest) => {
-            let (subcommand, _) = split(rest);
-            affects("config", &format!("{group} {subcommand}"))
-        }
-        (name, _) => affects("config", name),
-    }
-}
-
-/// The arguments, followed by an option if it has a value and is not among them.
-fn with_option(arguments: &str, option: &str, value: Option<String>) -> Vec<String> {
-    let mut words = vec![arguments.to_owned()];
-    if let Some(value) = value
-        && lacks_option(arguments, option)
-    {
-        words.push(format!("{option} {value}"));
-    }
-    words
-}
-
-/// Whether an option may be added. A message's own options win, and there can be only one
-/// migration.
-fn lacks_option(arguments: &str, option: &str) -> bool {
-    match split(option) {
-        ("--migrate-from" | "--migrate-to", _) => !arguments.contains("--migrate-"),
-        (name, _) => !arguments.split(' ').any(|word| word == name),
-    }
-}
-
-/// Whether the arguments of `rekey` or `status` end where a first directory can follow.
-fn lacks_directory(command: &str, arguments: &str) -> bool {
-    let words = shell_words::split(arguments).unwrap_or_default();
-    let program = Cli::command();
-    let takes_value = |word: &String| {
-        program
-            .find_subcommand(command)
-            .into_iter()
-            .chain([&program])
-            .flat_map(clap::Command::get_arguments)
-            .filter(|option| option.get_action().takes_values())
-            .filter_map(clap::Arg::get_long)
-            .any(|name| word.strip_prefix("--") == Some(name))
-    };
-
-    match &words[..] {
-        [] => true,
-        [.., option, _] if takes_value(option) => true,
-        [.., last] => last.starts_with("--") && !takes_value(last),
-    }
-}
-
-fn split(text: &str) -> (&str, &str) {
-    text.split_once(' ').unwrap_or((text, ""))
 }
 
 /// A path that is neither empty nor taken for an option.

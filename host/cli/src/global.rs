@@ -73,7 +73,7 @@ impl Global {
         let help = if json.exists() {
             format!("pass --config {} or set KEYHOST_CONFIG", json.display())
         } else {
-            "pass --config PATH or, to encrypt new states, run `keyhost team init` with the members' public keys".to_owned()
+            "run keyhost in its directory or, to encrypt new states, run `keyhost team init` with the members' public keys".to_owned()
         };
         Err(ConfigError::from(message!("cannot find {}", defaults::CONFIG).help(help)).into())
     }

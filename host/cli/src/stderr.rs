@@ -1,10 +1,9 @@
 //! Messages to the user, on standard error.
 
+mod relay;
+
 use std::fmt::Display;
-use std::fs::{self, File};
 use std::io::{IsTerminal, Write};
-use std::os::unix::fs::{FileTypeExt, OpenOptionsExt};
-use std::os::unix::process::parent_id;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -18,8 +17,6 @@ use crate::cli::LogLevel;
 static COLOURED: AtomicBool = AtomicBool::new(false);
 
 static COPIES_WARNINGS: AtomicBool = AtomicBool::new(false);
-
-static IS_URGENT: AtomicBool = AtomicBool::new(false);
 
 /// The warnings that [`warning_only_on_failure`] holds back.
 static HELD_WARNINGS: Mutex<Option<Vec<String>>> = Mutex::new(None);
@@ -57,38 +54,20 @@ fn held_warnings() -> MutexGuard<'static, Option<Vec<String>>> {
     HELD_WARNINGS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Has the warnings of `action` reach a CI job's log too, although `tofu` hides standard error.
-pub(crate) fn urgently<T>(action: impl FnOnce() -> T) -> T {
-    IS_URGENT.store(true, Ordering::Relaxed);
-    let result = action();
-    IS_URGENT.store(false, Ordering::Relaxed);
-    result
-}
-
-/// Writes to the parent's standard error, if it is a pipe. In a file, the parent would overwrite it.
-fn copy_to_parent(line: &str) -> std::io::Result<()> {
-    let path = format!("/proc/{}/fd/2", parent_id());
-    if fs::metadata(&path)?.file_type().is_fifo() && File::open("/dev/tty").is_err() {
-        let mut pipe = File::options()
-            .write(true)
-            .custom_flags(libc::O_NONBLOCK)
-            .open(path)?;
-        pipe.write_all(shown_text::lines(&format!("keyhost: {line}\n")).as_bytes())?;
-    }
-    Ok(())
-}
-
-/// Makes later warnings also appear on the terminal, for a command whose parent process hides
-/// standard error.
-pub(crate) fn copy_warnings_to_terminal() {
+/// Makes later warnings reach the user, for a command whose parent process hides standard error.
+pub(crate) fn relay_warnings() {
     COPIES_WARNINGS.store(!std::io::stderr().is_terminal(), Ordering::Relaxed);
 }
 
-fn copy_to_terminal(line: &str) {
+fn copy_warning(text: &str) {
     if COPIES_WARNINGS.load(Ordering::Relaxed) {
-        keyhost_config::program::show_on_terminal(
-            shown_text::lines(&format!("keyhost: {line}\n")).as_bytes(),
-        );
+        relay::warning(text);
+    }
+}
+
+fn copy_to_terminal(text: &str) {
+    if COPIES_WARNINGS.load(Ordering::Relaxed) {
+        relay::to_terminal(text);
     }
 }
 
@@ -117,11 +96,7 @@ pub(crate) fn error_with(advice: &Advice, error: &anyhow::Error) {
 pub(crate) fn warning(message: &(impl Display + ?Sized)) {
     let text = advice::current().complete_help(&message.to_string());
     print_or_hold(log_and_label("warning", "33", &text));
-
-    copy_to_terminal(&format!("warning: {text}"));
-    if IS_URGENT.load(Ordering::Relaxed) {
-        let _ = copy_to_parent(&format!("warning: {text}"));
-    }
+    copy_warning(&format!("warning: {text}"));
 }
 
 /// Prints advice after a command that succeeded.
@@ -249,10 +224,11 @@ impl LogSink for StderrLog {
             last.clone_from(&text);
         }
 
-        copy_to_terminal(&text);
         if log_level == LogLevel::Warn {
+            copy_warning(&text);
             print_or_hold(text);
         } else {
+            copy_to_terminal(&text);
             note(&text);
         }
     }

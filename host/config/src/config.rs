@@ -44,6 +44,8 @@ pub struct Config {
     storage: StorageConfig,
     storage_client_certificate: Option<ClientCertificate>,
     directory: PathBuf,
+    file: Option<PathBuf>,
+    is_strict: bool,
     is_overridden: bool,
     depends_on_workspace: bool,
     uses_cwd: bool,
@@ -100,12 +102,20 @@ impl Config {
         if path.is_dir() {
             let files = ModuleFiles::find(path)?;
             let body = assemble::module(&mut sources, &files)?;
-            return Self::assemble(sources, body, path, &files.variables, inputs);
+            let config = Self::assemble(sources, body, path, &files.variables, inputs)?;
+            return Ok(Self {
+                file: files.own,
+                ..config
+            });
         }
 
         let directory = path.parent().unwrap_or(Path::new(""));
         let body = assemble::file(&mut sources, path)?;
-        Self::assemble(sources, body, directory, &[], inputs)
+        let config = Self::assemble(sources, body, directory, &[], inputs)?;
+        Ok(Self {
+            file: Some(path.to_owned()),
+            ..config
+        })
     }
 
     /// Merges `TF_ENCRYPTION` into the files' `body`, declares its variables, and decodes its blocks.
@@ -146,6 +156,8 @@ impl Config {
 
         let uses: Vec<_> = body.expressions().into_iter().map(Uses::of).collect();
         Ok(Self {
+            is_strict: assemble::strict(&sources, &body)?,
+            file: None,
             components,
             blocks,
             recovery: body.blocks("recovery").next().cloned(),
@@ -160,6 +172,18 @@ impl Config {
             uses_cwd: uses.iter().any(|uses| uses.cwd),
             without_override: None,
         })
+    }
+
+    /// The `keyhost.hcl` or other configuration file that was loaded, if any.
+    #[doc(hidden)]
+    pub fn file(&self) -> Option<&Path> {
+        self.file.as_deref()
+    }
+
+    /// Whether warnings about the choice of a key are errors for a command that writes.
+    #[doc(hidden)]
+    pub fn is_strict(&self) -> bool {
+        self.is_strict
     }
 
     /// The context in which the configuration was loaded.

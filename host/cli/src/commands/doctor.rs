@@ -148,7 +148,11 @@ fn check_config(global: &Global, report: &mut Report) {
     }
 
     check_team(&providers, report);
-    for advice in providers.selection_advice() {
+    for advice in providers
+        .selection_advice()
+        .into_iter()
+        .chain(providers.strict_advice())
+    {
         report.note("key", &advice);
     }
 
@@ -308,7 +312,8 @@ fn check_module(global: &Global, config: &Config, report: &mut Report) -> anyhow
     }
 
     for finding in diagnosis::examine(&Agent::new(options)?, directory) {
-        let message = advice::current().describe(&finding);
+        let message =
+            advice::current().describe_in(&finding, &global.key_providers(config), Path::new(""));
         match finding {
             Finding::MissingGuard(_) | Finding::UnguardedStack(_) => report.note("guard", &message),
             Finding::UnencryptedBackup(_) => report.note("backup", &message),

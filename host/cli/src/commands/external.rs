@@ -50,7 +50,7 @@ pub(crate) fn run_plain_callback(
 }
 
 fn start(limit: Duration) -> anyhow::Result<TimeoutGuard> {
-    stderr::copy_warnings_to_terminal();
+    stderr::relay_warnings();
     let message = message!(
         "no key after {limit:?}, and tofu stops a key provider after 60s",
         help = "unlock the key or password manager first, or start `keyhost exec` in the module's directory, which prompts before tofu starts"
@@ -98,9 +98,7 @@ fn provide(
     if is_first {
         let inputs = global.inputs()?;
         let options = || global.agent_options_with("".as_ref(), inputs);
-        stderr::urgently(|| providers.check_inputs_for_tofu(address, options))?;
-    } else {
-        providers.skip_branch_check();
+        providers.check_inputs_for_tofu(address, options)?;
     }
 
     let output = providers.confirmed(address, |address| {

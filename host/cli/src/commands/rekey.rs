@@ -128,7 +128,8 @@ impl Report {
             note_progress(place, &participle(command, outcome(result)));
         }
         if result.migrated_to.is_none() {
-            for change in result.before.changes(&result.after) {
+            let readers = result.before.changes(&result.after);
+            for change in readers.iter().chain(&result.context_changes) {
                 stderr::note(&format!("  {change}"));
             }
         }

@@ -225,6 +225,7 @@ struct Findings {
     /// The advice for each retired state.
     retired: Vec<String>,
     has_unencrypted: bool,
+    instead_of_rekey: Option<String>,
 }
 
 impl Findings {
@@ -246,6 +247,9 @@ impl Findings {
         if status.needs_rekey() {
             self.outdated += 1;
             self.has_unencrypted |= !status.encrypted;
+            if self.instead_of_rekey.is_none() {
+                self.instead_of_rekey.clone_from(&status.instead_of_rekey);
+            }
             if status.is_retired() {
                 self.retired.push(recovery_advice(place.directory));
             } else if status.is_only_undecryptable() {
@@ -273,6 +277,9 @@ impl Findings {
         error::fail_if_any(errors)?;
         if let Some(message) = self.failure(global, command) {
             bail!(message);
+        }
+        if let Some(advice) = &self.instead_of_rekey {
+            stderr::help(advice);
         }
         Ok(())
     }
@@ -328,6 +335,10 @@ impl Findings {
     }
 
     fn rekey_advice(&self) -> String {
+        if let Some(advice) = &self.instead_of_rekey {
+            return advice.clone();
+        }
+
         let options = if self.has_unencrypted {
             " --migrate-from unencrypted"
         } else {

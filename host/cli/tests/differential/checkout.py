@@ -24,6 +24,7 @@ plan {{ method = method.aes_gcm.main }}
 MODULE = """resource "terraform_data" "a" {{ input = "revision-{}" }}
 output "a" {{ value = terraform_data.a.input }}"""
 DIFFERENCE = "select different keys"
+OBJECTION = re.compile(f"(?:{DIFFERENCE}|another environment's key)")
 ARN = "arn:aws:kms:eu-west-1:111122223333:key/state"
 # Only to end a run that hangs.
 TIMEOUT_SECONDS = 300
@@ -91,6 +92,7 @@ class Checkout:
         self.revision = 0
         # What the operator adds on keyhost's advice.
         self.options = self.exports = ""
+        self.is_declared = False
         log.append(f"$ cd {self.module}")
         self.write("variables.tf", self.source.declarations)
         if row.launcher_name == "terragrunt":
@@ -139,6 +141,13 @@ class Checkout:
     def configure_keyhost(self, block):
         self.write("keyhost.hcl", f"{self.source.declarations}\nencryption {{\n{block}}}")
 
+    def declare(self, value):
+        """Gives keyhost the value of `env`, an HCL expression, in the module's `var_files`."""
+        self.is_declared = True
+        self.write("own.tfvars", f"env = {value}")
+        with (self.module / "keyhost.hcl").open("a") as config:
+            config.write('states {\nmodule "." { var_files = ["own.tfvars"] }\n}\n')
+
     def export(self, words):
         return words and f"export {self.fill(words)}"
 
@@ -148,7 +157,7 @@ class Checkout:
         status, output = bash(script, self.row.launcher.through == "committed", cwd=self.module, env=self.environment)
         output = re.sub(r"\x1b\[[0-9;]*m|[│╷╵]", "", output)
         self.log.append(f"$ {script}\n{output}[{status}]")
-        for warning in re.findall(rf"warning: .*{DIFFERENCE}.*\n(?:(?:  |help: ).*\n)*", output):
+        for warning in re.findall(rf"warning: .*{OBJECTION.pattern}.*\n(?:(?:  |help: ).*\n)*", output):
             require(warning.count("\n") <= 3 and "help: " in warning, "a warning is too long, or has no advice")
         return Run(status == 0, " ".join(output.split()))
 
@@ -181,7 +190,7 @@ class Checkout:
         if launcher.wrapper:
             self.write_script("../deploy", [export, *lines])
             return self.shell(f"{launcher.wrapper} ../deploy".format(**words))
-        return self.shell(f"cd {launcher.directory}", export, *lines)
+        return self.shell(f"cd {launcher.directory}", export, self.export(self.exports), *lines)
 
     def stored(self):
         """The contents of the state and of any saved plan, by path."""

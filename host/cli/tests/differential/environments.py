@@ -12,7 +12,7 @@ from base64 import b64decode, b64encode
 from itertools import product
 from typing import NamedTuple
 
-from checkout import ARN, BLOCK, DIFFERENCE, Checkout, aws, openbao, pbkdf2, require
+from checkout import ARN, BLOCK, OBJECTION, Checkout, aws, openbao, pbkdf2, require
 from table import VALUES, Launcher, Source, tfvars
 
 MODULE = """resource "terraform_data" "a" { input = uuid() }
@@ -161,7 +161,7 @@ class Trial:
         checkout.write("main.tf", MODULE)
         checkout.link("keyhost", program)
         before = checkout.shell(self.row.backend == "http" and "tofu init", checkout.fill(scenario.before))
-        require(before.ok and DIFFERENCE not in before.text, "keyhost objects although both programs have the value")
+        require(before.ok and not OBJECTION.search(before.text), "keyhost objects although both programs have the value")
         checkout.link("keyhost", shutil.which("keyhost"))
         checkout.exports = scenario.exports
         return checkout
@@ -189,19 +189,29 @@ class Trial:
         require(run.ok or is_right and "Creating..." not in run.text, "keyhost fails after a change")
         return run, is_right
 
-    def follow(self, checkout, advice):
+    def remedies(self, advice):
+        """The alternatives of the advice that fit the scenario."""
+        has_workspaces = "TF_WORKSPACE" in self.scenario.before + self.scenario.command
+        fitting = ["`terraform.workspace`"] if has_workspaces else ["`var_files`", "`TF_VAR_env=VALUE`"]
+        require(fitting[0] in advice, "there is no advice to follow")
+        return [remedy for remedy in fitting if remedy in advice]
+
+    def follow(self, checkout, advice, remedy):
         path = checkout.module / "keyhost.hcl"
-        if "select the key by `terraform.workspace`" in advice:
+        # The advice must also be a way forward under `strict`.
+        path.write_text("strict = true\n" + path.read_text())
+        if "drop keyhost's value" in advice:
+            checkout.exports = ""
+        if remedy == "`terraform.workspace`":
             path.write_text(path.read_text().replace("var.env", "terraform.workspace"))
-            return
-        require("KEYHOST_VAR_env" in advice, "there is no advice to follow")
-        checkout.exports = "KEYHOST_VAR_env=VALUE"
-        if "remove the default" in advice:
-            path.write_text(path.read_text().replace('default = "default"', ""))
+        elif remedy == "`var_files`":
+            checkout.declare(f'"{self.row.value}"')
+        else:
+            checkout.exports += " TF_VAR_env=VALUE"
 
     def released_state(self, program):
         run, is_right = self.attempt(self.prepare(program))
-        objects = DIFFERENCE in run.text
+        objects = OBJECTION.search(run.text)
         require(is_right or objects, "a state silently has the wrong key")
         require(is_right or not self.scenario.refuses, "a state has the wrong key, despite the evidence")
         if self.row.value == "default":
@@ -210,11 +220,12 @@ class Trial:
         if not objects:
             require(run.ok or "decrypt" in run.text, "keyhost fails for another reason")
             return "same key" if run.ok else "unreadable"
-        checkout = self.prepare(program)
-        self.log.append("# Following the advice")
-        self.follow(checkout, run.text)
-        again, is_right = self.attempt(checkout)
-        require(again.ok and is_right and DIFFERENCE not in again.text, "the advice does not work")
+        for remedy in self.remedies(run.text):
+            checkout = self.prepare(program)
+            self.log.append(f"# Following the advice: {remedy}")
+            self.follow(checkout, run.text, remedy)
+            again, is_right = self.attempt(checkout)
+            require(again.ok and is_right and not OBJECTION.search(again.text), "the advice does not work")
         return "warned" if run.ok else "refused"
 
     def new_state(self):

@@ -95,9 +95,7 @@ class Trial:
         key = checkout.key(expected)
         require(key == expected, f"wrong key: OpenTofu selects {expected}, and keyhost {key}")
         require(checkout.stored() != before, "nothing was written")
-        in_doubt = self.row.source.unreadable and before and not (checkout.options or checkout.exports)
-        # environments.py checks the advice of this warning.
-        in_doubt = in_doubt or self.launcher.rekey and "cannot see tofu's value" in run.text
+        in_doubt = self.row.source.unreadable and before and not (checkout.options or checkout.is_declared)
         require(in_doubt or DIFFERENCE not in run.text, "keyhost warns although it selects OpenTofu's key")
         if self.launcher.migrate_to:
             checkout.configure_tofu()
@@ -107,12 +105,14 @@ class Trial:
     def remedies(self, refusal, key):
         """Yields each alternative that the advice offers, as a kind of change and its text."""
         advice = refusal.partition(DIFFERENCE)[2].partition("help:")[2]
-        value = shlex.quote(self.row.source.spelling.replace("VALUE", key))
+        value = self.row.source.spelling.replace("VALUE", key)
         url = self.environment[f"URL_{key}"]
-        if (found := re.search(r"`--var (\w+)=VALUE`", advice)) and self.launcher.through == "exec":
-            yield "options", f"--var {found[1]}={value}"
-        if found := re.search(r"`(KEYHOST_VAR_\w+)", advice):
-            yield "exports", f"{found[1]}={value}"
+        require(not re.search("KEYHOST_VAR_|--var|--config", advice), "the advice turns off the comparison")
+        if "`var_files`" in advice:
+            yield "var_files", f'"{key}"' if value == key else value
+        if found := re.search(r"`(TF_VAR_\w+)=VALUE`", advice):
+            require(self.row.launcher_name != "terragrunt", "the advice overrides Terragrunt's inputs")
+            yield "exports", f"{found[1]}={shlex.quote(value)}"
         if found := re.search(r"set `(\w+)` in key_provider\.openbao\.main", advice):
             yield "attribute", f'{found[1]} = "{url if found[1] == "address" else key}"'
         if "ARN" in advice:
@@ -137,6 +137,8 @@ class Trial:
             launcher = self.launcher
             if kind == "rekey":
                 checkout.options, launcher = text, self.everyday._replace(rekey=True)
+            elif kind == "var_files":
+                checkout.declare(text)
             elif kind == "arn":
                 checkout.configure_keyhost(checkout.fixed_block(text))
             elif kind == "attribute":
@@ -166,9 +168,9 @@ class Trial:
         require(run.ok, "keyhost cannot update the released program's state")
         require(checkout.key(key) == key, "keyhost switched keys")
         warnings, commands = run.text.count(DIFFERENCE), len(launcher.commands)
-        if launcher.through == "committed":
-            # Without an agent, a key request cannot know that an earlier one has warned.
-            warnings = min(warnings, 1)
+        if launcher.through != "committed":
+            # exec repeats each warning last.
+            warnings /= 2
         allowed = [commands] if key != expected else [0, commands] if self.row.source.unreadable else [0]
         require(warnings in allowed, f"{warnings} warnings, where OpenTofu selects {expected} and the state has {key}")
         if launcher.migrate_to:

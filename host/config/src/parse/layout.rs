@@ -58,7 +58,7 @@ const fn block(
 
 /// keyhost's configuration file.
 pub(crate) static FILE: Layout = Layout {
-    attributes: Attributes::Known(&[]),
+    attributes: Attributes::Known(&["strict"]),
     blocks: &[
         block("component", &["type"], false, &COMPONENT),
         block("variable", &["name"], false, &VARIABLE),

@@ -20,7 +20,6 @@ pub(super) mod chain;
 mod key_cache;
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use keyhost_config::Config;
 use keyhost_config::reference::Address;
@@ -358,11 +357,10 @@ impl<'a> KeyProviders<'a> {
         self
     }
 
-    /// Leaves the warning about an outdated branch to the first process that `tofu` started.
+    /// Does nothing.
     #[doc(hidden)]
-    pub fn skip_branch_check(&self) {
-        self.teams.skips_branch_check.store(true, Ordering::Relaxed);
-    }
+    #[deprecated(note = "creating a key no longer checks the branch")]
+    pub fn skip_branch_check(&self) {}
 
     /// Providers with the same settings for another configuration, without an agent or a compile
     /// cache.

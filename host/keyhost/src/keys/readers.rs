@@ -260,6 +260,18 @@ impl Readers {
             .map(|label| format!("removed {label}"));
         added.chain(removed).collect()
     }
+
+    /// Like [`Self::changes`], without the members of a team key that both have. That key itself
+    /// refuses a state that is newer than its key file.
+    pub(crate) fn changes_outside_team(&self, new: &Self) -> Vec<String> {
+        if self.generation.and(new.generation).is_none() {
+            return self.changes(new);
+        }
+
+        let (_, before) = self.split_team();
+        let (_, after) = new.split_team();
+        before.changes(&after)
+    }
 }
 
 /// The word for a reader whose provider has this metadata key.

@@ -275,6 +275,10 @@ impl<'a> StateEncryption<'a> {
     /// Obtains the key with which the primary method encrypts one file.
     fn new_key(&self) -> Result<NewKey> {
         let NamedMethod { address, method } = &self.target.methods[0];
+        if let Some(provider) = method.key_provider() {
+            super::team::branch::check(self.providers, provider)?;
+        }
+
         method::new_key(method.keys(), self.providers).map_err(|cause| Error::NoKey {
             method: address.clone(),
             cause: Box::new(cause),

@@ -1,6 +1,7 @@
 //! The `team` key provider. Each data key is derived from a secret in a committed file, where that
 //! secret is encrypted for each member. `docs/reference/formats.md` specifies the file and the metadata.
 
+pub(crate) mod branch;
 pub(crate) mod contents;
 pub(crate) mod copies;
 pub(crate) mod error;
@@ -18,12 +19,10 @@ pub(crate) mod versions;
 mod provider;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
 use keyhost_config::reference::Address;
-use keyhost_config::target::TargetName;
 use keyhost_native::Error::{AccessDenied, Metadata};
 use keyhost_policy::descriptor::{Attribute, AttributeType};
 use keyhost_secrets::message::{Explain, Message, message};
@@ -32,14 +31,12 @@ use keyhost_secrets::shown_text;
 use serde_json::Value;
 
 use super::cache::{Cache, lock};
-use super::git;
 use super::key_provider::KeyProviders;
 use super::key_provider::registry::ProviderType;
 use super::key_provider::resolve::ProviderBlocks;
 use crate::error::{Error, Result};
-use contents::Contents;
 use error::TeamError;
-use file::{HEADER, KeyFile};
+use file::KeyFile;
 use keys::PrivateKeys;
 use member::{Holder, Member, ProviderKey, describe_services};
 use metadata::Id;
@@ -82,7 +79,8 @@ pub(crate) struct Teams {
     pub(crate) unlocked: Unlocked,
     attempts: Mutex<Attempts>,
     pub(crate) allows_retired: bool,
-    pub(super) skips_branch_check: AtomicBool,
+    /// The results of [`branch::check`], so that Git runs once for many files.
+    outdated: Mutex<BTreeMap<Address, Option<Message>>>,
 }
 
 impl Teams {
@@ -97,8 +95,6 @@ impl Teams {
 #[derive(Clone, Default)]
 pub struct Unlocked {
     secrets: Arc<Mutex<BTreeMap<Id, Secret>>>,
-    /// The key files and generations that [`Team::check_branch`] has seen.
-    checked: Arc<Mutex<BTreeSet<(PathBuf, Id)>>>,
 }
 
 /// The unlocks that one configuration has tried with its own credentials. Another configuration, or
@@ -143,39 +139,6 @@ impl Team {
         Ok(Arc::clone(cached.insert(Arc::new(secrets))))
     }
 
-    /// Warns once if a remote's default branch has a removal that this file lacks. That version is
-    /// not authenticated, so it must not cause a refusal.
-    fn check_branch(&self, providers: &KeyProviders<'_>) {
-        let Ok(path) = self.block.path.canonicalize() else {
-            return;
-        };
-        let writers =
-            [TargetName::State, TargetName::Plan].map(|name| providers.blocks.team_of(&name));
-        let only_reads = providers.config.has_target(&TargetName::State)
-            && !writers.contains(&Some(self.block.address.clone()));
-        if only_reads || providers.teams.skips_branch_check.load(Ordering::Relaxed) {
-            return;
-        }
-
-        let own = &self.file.contents;
-        let version = (path.clone(), own.current().reference.id);
-        let is_first_check = lock(&providers.teams.unlocked.checked).insert(version);
-        if !is_first_check {
-            return;
-        }
-
-        let Some(names) = removed_on_default_branch(&path, own) else {
-            return;
-        };
-        let warning = message!(
-            "the remote's default branch has removed {names}, but this checkout's {} has not",
-            self.block.name(),
-            cause = "the removed keys can decrypt what this checkout encrypts",
-            help = "merge that branch before you write a state; if you have already written one, run `keyhost rekey` after the merge"
-        );
-        providers.user.callbacks.warn(&warning.to_string());
-    }
-
     /// Reports each member that is an `age` block whose recipients were edited. Such an edit has no
     /// effect until the block is added to the team again. Other providers are not checked, because
     /// that would need their credentials.
@@ -198,31 +161,6 @@ impl Team {
         }
         Ok(problems.iter().map(Message::to_string).collect())
     }
-}
-
-/// The names of the keys that a remote's default branch has removed from the key file at `path`,
-/// but `own` has not.
-fn removed_on_default_branch(path: &Path, own: &Contents) -> Option<String> {
-    let concatenated = git::on_default_branches(path)?;
-    let versions: BTreeSet<_> = concatenated.split(HEADER).collect();
-
-    versions.into_iter().find_map(|rest| {
-        let text = format!("{HEADER}{rest}");
-        let theirs = KeyFile::parse(text.as_bytes(), "").ok()?.contents;
-
-        let done = own.removals_since(&theirs);
-        let missing: BTreeSet<_> = theirs
-            .removals_since(own)
-            .into_iter()
-            .filter(|(_, removal)| done.iter().all(|(_, other)| other.id != removal.id))
-            .map(|(_, removal)| &*removal.name)
-            .collect();
-        if missing.is_empty() || !theirs.is_related_to(own) {
-            return None;
-        }
-
-        Some(shown_text::sanitize(&Vec::from_iter(missing).join(", ")))
-    })
 }
 
 /// An evaluated `key_provider "team"` block.

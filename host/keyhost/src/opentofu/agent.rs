@@ -24,7 +24,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use keyhost_config::KeySecret;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text::sanitize;
 use keyhost_secrets::threads::side_by_side;
@@ -45,7 +45,7 @@ use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::checks::confirm::given_secrets;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::output::{DecryptionKey, Output};
-use difference::{Comparison, VariableUse};
+use difference::Comparison;
 use invocation::Invocation;
 use journal::{Event, Journal};
 use secrets::{enclosing, secret_variables};
@@ -74,8 +74,8 @@ pub struct Agent {
     pub(super) outdated: Mutex<BTreeSet<PathBuf>>,
     /// The backends for which `tofu` has reported that they have no workspaces.
     pub(crate) without_workspaces: Mutex<BTreeSet<BackendType>>,
-    /// The variables that have selected keys for `rekey`.
-    pub(crate) rekeyed: Mutex<Vec<VariableUse>>,
+    /// The warnings about the choice of a key, in order.
+    key_warnings: Mutex<Vec<String>>,
     warnings: Mutex<BTreeSet<String>>,
 }
 
@@ -112,7 +112,7 @@ impl Agent {
             was_used: AtomicBool::new(false),
             outdated: Mutex::default(),
             without_workspaces: Mutex::default(),
-            rekeyed: Mutex::default(),
+            key_warnings: Mutex::default(),
             warnings: Mutex::default(),
         })
     }
@@ -181,6 +181,26 @@ impl Agent {
     pub fn warn_once(&self, message: &str) {
         if lock(&self.warnings).insert(message.to_owned()) {
             self.options.callbacks.warn(message);
+        }
+    }
+
+    /// Shows a warning about the choice of a key once, and keeps it for the end of the command.
+    pub(crate) fn warn_about_key(&self, warning: &Message) {
+        let text = warning.to_string();
+        self.warn_once(&text);
+
+        let mut kept = lock(&self.key_warnings);
+        if !kept.contains(&text) {
+            kept.push(text);
+        }
+    }
+
+    /// Shows the warnings about the choice of a key again, because `tofu`'s output has buried them.
+    #[doc(hidden)]
+    pub fn repeat_key_warnings(&self) {
+        let warnings = std::mem::take(&mut *lock(&self.key_warnings));
+        for warning in warnings {
+            self.options.callbacks.warn(&warning);
         }
     }
 

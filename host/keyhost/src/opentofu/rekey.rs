@@ -21,16 +21,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use keyhost_config::method::Method;
-use keyhost_config::origin::Origin;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::crypto::random;
 use keyhost_secrets::message::{Message, message};
 
 use super::agent::Session;
-use super::agent::difference::{VariableUse, shared_variables};
 use super::agent::journal::Watch;
-use super::agent::readers::access_changes;
+use super::agent::readers::{access_changes, context_changes};
 use super::encryption::{Access, Encryption};
 use super::git;
 use super::paths::shown;
@@ -38,14 +36,12 @@ use super::runner::error::TofuError;
 use super::runner::messages::NO_MATCH;
 use super::runner::module::Module;
 use super::server::checks::check_own_block;
-use super::server::doubts::different_keys;
-use super::server::same_key::warn_about_inputs;
+use super::server::same_key::{Run, check_rekey};
 use crate::error::{Error, Result, failure};
-use crate::keys::cache::lock;
 use crate::keys::decision::{Circumstances, Key, decide};
 use crate::keys::key_provider::KeyProviders;
+use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::output::Output;
-use crate::keys::key_provider::selection::writer;
 use crate::keys::migration::{Migration, OtherMethod};
 use crate::keys::readers::Readers;
 use crate::keys::state::fallbacks;
@@ -74,6 +70,9 @@ pub struct Rekeyed {
     pub before: Readers,
     /// The readers of the new key.
     pub after: Readers,
+    /// How the context changes, such as an `encryption_context`.
+    #[doc(hidden)]
+    pub context_changes: Vec<String>,
     /// The method that the state was moved to, if its key no longer comes from keyhost.
     pub migrated_to: Option<OtherMethod>,
     /// Whether the state's team key still accepts an earlier generation.
@@ -91,14 +90,14 @@ pub struct Rekeyed {
 
 /// What a [`Rekeyed`] says about the state as it was first read.
 struct Before {
-    readers: Readers,
+    metadata: StoredMetadata,
     is_unencrypted: bool,
 }
 
 impl Before {
     fn of(snapshot: &Snapshot) -> Self {
         Self {
-            readers: snapshot.readers.clone(),
+            metadata: snapshot.metadata.clone(),
             is_unencrypted: !snapshot.may_be_encrypted,
         }
     }
@@ -141,7 +140,7 @@ impl Module<'_> {
         };
 
         module.require_encryption(workspace, &goal)?;
-        self.compare_keys(workspace, &goal, &snapshot)?;
+        self.check_key(workspace, &goal, &snapshot, Run::Real)?;
 
         module.write(workspace, &goal, &snapshot, lock_timeout)?;
         module
@@ -166,7 +165,7 @@ impl Module<'_> {
         let goal = goal?;
         let before = Before::of(&snapshot);
         self.require_encryption(workspace, &goal)?;
-        self.compare_keys(workspace, &goal, &snapshot)?;
+        self.check_key(workspace, &goal, &snapshot, Run::Real)?;
 
         let mut attempts = 1;
         loop {
@@ -220,61 +219,27 @@ impl Module<'_> {
         };
 
         let goal = self.goal(workspace)?;
-        let changes_key = self.compare_keys(workspace, &goal, &snapshot)?;
-        warn_about_inputs(self, self.session(workspace)?.providers(), changes_key);
+        self.check_key(workspace, &goal, &snapshot, Run::Preview)?;
         self.result(workspace, &goal, Before::of(&snapshot))
             .map(Some)
     }
 
-    /// Whether the state gets a first or another key from keyhost. Warns if one value of a variable
-    /// selects the key for several environments.
-    fn compare_keys(&self, workspace: &str, goal: &Goal, snapshot: &Snapshot) -> Result<bool> {
-        let changes_key = match (goal, &snapshot.own_metadata) {
-            (Goal::Key(new), Some(old)) => !access_changes(old, &new.metadata).is_empty(),
-            _ => matches!(goal, Goal::Key(_)),
-        };
-
-        self.warn_about_shared_variables(workspace, changes_key)?;
-        Ok(changes_key)
-    }
-
-    fn warn_about_shared_variables(&self, workspace: &str, changes_key: bool) -> Result<()> {
-        let session = self.session(workspace)?;
-        let agent = self.runner.agent();
-        let providers = session.providers();
-        let site = &self.location.site;
-        let listed = &self.location.workspaces;
-        let config = session.config();
-
-        let address = writer(providers, &TargetName::State);
-        for name in shared_variables(providers, &site.working, address.as_slice()) {
-            let own = VariableUse {
-                name: name.to_owned(),
-                location: format!("{} {workspace}", self.location(workspace)),
-                scope: (
-                    site.source().into(),
-                    config.depends_on_workspace().then(|| workspace.to_owned()),
-                ),
-                has_other_default: match config.tofu_origin(name, Some(&site.working), None, &[]) {
-                    Some((Origin::ModuleDefault(_), differs)) => Some(differs),
-                    _ => None,
-                },
-                is_declared: config.is_set_by_location(name)
-                    && (listed.is_empty() || listed.iter().any(|one| one == workspace)),
-                changes_key,
-            };
-
-            let mut earlier = lock(&agent.rekeyed);
-            if earlier.iter().any(|other| own.conflicts_with(other)) {
-                let cause = message!(
-                    "one value of var.{name} selects the new key of several states",
-                    help = "select the key by `terraform.workspace`, or give each location its `var_files`; if they share it on purpose, rename keyhost's variable"
-                );
-                agent.warn_once(&different_keys(site.source(), [cause]).to_string());
+    /// Warns or fails if the new key may be the wrong one.
+    fn check_key(&self, workspace: &str, goal: &Goal, snapshot: &Snapshot, run: Run) -> Result<()> {
+        let changes_key = match goal {
+            Goal::Key(new) => {
+                !snapshot.has_own_key
+                    || !access_changes(&snapshot.metadata, &new.metadata).is_empty()
             }
-            earlier.push(own);
-        }
-        Ok(())
+            Goal::Other(_) => false,
+        };
+        check_rekey(
+            self,
+            self.session(workspace)?.providers(),
+            workspace,
+            changes_key,
+            run,
+        )
     }
 
     /// Fails if the backend is known not to lock. Call it before [`Module::rekey`], which
@@ -288,8 +253,8 @@ impl Module<'_> {
 
     fn result(&self, workspace: &str, goal: &Goal, before: Before) -> Result<Rekeyed> {
         let (after, migrated_to) = match goal {
-            Goal::Key(key) => (Readers::of(&key.metadata), None),
-            Goal::Other(method) => (Readers::default(), Some(method.clone())),
+            Goal::Key(key) => (key.metadata.clone(), None),
+            Goal::Other(method) => (StoredMetadata::new(), Some(method.clone())),
         };
 
         let session = self.session(workspace)?;
@@ -306,8 +271,9 @@ impl Module<'_> {
                 .unwrap_or_default(),
             has_forgeable_fallback: team.is_some() && !fallbacks::forgeable(providers).is_empty(),
             needs_retire: team.is_some_and(|team| team.file.contents.accepted().next().is_some()),
-            before: before.readers,
-            after,
+            before: Readers::of(&before.metadata),
+            after: Readers::of(&after),
+            context_changes: context_changes(&before.metadata, &after),
             migrated_to,
             was_unencrypted: before.is_unencrypted,
         })

@@ -2,10 +2,11 @@
 
 pub(super) mod checks;
 pub(super) mod decrypt;
-pub(super) mod doubts;
 pub(super) mod same_key;
 
 mod callback;
+mod confirmation;
+mod doubts;
 mod provide;
 mod request;
 mod terminal;

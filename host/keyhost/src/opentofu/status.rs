@@ -14,15 +14,15 @@ use serde::Serialize;
 
 use super::agent::Session;
 use super::encryption::Access;
-use super::paths::module_name;
 use super::runner::module::Module;
 use super::runner::process::Observed;
-use super::server::same_key::warn_about_inputs;
+use super::server::same_key::{selecting_variable, warn_about_inputs};
+use super::unit::passed_over::PassedOver;
 use crate::error::Result;
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::key_version::KeyVersion;
 use crate::keys::key_provider::metadata::StoredMetadata;
-use crate::keys::key_provider::selection::variable_advice;
+use crate::keys::key_provider::selection::before_rekey;
 use crate::keys::migration::Migration;
 use crate::keys::readers::{RECOVERY_KEY, Readers};
 use crate::keys::state::drift::{Drift, changed_context};
@@ -68,6 +68,13 @@ pub struct Status {
     /// Whether a fallback or another configuration decrypted the state.
     #[serde(skip)]
     pub(crate) has_other_key: bool,
+    /// Whether a write would change the state's readers or context.
+    #[serde(skip)]
+    changes_access: bool,
+    /// The advice that replaces a `rekey`, which could give the state another environment's key.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub instead_of_rekey: Option<String>,
 }
 
 /// The team key of a state. Its age and SSH members are among the state's recipients.
@@ -104,7 +111,14 @@ impl Module<'_> {
         let session = self.runner.agent().session(&unit.loaded);
         let mut status = self.compare(workspace, &session)?;
         let providers = session.providers();
-        warn_about_inputs(self, providers, false);
+
+        let needs_other_key = status.needs_other_key();
+        warn_about_inputs(self, providers, !needs_other_key);
+        if needs_other_key {
+            status.instead_of_rekey = PassedOver::find(providers, unit.site.source())
+                .advice()
+                .or_else(|| selecting_variable(self, providers, workspace).map(before_rekey));
+        }
 
         let address = providers.decide(&TargetName::State)?.team;
         // The secret may have been unlocked for another environment, earlier in this command.
@@ -184,33 +198,29 @@ impl Module<'_> {
         if (status.method.is_some() || !status.readers.recipients.is_empty())
             && let Some(address) = decision.writer().own_provider()
         {
-            self.compare_metadata(
-                workspace,
-                session.providers(),
-                address,
-                &read.stored,
-                &mut status,
-            )?;
+            Self::compare_metadata(session.providers(), address, &read.stored, &mut status)?;
         }
         Ok(status)
     }
 
     /// Adds to `status` how the stored metadata differs from the key provider at `address`.
     fn compare_metadata(
-        &self,
-        workspace: &str,
         providers: &KeyProviders<'_>,
         address: &Address,
         stored: &StoredMetadata,
         status: &mut Status,
     ) -> Result<()> {
-        status
-            .problems
-            .extend(Drift::of(providers, address, stored)?.describe());
+        let drift = Drift::of(providers, address, stored)?;
+        status.problems.extend(drift.describe());
+        status.changes_access = drift.changes_readers();
 
         for block in providers.config.providers_behind(address) {
-            let problem = self.check_context(workspace, providers, &block, stored);
-            status.problems.extend(problem);
+            if let Some(attribute) = changed_context(providers, &block, stored) {
+                status.problems.push(format!(
+                    "the {attribute} of {block} is not the configured one"
+                ));
+                status.changes_access = true;
+            }
         }
 
         for reason in providers.skipped_recipients(address)? {
@@ -225,31 +235,6 @@ impl Module<'_> {
             status.problems.extend(team.changed_age_members(providers)?);
         }
         Ok(())
-    }
-
-    /// Describes a stored context that differs from the block's. If a variable selects it, a correct
-    /// state of another environment looks the same, so that is only a warning.
-    fn check_context(
-        &self,
-        workspace: &str,
-        providers: &KeyProviders<'_>,
-        block: &Address,
-        stored: &StoredMetadata,
-    ) -> Option<String> {
-        let attribute = changed_context(providers, block, stored)?;
-        let problem = format!("the {attribute} of {block} is not the configured one");
-        let Some(advice) = variable_advice(providers, block, attribute) else {
-            return Some(problem);
-        };
-
-        let module = module_name(self.location.site.source());
-        let warning = message!(
-            "the state of the workspace {workspace} in {module} may belong to another environment",
-            cause = problem,
-            help = "{advice}"
-        );
-        self.runner.agent().warn_once(&warning.to_string());
-        None
     }
 
     fn examine(&self, workspace: &str) -> Result<(Status, Observed)> {
@@ -320,6 +305,13 @@ impl Status {
     #[doc(hidden)]
     pub fn is_retired(&self) -> bool {
         self.team.as_ref().is_some_and(|team| team.is_retired)
+    }
+
+    /// Whether the configuration selects a first or another key for the state. A retired generation
+    /// belongs to the configured key.
+    fn needs_other_key(&self) -> bool {
+        let has_own_key = self.is_retired() || self.method.is_some() && !self.has_other_key;
+        self.exists && (!has_own_key || self.changes_access)
     }
 
     fn add_team(&mut self, team: &Team) {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use keyhost::agent::{Agent, Session};
 use keyhost::tofu::diagnosis::{self, Finding};
 use keyhost::tofu::{self, Access, Invocation, Migration, Mode, OtherMethod, guard};
+use keyhost::unit;
 use keyhost_config::inputs::Inputs;
 use keyhost_config::outline::Outline;
 use keyhost_config::source::ConfigError;
@@ -51,6 +52,7 @@ impl Setup {
     pub(super) fn new(global: &Global, command: &Exec) -> anyhow::Result<Self> {
         let invocation = Invocation::new(&command.command);
         check_directory(&invocation.directory)?;
+        require_root_config(global, &invocation)?;
 
         let mut inputs = global.inputs()?;
         if invocation.mode == Mode::Stateless {
@@ -90,9 +92,6 @@ impl Setup {
         let encrypts = module.has_targets() && command.migrate_to.is_none();
         if invocation.is_tofu() && !encrypts && command.env.is_empty() {
             invocation.check_hidden(&agent)?;
-        }
-        if invocation.mode != Mode::Stateless {
-            advice::add_guesses(invocation.guessed_variables(&module));
         }
 
         if let Migration::From(method) | Migration::To(method) = &mut migration
@@ -236,6 +235,26 @@ fn check_directory(directory: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Fails if a wrapper starts above configurations, but has none of its own. Naming one of them would
+/// give its key to the modules of the others too.
+fn require_root_config(global: &Global, invocation: &Invocation) -> Result<(), ConfigError> {
+    let lacks_config = |directory: &Path| matches!(unit::find_config(directory), Ok(None));
+    if invocation.mode == Mode::Wrapper
+        && global.named_config().is_none()
+        && lacks_config(Path::new(""))
+        && lacks_config(&invocation.directory)
+        && unit::has_nested_config(Path::new("."))
+    {
+        return Err(ConfigError::from(message!(
+            "cannot find keyhost.hcl",
+            cause = "only the directories below this one have one",
+            help = "run `keyhost team init` here with the members' public keys; each module keeps the key of its nearest keyhost.hcl",
+            help = "or put keyhost's `tofu` shim first in PATH, and run the command without `exec`"
+        )));
+    }
+    Ok(())
+}
+
 /// Whether a method's block has moved from the module into keyhost's configuration.
 fn has_moved(
     method: &OtherMethod,
@@ -288,7 +307,9 @@ pub(super) fn warn_after(command: &Exec, setup: &Setup, exit_code: u8) {
     let is_for_keys =
         setup.provides_keys() && command.addresses.is_empty() && command.migrate_to.is_none();
     if exit_code == 0 && is_unused && is_for_keys {
-        stderr::warning("the command requested no key; only tofu reads TF_ENCRYPTION");
+        stderr::warning(
+            "the command requested no key; only tofu reads TF_ENCRYPTION, and a script must not replace it",
+        );
     }
 
     // Exit code 2 counts as success, because `tofu plan -detailed-exitcode` uses it to report
@@ -304,6 +325,7 @@ pub(super) fn warn_after(command: &Exec, setup: &Setup, exit_code: u8) {
     let mut findings = diagnosis::after_command(&setup.agent, &setup.migration, succeeded);
     findings.retain(|finding| !matches!(finding, Finding::Unreadable(_)));
     show(setup, findings);
+    setup.agent.repeat_key_warnings();
 
     for failure in diagnosis::failures(&setup.agent) {
         if succeeded {
@@ -339,6 +361,11 @@ fn show(setup: &Setup, findings: impl IntoIterator<Item = Finding>) {
             };
         }
 
-        setup.agent.warn_once(&advice.describe(&finding));
+        let text = advice.describe_in(
+            &finding,
+            setup.module.providers(),
+            &setup.invocation.directory,
+        );
+        setup.agent.warn_once(&text);
     }
 }

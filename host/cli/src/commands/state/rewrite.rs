@@ -11,6 +11,7 @@ use keyhost::file::LockedFile;
 use keyhost::key_provider::metadata::StoredMetadata;
 use keyhost::state::Sealed;
 use keyhost::unit::StatePaths;
+use keyhost_config::Config;
 use keyhost_secrets::message::message;
 
 use super::Targets;
@@ -55,9 +56,7 @@ pub(super) fn run(
     } else {
         destination.output.as_slice()
     };
-    // A named configuration applies to every file.
-    let states = (global.named_config().is_none() && !outputs.is_empty())
-        .then(|| StatePaths::new(&global.config_path(), outputs));
+    let states = (!outputs.is_empty()).then(|| StatePaths::new(&global.config_path(), outputs));
 
     let failure = format!("cannot be {verb}");
     let results = batch.map(|path| {
@@ -72,13 +71,7 @@ pub(super) fn run(
             if let Some(states) = &states
                 && let Some(file) = written
             {
-                states.check_write(file, &config, &global.workspace())?;
-                if let Sealed::Envelope(new) = &sealed
-                    && let Some(module) = states.module_of(file)
-                {
-                    let metadata = outcome.metadata.as_ref().map(|old| (old, &new.metadata));
-                    targets.providers.check_rotation_in(module, metadata)?;
-                }
+                check_key(global, &config, &targets, states, file, &sealed, &outcome)?;
             }
             if outcome.changed
                 && let Sealed::Envelope(envelope) = &sealed
@@ -99,6 +92,33 @@ pub(super) fn run(
         stderr::note(&summary(&results, verb));
     }
     batch.finish(results)
+}
+
+/// Checks that a file which is a module's state gets that module's key.
+fn check_key(
+    global: &Global,
+    config: &Config,
+    targets: &Targets<'_>,
+    states: &StatePaths,
+    file: &Path,
+    sealed: &Sealed,
+    outcome: &Outcome,
+) -> keyhost::Result<()> {
+    // A named configuration applies to every file.
+    let is_named = global.named_config().is_some();
+    if !is_named {
+        states.check_write(file, config, &global.workspace())?;
+    }
+
+    let (Sealed::Envelope(new), Some(module)) = (sealed, states.module_of(file)) else {
+        return Ok(());
+    };
+    let metadata = outcome.metadata.as_ref().map(|old| (old, &new.metadata));
+    if is_named {
+        targets.providers.check_passed_over_in(module, metadata)
+    } else {
+        targets.providers.check_rotation_in(module, metadata)
+    }
 }
 
 /// Refuses to encrypt `tofu`'s own files, and warns before `output` is replaced with a file that

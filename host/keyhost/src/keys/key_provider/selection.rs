@@ -215,6 +215,28 @@ pub(crate) fn plain_variables<'a>(
         .collect()
 }
 
+/// The ways to select a key with which keyhost knows that of each state.
+pub(crate) const SELECT_BY_STATE: &str =
+    "select the key by directory, `terraform.workspace` or the `var_files` of a `states` block";
+
+/// Every module has the default workspace, so that needs a key even if it is unused.
+const DEFAULT_WORKSPACE: &str = r#"the default workspace needs a key too, as in `terraform.workspace == "default" ? "dev" : terraform.workspace`"#;
+
+/// A variable that selects the key of states, and is neither secret nor from their `var_files`. One
+/// command gives the same value to all states.
+pub(crate) fn command_variable<'a>(providers: &KeyProviders<'a>) -> Option<&'a str> {
+    plain_variables(providers, writer(providers, &TargetName::State).as_slice())
+        .into_iter()
+        .find(|name| !providers.config.is_set_by_location(name))
+}
+
+/// What to do before a rekey, if a command's value for the variable `name` would select the keys.
+pub(crate) fn before_rekey(name: &str) -> String {
+    format!(
+        "var.{name} selects the key, and a rekey would give its one value to every state; first {SELECT_BY_STATE}; if it is a secret, mark it `sensitive`"
+    )
+}
+
 /// Advice for data that does not match an attribute, if the command may have given one of the
 /// attribute's variables another environment's value.
 pub(crate) fn variable_advice(
@@ -230,7 +252,7 @@ pub(crate) fn variable_advice(
         })?;
 
     Some(format!(
-        "var.{name} selects the provider's `{attribute}`; for another environment's data, set `--var {name}=VALUE` or `KEYHOST_VAR_{name}`"
+        "var.{name} selects the provider's `{attribute}`; for another environment's data, {SELECT_BY_STATE}; {DEFAULT_WORKSPACE}"
     ))
 }
 

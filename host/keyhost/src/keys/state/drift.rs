@@ -101,6 +101,14 @@ impl Drift {
         })
     }
 
+    /// Whether a write would change the readers, other than a team key's members.
+    pub(crate) fn changes_readers(&self) -> bool {
+        !self
+            .stored
+            .changes_outside_team(&self.configured)
+            .is_empty()
+    }
+
     /// Describes every difference.
     pub(crate) fn describe(&self) -> Vec<String> {
         let mut lines = self.parameters.clone();

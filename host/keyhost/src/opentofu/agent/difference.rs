@@ -1,6 +1,7 @@
-//! Compares the inputs that select keyhost's key with those of a client.
+//! Compares the inputs that select keyhost's key with those of a client. The numbered rules are in
+//! `docs/reference/key-decisions.md`.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Mutex;
 use std::thread;
 use std::time::Duration;
@@ -13,9 +14,11 @@ use keyhost_secrets::shown_text::sanitize;
 
 use crate::keys::cache::lock;
 use crate::keys::key_provider::KeyProviders;
-use crate::keys::key_provider::selection::{self, Setting};
+use crate::keys::key_provider::selection::{self, SELECT_BY_STATE, Setting};
 use crate::opentofu::unit::command_line::CommandLine;
+use crate::opentofu::unit::download::Download;
 use crate::opentofu::unit::environment::Environment;
+use crate::opentofu::unit::standalone::is_terragrunt_unit;
 
 /// A client learns whether its value equals a secret that `exec` hid from it. This delay after each
 /// wrong value makes that a slower test of a passphrase than deriving the key.
@@ -23,6 +26,8 @@ const GUESS_DELAY: Duration = Duration::from_millis(500);
 
 /// Held while a hidden secret is compared, so that parallel guesses wait too.
 static GUESSING: Mutex<()> = Mutex::new(());
+
+const RENAME: &str = "if the two variables are unrelated, rename keyhost's";
 
 /// The inputs of keyhost and of one client.
 pub(crate) struct Comparison<'a> {
@@ -33,20 +38,115 @@ pub(crate) struct Comparison<'a> {
     pub(crate) hidden: Vec<String>,
 }
 
-/// The module and the command, if the client is `tofu`.
-type Tofu<'a> = Option<(&'a Path, &'a CommandLine)>;
+/// A `tofu` whose inputs are compared.
+#[derive(Clone, Copy)]
+pub(crate) struct Tofu<'a> {
+    pub(crate) module: &'a Path,
+    pub(crate) command: &'a CommandLine,
+    /// Whether the user ran the command. Otherwise it stands for their usual one.
+    pub(crate) is_typed: bool,
+}
 
-/// The reasons why keyhost's key may be another environment's, each with advice.
-#[derive(Default, PartialEq)]
-pub(crate) struct Doubts {
-    /// `tofu` has other inputs.
-    pub(crate) differences: Vec<Message>,
-    /// Nothing shows which inputs `tofu` usually has.
-    pub(crate) guesses: Vec<Message>,
-    /// Whether a guess is a variable's default.
-    pub(crate) has_default: bool,
-    /// keyhost's inputs win, because the user chose them.
-    pub(crate) overrides: Vec<Message>,
+impl Tofu<'_> {
+    /// Rule 1: how to give keyhost the right value of a variable, without turning off the comparison.
+    pub(crate) fn advice(self, name: &str) -> String {
+        // `TF_VAR_…` would override a unit's `inputs`, and so change the resources.
+        let is_terragrunt =
+            is_terragrunt_unit(self.module) || Download::containing(self.module).is_some();
+        if is_terragrunt || !self.is_typed {
+            return SELECT_BY_STATE.to_owned();
+        }
+        format!(
+            "{SELECT_BY_STATE}, or start keyhost with `TF_VAR_{name}=VALUE` for one tofu command"
+        )
+    }
+}
+
+/// A variable that selects the key, is not secret, and belongs to the module too.
+pub(crate) struct SharedVariable<'a> {
+    tofu: Tofu<'a>,
+    name: &'a str,
+    own: &'a Origin,
+    is_from_var_files: bool,
+    theirs: Origin,
+    differs: bool,
+}
+
+impl SharedVariable<'_> {
+    /// Whether the command shows the value with which the user plans.
+    pub(crate) fn is_known(&self) -> bool {
+        let command = self.tofu.command;
+        let carries_variables = self.tofu.is_typed && command.evaluates_module();
+        match self.theirs {
+            Origin::Named(_) => true,
+            Origin::ModuleDefault(_) => carries_variables,
+            // The user's other commands may override `terraform.tfvars`.
+            Origin::File(_) => carries_variables || command.has("var-file"),
+            _ => false,
+        }
+    }
+
+    /// Rule 4: a value that was given to keyhost alone wins, although `tofu`'s differs.
+    pub(crate) fn given_value(&self) -> Option<Message> {
+        let Self {
+            tofu,
+            name,
+            own,
+            theirs,
+            ..
+        } = self;
+        let may_be_used = matches!(theirs, Origin::File(_))
+            && tofu.command.stores_data()
+            && !self.is_from_var_files;
+        let is_contradicted = self.differs && (self.is_known() || may_be_used);
+        if !matches!(own, Origin::Given(_)) || !is_contradicted {
+            return None;
+        }
+
+        let help = if self.is_from_var_files {
+            "give tofu that file too; `var_files` apply to every workspace, so if those differ, select the key by `terraform.workspace`".to_owned()
+        } else {
+            format!("drop keyhost's value, and {}", tofu.advice(name))
+        };
+        Some(message!(
+            "keyhost uses var.{name} from {own}, but tofu has another value from {theirs}",
+            help = "{help}; {RENAME}"
+        ))
+    }
+
+    /// Rule 8: keyhost cannot check a value that was given to it alone.
+    pub(crate) fn unchecked_value(&self) -> Option<Message> {
+        let Self {
+            tofu, name, own, ..
+        } = self;
+        if !matches!(own, Origin::Given(_))
+            || self.is_from_var_files
+            || self.is_known()
+            || !tofu.command.stores_data()
+        {
+            return None;
+        }
+
+        Some(message!(
+            "keyhost uses var.{name} from {own}, and cannot see tofu's value",
+            help = "drop keyhost's value, and {}; {RENAME}",
+            tofu.advice(name)
+        ))
+    }
+
+    /// Rule 5: keyhost cannot check its default.
+    pub(crate) fn unchecked_default(&self) -> Option<Message> {
+        let Self { tofu, name, .. } = self;
+        if *self.own != Origin::Default || self.is_known() || !tofu.command.stores_data() {
+            return None;
+        }
+
+        Some(message!(
+            "keyhost has var.{name} from its default, and cannot see tofu's value",
+            help = "{}; {RENAME}",
+            tofu.advice(name)
+        ))
+    }
 }
 
 impl<'a> Comparison<'a> {
@@ -60,100 +160,47 @@ impl<'a> Comparison<'a> {
         }
     }
 
-    /// Compares the inputs of a `tofu` in `module`, except for aliases. Without a `command`, those
-    /// of a plain `tofu apply` or `tofu plan` count.
-    pub(crate) fn doubts(
-        &self,
-        module: &Path,
-        command: Option<&CommandLine>,
-        addresses: &[Address],
-    ) -> Doubts {
-        // A `tofu` that keyhost starts does not inherit `TF_CLI_ARGS…`.
-        let usual = |name: &str| {
-            let both = self.theirs.iter().chain(self.own.iter()).collect();
-            CommandLine::new(vec![name.to_owned()], &both)
-        };
-        let commands = match command {
-            Some(own) => vec![own.clone()],
-            None => vec![usual("apply"), usual("plan")],
-        };
-        let differences = commands
-            .iter()
-            .map(|command| self.differences(Some((module, command)), addresses))
-            .find(|found| !found.is_empty())
-            .unwrap_or_default();
-
-        let carries_variables = command.is_some_and(CommandLine::evaluates_module);
-        Doubts {
-            differences,
-            ..self.variable_doubts(module, &commands[0], addresses, carries_variables)
-        }
+    /// A plain `tofu` command as the user would run it. A `tofu` that keyhost starts does not inherit
+    /// `TF_CLI_ARGS…`.
+    pub(crate) fn usual_command(&self, name: &str) -> CommandLine {
+        let both = self.theirs.iter().chain(self.own.iter()).collect();
+        CommandLine::new(vec![name.to_owned()], &both)
     }
 
-    /// The guesses and overrides among the variables that keyhost shares with `module`.
-    /// `carries_variables` says that `command` has all the values that the user gives to `tofu`.
-    fn variable_doubts(
-        &self,
-        module: &Path,
-        command: &CommandLine,
+    pub(crate) fn shared_variables<'b>(
+        &'b self,
+        tofu: Tofu<'b>,
         addresses: &[Address],
-        carries_variables: bool,
-    ) -> Doubts {
+    ) -> Vec<SharedVariable<'b>> {
         let config = self.providers.config;
-        let options = command.assignments();
+        let options = tofu.command.assignments();
 
-        let mut doubts = Doubts::default();
-        for name in shared_variables(self.providers, module, addresses) {
-            let value = self.their_value(&format!("TF_VAR_{name}"));
-            let theirs = config.tofu_origin(name, Some(module), value, &options);
-            let Some((own, (theirs, differs))) = config.variable_origin(name).zip(theirs) else {
-                continue;
-            };
-
-            let is_known = match theirs {
-                Origin::ModuleDefault(_) => carries_variables,
-                // The user's other commands may override `terraform.tfvars`.
-                Origin::File(_) => carries_variables || command.has("var-file"),
-                _ => matches!(theirs, Origin::Named(_)),
-            };
-
-            match own {
-                Origin::Default if !is_known && command.stores_data() => {
-                    doubts.has_default = true;
-                    doubts.guesses.push(message!(
-                        "keyhost has var.{name} from its default, and cannot see tofu's value",
-                        help = "remove the default from keyhost's variable, and set it with `--var {name}=VALUE` or `KEYHOST_VAR_{name}`"
-                    ));
-                }
-                Origin::Given(_)
-                    if differs
-                        && (is_known
-                            || matches!(theirs, Origin::File(_)) && command.stores_data()) =>
-                {
-                    let help = if config.is_set_by_location(name) {
-                        "`var_files` apply to every workspace, so correct them, or select the key by `terraform.workspace`"
-                    } else {
-                        "give both the same value"
-                    };
-                    let list = if is_known {
-                        &mut doubts.overrides
-                    } else {
-                        &mut doubts.guesses
-                    };
-                    list.push(message!(
-                        "keyhost uses var.{name} from {own}, but tofu has another value from {theirs}",
-                        help = "{help}; if the values differ on purpose, rename keyhost's variable"
-                    ));
-                }
-                _ => {}
-            }
-        }
-        doubts
+        selection::plain_variables(self.providers, addresses)
+            .into_iter()
+            .filter(|name| declares(tofu.module, name))
+            .filter_map(|name| {
+                let value = self.their_value(&format!("TF_VAR_{name}"));
+                let (theirs, differs) =
+                    config.tofu_origin(name, Some(tofu.module), value, &options)?;
+                Some(SharedVariable {
+                    tofu,
+                    name,
+                    own: config.variable_origin(name)?,
+                    is_from_var_files: config.is_set_by_location(name),
+                    theirs,
+                    differs,
+                })
+            })
+            .collect()
     }
 
-    /// Describes each input of these providers that differs, with advice. No value is shown, because
-    /// a passphrase need not be marked as sensitive. For `tofu`, which can be asked, aliases are left out.
-    pub(crate) fn differences(&self, tofu: Tofu<'_>, addresses: &[Address]) -> Vec<Message> {
+    /// Rule 3: describes each input of these providers that differs. No value is shown, because a
+    /// passphrase need not be marked as sensitive. For `tofu`, which can be asked, aliases are left out.
+    pub(crate) fn differences(
+        &self,
+        tofu: Option<Tofu<'_>>,
+        addresses: &[Address],
+    ) -> Vec<Message> {
         let selection = selection::of(self.providers, addresses);
         let variables = selection
             .variables
@@ -174,13 +221,36 @@ impl<'a> Comparison<'a> {
         variables.chain(setting).chain(account).collect()
     }
 
-    fn variable(&self, tofu: Tofu<'_>, name: &str) -> Option<Message> {
+    fn variable(&self, tofu: Option<Tofu<'_>>, name: &str) -> Option<Message> {
+        let own = self.providers.config.variable_origin(name)?;
+        if matches!(own, Origin::Given(_)) {
+            return None;
+        }
+        let theirs = self.other_source(tofu, name)?;
+
+        let is_unknown = matches!(theirs, Origin::Unknown(_));
+        let verb = if is_unknown { "may have" } else { "has" };
+        let advice = match tofu {
+            Some(tofu) if !is_unknown => tofu.advice(name),
+            _ => SELECT_BY_STATE.to_owned(),
+        };
+        let theirs = if theirs == *own {
+            format!("the {theirs} that a wrapper or Terragrunt set")
+        } else {
+            theirs.to_string()
+        };
+
+        Some(message!(
+            "keyhost has var.{name} from {own}, but tofu {verb} another value from {theirs}",
+            help = "{advice}",
+            help = "{RENAME}"
+        ))
+    }
+
+    /// Where the client gets a variable from, if its value may differ from keyhost's.
+    fn other_source(&self, tofu: Option<Tofu<'_>>, name: &str) -> Option<Origin> {
         let config = self.providers.config;
         let variable = format!("TF_VAR_{name}");
-        let own = config
-            .variable_origin(name)
-            .filter(|origin| !matches!(origin, Origin::Given(_)))?;
-
         let is_hidden = self.hidden.iter().any(|hidden| hidden == name);
         let guessing = is_hidden.then(|| lock(&GUESSING));
         let inherited = self.own.value(&variable);
@@ -188,47 +258,30 @@ impl<'a> Comparison<'a> {
             None if is_hidden => inherited,
             value => value,
         };
-        let theirs = match tofu {
-            Some((_, command)) if let Some(doubt) = command.doubt() => {
+
+        let origin = match tofu {
+            Some(tofu) if let Some(doubt) = tofu.command.doubt() => {
                 Origin::Unknown(format!("its command line, where {doubt}"))
             }
-            Some((module, command)) => {
-                config.conflicting_origin(name, Some(module), value, &command.assignments())?
-            }
+            Some(tofu) => config.conflicting_origin(
+                name,
+                Some(tofu.module),
+                value,
+                &tofu.command.assignments(),
+            )?,
             None if value == inherited => return None,
             None => config.conflicting_origin(name, None, value, &[])?,
         };
+        if matches!(origin, Origin::Unknown(_))
+            && tofu.is_some_and(|tofu| !declares(tofu.module, name))
+        {
+            return None;
+        }
 
-        let verb = match theirs {
-            Origin::Unknown(_) if tofu.is_some_and(|(module, _)| !declares(module, name)) => {
-                return None;
-            }
-            Origin::Unknown(_) => "may have",
-            _ => "has",
-        };
         if guessing.is_some() {
             thread::sleep(GUESS_DELAY);
         }
-
-        let theirs = if theirs == *own {
-            format!("the {theirs} that a wrapper or Terragrunt set")
-        } else {
-            theirs.to_string()
-        };
-        // Other users can see a command line.
-        let option = if config
-            .sensitive_variables()
-            .any(|sensitive| sensitive == name)
-        {
-            "--var-file".to_owned()
-        } else {
-            format!("--var {name}=VALUE")
-        };
-        Some(message!(
-            "keyhost has var.{name} from {own}, but tofu {verb} another value from {theirs}",
-            help = "give keyhost the same value, with `{option}` or `KEYHOST_VAR_{name}`",
-            help = "that applies to every state of the command; to keep environments apart, use a key per directory or `terraform.workspace`"
-        ))
+        Some(origin)
     }
 
     fn setting(&self, address: &Address, setting: &Setting) -> Option<Message> {
@@ -256,15 +309,19 @@ impl<'a> Comparison<'a> {
         if !sets("profile") {
             endings.extend(["_ARN", "_KEY", "_KEY_ID", "_PROFILE", "_URI"]);
         }
-        let selects =
-            |name: &str| name.starts_with("AWS_") && endings.iter().any(|end| name.ends_with(end));
+        let has_role = sets(selection::AWS_WEB_IDENTITY);
+        let selects = |name: &str| match name {
+            _ if has_role => name == "AWS_ROLE_ARN",
+            "HOME" => true,
+            _ => name.starts_with("AWS_") && endings.iter().any(|end| name.ends_with(end)),
+        };
 
         let name = self
             .theirs
             .iter()
             .chain(self.own.iter())
             .filter_map(|(name, _)| name.into_string().ok())
-            .filter(|name| selects(name) || name == "HOME")
+            .filter(|name| selects(name))
             .filter(|name| {
                 self.their_value(name).unwrap_or("") != self.own.value(name).unwrap_or("")
             })
@@ -286,42 +343,6 @@ impl<'a> Comparison<'a> {
             self.theirs.value(name)
         }
     }
-}
-
-/// A shared variable that selects the key of one state.
-pub(crate) struct VariableUse {
-    pub(crate) name: String,
-    pub(crate) location: String,
-    /// The module, and the workspace if that selects the key too.
-    pub(crate) scope: (PathBuf, Option<String>),
-    /// Whether the module's default, if it has one, differs from keyhost's value.
-    pub(crate) has_other_default: Option<bool>,
-    /// Whether `var_files` that are meant for this workspace set it.
-    pub(crate) is_declared: bool,
-    pub(crate) changes_key: bool,
-}
-
-impl VariableUse {
-    /// Whether one value may serve two environments, and changes the key of either.
-    pub(crate) fn conflicts_with(&self, other: &Self) -> bool {
-        let defaults = self.has_other_default.zip(other.has_other_default);
-        self.name == other.name
-            && self.location != other.location
-            && (self.scope == other.scope || defaults.is_some_and(|(own, other)| own != other))
-            && (self.changes_key || other.changes_key)
-            && !(self.is_declared && other.is_declared)
-    }
-}
-
-/// The variables that select these providers' keys, are not secret, and belong to the module too.
-pub(crate) fn shared_variables<'a>(
-    providers: &KeyProviders<'a>,
-    module: &Path,
-    addresses: &[Address],
-) -> Vec<&'a str> {
-    let mut names = selection::plain_variables(providers, addresses);
-    names.retain(|name| declares(module, name));
-    names
 }
 
 /// The variable that a setting comes from, and its value.

@@ -98,6 +98,19 @@ impl Invocation {
         }
     }
 
+    /// The command of the `tofu` that started this process, if one did.
+    #[doc(hidden)]
+    pub fn of_calling_tofu() -> Option<Self> {
+        let line = CommandLine::of_tofu(&Environment::current());
+        if line.arguments().is_empty() {
+            return None;
+        }
+
+        let mut command = vec![OsString::from("tofu")];
+        command.extend(line.arguments().iter().map(OsString::from));
+        Some(Self::new(&command))
+    }
+
     /// Whether the command is `terraform` with a subcommand that may write a state or plan.
     pub(crate) fn writes_with_terraform(&self) -> bool {
         self.mode == Mode::Terraform && tofu_mode(&self.command) == Mode::ReadWrite
@@ -176,6 +189,7 @@ impl Invocation {
 
     /// The module's variables that select the key, and for which keyhost has only its default.
     #[doc(hidden)]
+    #[deprecated(note = "use `KeyProviders::advice_before_rekey`")]
     pub fn guessed_variables(&self, session: &Session) -> Vec<String> {
         let providers = session.providers();
         let module = self.directory.join(".");

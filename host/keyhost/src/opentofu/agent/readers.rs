@@ -28,15 +28,14 @@ const SETTING: &str = "refuse_reader_changes";
 
 /// How a `new` key would change the age recipients, recovery keys or context of stored data.
 pub(crate) fn access_changes(stored: &StoredMetadata, new: &StoredMetadata) -> Vec<String> {
-    let mut before = Readers::of(stored);
-    let mut after = Readers::of(new);
-    // A team key's members do not count, because it refuses a state that is newer than its key file.
-    if before.generation.and(after.generation).is_some() {
-        (_, before) = before.split_team();
-        (_, after) = after.split_team();
-    }
-    let mut changes = before.changes(&after);
+    let mut changes = Readers::of(stored).changes_outside_team(&Readers::of(new));
+    changes.extend(context_changes(stored, new));
+    changes
+}
 
+/// How a `new` key would change the context of stored data.
+pub(crate) fn context_changes(stored: &StoredMetadata, new: &StoredMetadata) -> Vec<String> {
+    let mut changes = Vec::new();
     let parse = |entry: &str| serde_json::from_str::<Value>(entry).unwrap_or_default();
     for (name, entry) in new.iter().filter(|(name, _)| stored.contains_key(*name)) {
         let before = parse(&stored[name]);
@@ -64,14 +63,24 @@ pub(crate) fn warn_about_readers(
     }
 
     let suffix = module_suffix(unit);
-    agent.warn_once(
-        &message!(
-            "the next write changes who can read the state{suffix}",
-            causes = changes,
-            help = "run `keyhost rekey` to apply this now; if it is unexpected, update your checkout first"
-        )
-        .to_string(),
+    let advice = agent
+        .session(&unit.loaded)
+        .providers()
+        .advice_before_rekey(unit.site.source());
+    let help = advice.as_deref().unwrap_or(
+        "run `keyhost rekey` to apply this now; if it is unexpected, update your checkout first",
     );
+    let warning = message!(
+        "the next write changes who can read the state{suffix}",
+        causes = changes,
+        help = "{help}"
+    );
+
+    if advice.is_some() {
+        agent.warn_about_key(&warning);
+    } else {
+        agent.warn_once(&warning.to_string());
+    }
 }
 
 /// Refuses a change of readers that `refuse_reader_changes` or a team key forbids. `stored` is

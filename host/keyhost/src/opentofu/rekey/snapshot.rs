@@ -13,7 +13,6 @@ use super::RekeyError;
 use crate::error::Result;
 use crate::keys::envelope::Contents;
 use crate::keys::key_provider::metadata::StoredMetadata;
-use crate::keys::readers::Readers;
 use crate::keys::state::fields::Fields;
 use crate::opentofu::agent::journal::Watch;
 use crate::opentofu::agent::protocol::MAXIMUM_SIZE;
@@ -34,9 +33,9 @@ const MAXIMUM_NAMES: usize = 8;
 pub(crate) struct Snapshot {
     pub(crate) plaintext: Secret,
     pub(crate) fields: Fields,
-    pub(crate) readers: Readers,
-    /// The metadata, if the method that encrypts new states decrypted this one.
-    pub(crate) own_metadata: Option<StoredMetadata>,
+    pub(crate) metadata: StoredMetadata,
+    /// Whether the method that encrypts new states decrypted this one.
+    pub(crate) has_own_key: bool,
     /// Whether the backend has, or may have, the state in encrypted form.
     pub(crate) may_be_encrypted: bool,
 }
@@ -217,8 +216,8 @@ fn parse(pull: &Observed, may_be_encrypted: bool) -> Option<Snapshot> {
     Some(Snapshot {
         fields: Fields::of(state)?,
         plaintext: state.into(),
-        readers: Readers::of(&pull.stored),
-        own_metadata: matches!(pull.method, Some((_, true))).then(|| pull.stored.clone()),
+        metadata: pull.stored.clone(),
+        has_own_key: matches!(pull.method, Some((_, true))),
         may_be_encrypted,
     })
 }

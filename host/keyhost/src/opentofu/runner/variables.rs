@@ -215,15 +215,14 @@ fn check_defaults(module: &Module<'_>, values: &Map<String, Value>) -> Result<()
         if is_doubtful {
             return Err(failure(message!(
                 "the module's `encryption` block uses the variable {name}, whose value for this state is unknown",
-                help = "declare this location with its `var_files` in the `states` block, or set TF_VAR_{name}"
+                help = "declare this location with its `var_files` in the `states` block"
             )));
         }
 
         let warning = message!(
             "the `encryption` block in {} gets the module's own value of the variable {name}",
             module_name(site.source()),
-            help =
-                "if you run tofu with another value, `rekey` needs it too, in --var or --var-file"
+            help = "if you run tofu with another value, declare its file in the `var_files` of a `states` block"
         );
         agent.warn_once(&warning.to_string());
     }

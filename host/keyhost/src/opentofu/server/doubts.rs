@@ -1,94 +1,276 @@
-//! Collects the doubts about a key, and turns them into errors and warnings.
+//! Collects the doubts about a key, and turns them into errors and warnings. The numbered rules are
+//! in `docs/reference/key-decisions.md`.
 
 use std::path::Path;
 use std::slice;
 
+use keyhost_config::origin::Origin;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::file;
 use keyhost_secrets::message::{Message, message};
 
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, strictly};
 use crate::keys::envelope::Contents;
 use crate::keys::external_key_provider::metadata::unwrap;
 use crate::keys::key_provider::KeyProviders;
-use crate::keys::key_provider::selection::{self, plain_variables, writer};
+use crate::keys::key_provider::selection::{self, SELECT_BY_STATE, plain_variables, writer};
 use crate::keys::method;
-use crate::opentofu::agent::difference::{Comparison, Doubts};
+use crate::keys::team::branch;
+use crate::opentofu::agent::difference::{Comparison, Tofu};
 use crate::opentofu::agent::readers::access_changes;
 use crate::opentofu::paths::module_name;
 use crate::opentofu::runner::alias::is_same_key;
 use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::backend::MAXIMUM_STATE_SIZE;
 use crate::opentofu::unit::command_line::CommandLine;
+use crate::opentofu::unit::passed_over::PassedOver;
 
-/// Completes [`Comparison::doubts`] with what a saved plan and `tofu` itself show. `tofu` runs in
-/// `working`, which may be a copy of `source`.
-///
-/// # Errors
-/// If the saved plan contradicts a guess.
-pub(super) fn doubts(
-    comparison: &Comparison<'_>,
-    [working, source]: [&Path; 2],
-    command: Option<&CommandLine>,
-    addresses: &[Address],
-) -> Result<Doubts> {
-    let providers = comparison.providers;
-    let mut doubts = comparison.doubts(working, command, addresses);
-
-    match command.and_then(|command| plan_changes(providers, working, command, addresses)) {
-        None => {}
-        Some((_, changes)) if changes.is_empty() => doubts.guesses.clear(),
-        Some((_, changes)) if doubts.has_default => {
-            let cause = message!("the state would not get the saved plan's readers", causes = changes);
-            return Err(refusal(source, doubts.guesses, Some(cause.nested())));
-        }
-        Some((name, _)) => doubts.overrides.push(message!(
-            "the saved plan has other readers or another context than var.{name} selects now",
-            help = "give keyhost the plan's value, with `--var {name}=VALUE` or `KEYHOST_VAR_{name}`, or create the plan again"
-        )),
-    }
-
-    add_alias_doubts(&mut doubts, comparison, working, command, addresses);
-
-    if providers.config.has_other_cwd(source) {
-        doubts.overrides.push(message!(
-            "`path.cwd` is the directory of keyhost's configuration, not the one in which tofu starts",
-            help = "write `abspath(path.module)` to keep this key, or give the module its own keyhost.hcl"
-        ));
-    }
-    Ok(doubts)
+/// The reasons why keyhost's key may be the wrong one, each with advice.
+#[derive(Default)]
+pub(super) struct Doubts {
+    /// Rule 3: `tofu` has other inputs.
+    pub(super) differences: Vec<Message>,
+    /// Rule 4: keyhost's inputs win, because the user chose them.
+    overrides: Vec<Message>,
+    /// Like `overrides`, but the user's other commands may replace `tofu`'s value.
+    possible_overrides: Vec<Message>,
+    /// Rule 5: the defaults that keyhost cannot check.
+    pub(super) defaults: Vec<Message>,
+    /// Rule 5: the aliases that keyhost cannot check.
+    pub(super) aliases: Vec<Message>,
+    /// Rule 5: a nearer file would select the key.
+    passed_over: Option<Message>,
+    /// Rule 6: a variable selects the new key of a state that keyhost itself rewrites.
+    selecting_variable: Option<Message>,
+    /// Rule 8: the given values that keyhost cannot check. They cause no warning.
+    pub(super) unchecked_values: Vec<Message>,
+    outdated_branch: Option<Message>,
+    is_strict: bool,
 }
 
-/// Asks a `tofu` in `working` whether each KMS alias names the same key as it does for keyhost.
-fn add_alias_doubts(
-    doubts: &mut Doubts,
-    comparison: &Comparison<'_>,
-    working: &Path,
-    command: Option<&CommandLine>,
-    addresses: &[Address],
-) {
-    let writes = command.is_none_or(CommandLine::stores_data);
-    for address in selection::of(comparison.providers, addresses).aliases {
-        let variable = comparison.account(&address);
-        if !writes && variable.is_none() {
-            continue;
-        }
+impl Doubts {
+    /// Compares the inputs of a `tofu` that runs in `working`, which may be a copy of `source`.
+    /// Without a `typed` command, those of a plain `tofu apply` or `tofu plan` count.
+    ///
+    /// # Errors
+    /// If the saved plan contradicts a default.
+    pub(super) fn collect(
+        comparison: &Comparison<'_>,
+        [working, source]: [&Path; 2],
+        typed: Option<&CommandLine>,
+        addresses: &[Address],
+    ) -> Result<Self> {
+        let providers = comparison.providers;
+        let apply = comparison.usual_command("apply");
+        let tofu = Tofu {
+            module: working,
+            command: typed.unwrap_or(&apply),
+            is_typed: typed.is_some(),
+        };
 
-        let help = format!("set `kms_key_id` in {address} to the ARN of the right key");
-        match (is_same_key(comparison, working, &address), variable) {
-            (Some(true), _) => {}
-            (Some(false), _) => doubts.differences.push(message!(
-                "tofu finds the alias in another AWS account or region than keyhost does",
-                help = "{help}, and start keyhost with credentials for it"
-            )),
-            (None, Some(variable)) => doubts.differences.push(variable),
-            (None, None) => doubts.guesses.push(message!(
-                "tofu could not confirm the AWS account of the alias",
-                help = "{help}"
-            )),
+        let mut doubts = Self::about_configuration(providers, source);
+        doubts.add_differences(comparison, tofu, addresses);
+        doubts.add_variables(comparison, tofu, addresses);
+        doubts.add_saved_plan(providers, tofu, source, addresses)?;
+        doubts.add_aliases(comparison, tofu, addresses);
+        doubts.overrides.extend(other_cwd(providers, source));
+        Ok(doubts)
+    }
+
+    /// Only the doubt whether the right configuration encrypts the module in `source`.
+    pub(super) fn about_configuration(providers: &KeyProviders<'_>, source: &Path) -> Self {
+        let passed_over = PassedOver::find(providers, source);
+        Self {
+            is_strict: passed_over.is_strict,
+            passed_over: passed_over.warning,
+            ..Self::default()
         }
     }
+
+    fn add_differences(
+        &mut self,
+        comparison: &Comparison<'_>,
+        tofu: Tofu<'_>,
+        addresses: &[Address],
+    ) {
+        self.differences = comparison.differences(Some(tofu), addresses);
+        if self.differences.is_empty() && !tofu.is_typed {
+            let command = &comparison.usual_command("plan");
+            self.differences = comparison.differences(Some(Tofu { command, ..tofu }), addresses);
+        }
+    }
+
+    fn add_variables(
+        &mut self,
+        comparison: &Comparison<'_>,
+        tofu: Tofu<'_>,
+        addresses: &[Address],
+    ) {
+        for variable in comparison.shared_variables(tofu, addresses) {
+            if variable.is_known() {
+                self.overrides.extend(variable.given_value());
+            } else {
+                self.possible_overrides.extend(variable.given_value());
+            }
+            self.defaults.extend(variable.unchecked_default());
+            if self.is_strict {
+                self.unchecked_values.extend(variable.unchecked_value());
+            }
+        }
+    }
+
+    /// An encrypted plan shows which key the variables selected when they were known.
+    fn add_saved_plan(
+        &mut self,
+        providers: &KeyProviders<'_>,
+        tofu: Tofu<'_>,
+        source: &Path,
+        addresses: &[Address],
+    ) -> Result<()> {
+        let Some((name, changes)) = plan_changes(providers, tofu.module, tofu.command, addresses)
+        else {
+            return Ok(());
+        };
+        if changes.is_empty() {
+            self.forget_variables();
+            return Ok(());
+        }
+        if !self.defaults.is_empty() {
+            let cause = message!(
+                "the state would not get the saved plan's readers",
+                causes = changes
+            );
+            return Err(refusal(source, &self.defaults, Some(cause.nested())));
+        }
+
+        let first = match providers.config.variable_origin(name) {
+            Some(Origin::Given(_)) => "drop keyhost's value, and ",
+            _ => "",
+        };
+        self.overrides.push(message!(
+            "the saved plan has other readers or another context than var.{name} selects now",
+            help = "{first}{}; if the readers have changed on purpose, create the plan again",
+            tofu.advice(name)
+        ));
+        Ok(())
+    }
+
+    /// Asks `tofu` whether each KMS alias names the same key as it does for keyhost.
+    fn add_aliases(&mut self, comparison: &Comparison<'_>, tofu: Tofu<'_>, addresses: &[Address]) {
+        for address in selection::of(comparison.providers, addresses).aliases {
+            let variable = comparison.account(&address);
+            if !tofu.command.stores_data() && variable.is_none() {
+                continue;
+            }
+
+            let help = format!("set `kms_key_id` in {address} to the ARN of the right key");
+            match (is_same_key(comparison, tofu.module, &address), variable) {
+                (Some(true), _) => {}
+                (Some(false), _) => self.differences.push(message!(
+                    "tofu finds the alias in another AWS account or region than keyhost does",
+                    help = "{help}, and start keyhost with credentials for it"
+                )),
+                (None, Some(variable)) => self.differences.push(variable),
+                (None, None) => self.aliases.push(message!(
+                    "tofu could not confirm the AWS account of the alias",
+                    help = "{help}"
+                )),
+            }
+        }
+    }
+
+    /// Rule 6: call this if keyhost itself gives a state a first or another key.
+    pub(super) fn add_selecting_variable(&mut self, name: Option<&str>) {
+        self.forget_variables();
+        self.selecting_variable = name.map(|name| {
+            message!(
+                "this command may give a state another environment's key",
+                cause = format!(
+                    "var.{name} selects the new key, and is not from that state's `var_files`"
+                ),
+                help = "{SELECT_BY_STATE}; if var.{name} is a secret, mark it `sensitive`"
+            )
+        });
+    }
+
+    /// This runs Git, so it is only for commands that would show the warning.
+    pub(super) fn add_branch(&mut self, providers: &KeyProviders<'_>, addresses: &[Address]) {
+        self.outdated_branch = branch::warning(providers, addresses);
+    }
+
+    /// Whether [`Self::confirm`] would remove a doubt.
+    pub(super) fn has_guesses(&self) -> bool {
+        !self.possible_overrides.is_empty()
+            || !self.defaults.is_empty()
+            || !self.unchecked_values.is_empty()
+            || !self.aliases.is_empty()
+            || self.passed_over.is_some()
+    }
+
+    /// Rule 5: removes the doubts that last only until the state confirms the key.
+    pub(super) fn confirm(&mut self) {
+        self.forget_variables();
+        self.aliases.clear();
+        self.passed_over = None;
+    }
+
+    /// Removes the doubts about the variables whose value for `tofu` is unknown.
+    pub(super) fn forget_variables(&mut self) {
+        self.possible_overrides.clear();
+        self.defaults.clear();
+        self.unchecked_values.clear();
+    }
+
+    /// Rule 8: call this before a write.
+    pub(super) fn check_strict(&self, module: &Path) -> Result<()> {
+        match self.strict_warnings(module).next() {
+            Some(warning) if self.is_strict => {
+                Err(UnitError::DifferentInputs(strictly(warning)).into())
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// A warning of three lines for each doubt.
+    pub(super) fn warnings(&self, module: &Path) -> Vec<Message> {
+        let differences = self.differences.iter().map(|cause| {
+            let help = cause.advice().first().cloned().unwrap_or_default();
+            different_keys(module, [cause])
+                .without_help()
+                .help(help + "; if that changes the state's key, add the old one as a fallback")
+        });
+        differences.chain(self.strict_warnings(module)).collect()
+    }
+
+    /// The warnings that `strict` turns into errors.
+    fn strict_warnings(&self, module: &Path) -> impl Iterator<Item = Message> {
+        let inputs = [
+            &self.defaults,
+            &self.possible_overrides,
+            &self.aliases,
+            &self.overrides,
+        ]
+        .into_iter()
+        .flatten()
+        .map(move |cause| different_keys(module, [cause]));
+        self.passed_over
+            .iter()
+            .cloned()
+            .chain(self.selecting_variable.clone())
+            .chain(inputs)
+            .chain(self.outdated_branch.clone())
+    }
+}
+
+/// Rule 4: keyhost's `path.cwd` wins too.
+fn other_cwd(providers: &KeyProviders<'_>, module: &Path) -> Option<Message> {
+    providers.config.has_other_cwd(module).then(|| {
+        message!(
+            "`path.cwd` is the directory of keyhost's configuration, not the one in which tofu starts",
+            help = "write `abspath(path.module)` to keep this key, or give the module its own keyhost.hcl"
+        )
+    })
 }
 
 /// A variable that selects the key, and how that key differs from that of the saved plan that the
@@ -125,25 +307,11 @@ fn plan_changes<'a>(
     Some((first, access_changes(&stored, &new.metadata)))
 }
 
-pub(super) fn refusal(module: &Path, causes: Vec<Message>, obstacle: Option<Message>) -> Error {
+pub(super) fn refusal(module: &Path, causes: &[Message], obstacle: Option<Message>) -> Error {
     UnitError::DifferentInputs(different_keys(module, causes).causes(obstacle)).into()
 }
 
-/// A warning of three lines for each doubt.
-pub(super) fn warnings(module: &Path, doubts: Doubts) -> impl Iterator<Item = String> {
-    let differences = doubts.differences.into_iter().map(|cause| {
-        let help = cause.advice().first().cloned().unwrap_or_default();
-        cause
-            .without_help()
-            .help(help + "; if that changes the state's key, add the old one as a fallback")
-    });
-    differences
-        .chain(doubts.guesses)
-        .chain(doubts.overrides)
-        .map(|cause| different_keys(module, [cause]).to_string())
-}
-
-pub(crate) fn different_keys(module: &Path, causes: impl IntoIterator<Item = Message>) -> Message {
+fn different_keys<'a>(module: &Path, causes: impl IntoIterator<Item = &'a Message>) -> Message {
     let module = module_name(module);
     message!(
         "keyhost and tofu may select different keys in {module}",

@@ -445,10 +445,6 @@ pub(super) fn call_directly(
         lookup: &agent.resolver.lookup,
         unit: agent.resolve(&caller)?,
     };
-    if !(call.is_first(stored.as_ref()) && call.target == TargetName::State) {
-        let session = agent.session(&resolved.unit.loaded);
-        session.providers().skip_branch_check();
-    }
     respond_to_tofu(agent, &resolved, stored, payload)
 }
 

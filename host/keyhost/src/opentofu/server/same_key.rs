@@ -1,39 +1,30 @@
 //! keyhost encrypts with the key that OpenTofu would select from the same block, or says otherwise.
 //!
-//! Every doubt leads to one gate, [`obstacle`]. A state passes it if it already has keyhost's key,
-//! readers and context. If it does not, a difference is an error, and a guess is a warning.
+//! Each entry point collects the [`Doubts`] about a key, lets the state confirm it, and then refuses
+//! or warns. The numbered rules are in `docs/reference/key-decisions.md`.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::slice;
-use std::time::Duration;
 
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::message::{Explain, Message, message};
-use serde::Deserialize;
-use serde::de::IgnoredAny;
 
-use super::Server;
-use super::doubts::{doubts, refusal, warnings};
-use crate::error::Result;
+use super::confirmation::{Obstacle, copies_local_state, obstacle, written_backend};
+use super::doubts::{Doubts, refusal};
+use crate::error::{Result, strictly};
 use crate::keys::cache::lock;
 use crate::keys::external_key_provider::metadata::unwrap;
 use crate::keys::key_provider::KeyProviders;
-use crate::keys::key_provider::key_version::CurrentVersions;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::selection::{self, BAO_NAMESPACE, writer};
-use crate::keys::migration::Migration;
-use crate::opentofu::agent::difference::{Comparison, Doubts, effective};
+use crate::opentofu::agent::difference::{Comparison, effective};
 use crate::opentofu::agent::protocol::{Call, Role};
 use crate::opentofu::agent::readers::access_changes;
 use crate::opentofu::agent::secrets::check_hidden;
 use crate::opentofu::agent::{Agent, Options};
-use crate::opentofu::encryption::Encryption;
 use crate::opentofu::paths::shown;
-use crate::opentofu::runner::messages::find_state;
 use crate::opentofu::runner::module::Module;
-use crate::opentofu::runner::{Launch, Runner};
 use crate::opentofu::unit::backend::Backend;
 use crate::opentofu::unit::caller::Caller;
 use crate::opentofu::unit::command_line::CommandLine;
@@ -41,21 +32,15 @@ use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::loader::Variant;
 use crate::opentofu::unit::program;
 use crate::opentofu::unit::resolver::Unit;
-use crate::opentofu::unit::site::Location;
 
-/// The parts of a state that an apply fills.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Contents {
-    resources: Vec<IgnoredAny>,
-    outputs: BTreeMap<String, IgnoredAny>,
-}
+/// The metadata of a state's old envelope and of its new one, if one method has both keys.
+type Rotation<'a> = Option<(&'a StoredMetadata, &'a StoredMetadata)>;
 
-/// Why a state does not pass the gate.
-enum Obstacle {
-    /// keyhost's key decrypts it, but a write would change its readers or context.
-    Changes(Message),
-    Unconfirmed(Message),
+/// Whether a rekey writes.
+#[derive(Clone, Copy)]
+pub(crate) enum Run {
+    Real,
+    Preview,
 }
 
 /// Checks a call that `tofu` makes when it starts, before it has changed anything.
@@ -114,121 +99,118 @@ pub(super) fn check_inputs(
     let command = &caller.command;
     let typed = (!is_own).then_some(command);
     let comparison = agent.comparison(providers, theirs);
-    let mut doubts = doubts(
+    let mut doubts = Doubts::collect(
         &comparison,
         [&site.working, site.source()],
         typed,
         addresses,
     )?;
+    if is_own {
+        // `rekey` and `status` apply rule 6 instead.
+        doubts.forget_variables();
+    } else if shows_warnings(unit, command) {
+        doubts.add_branch(providers, addresses);
+    }
 
     if let Some(exported) = exported {
-        if *exported != unit.loaded.variant {
-            doubts.differences.push(message!(
-                "tofu has the key of the module and workspace in which `keyhost exec` started",
-                help = "run `keyhost rekey --migrate-to opentofu` instead"
-            ));
-        }
         doubts
             .differences
             .extend(lost_namespace(providers, addresses, theirs));
-        if !doubts.differences.is_empty() {
-            let cause = message!("the migration could use the wrong key");
-            return Err(refusal(site.source(), doubts.differences, Some(cause)));
-        }
+        check_export(unit, exported, &doubts)?;
     }
 
-    if !(doubts.differences.is_empty() && doubts.guesses.is_empty()) {
-        let edits = doubts.has_default
-            && !is_own
-            && matches!(command.words()[..], ["state" | "taint" | "untaint", ..]);
-        let obstacle = obstacle(agent, unit, &backend, theirs, command)
+    judge(agent, unit, &backend, theirs, command, doubts)
+}
+
+/// Lets the state in `backend` confirm the key, and then refuses or warns.
+fn judge(
+    agent: &Agent,
+    unit: &Unit,
+    backend: &Backend,
+    theirs: &Environment,
+    command: &CommandLine,
+    mut doubts: Doubts,
+) -> Result<()> {
+    let module = unit.site.source();
+    let warns = shows_warnings(unit, command);
+
+    if !doubts.differences.is_empty() || (warns && doubts.has_guesses()) {
+        let obstacle = obstacle(agent, unit, backend, theirs, command)
             .unwrap_or_else(|error| Some(Obstacle::Unconfirmed(error.explain())));
-        doubts = pass_gate(site.source(), doubts, obstacle, edits)?;
+        match obstacle {
+            None => doubts.confirm(),
+            Some(obstacle) => check_unconfirmed(module, command, &doubts, obstacle)?,
+        }
     }
 
-    // Commands such as `init` and `output` rarely get the variables, even in a correct setup.
-    if plans_or_writes(command) || command.stores_data() {
-        for warning in warnings(site.source(), doubts) {
-            agent.warn_once(&warning);
-        }
+    if writes(unit, command) {
+        doubts.check_strict(module)?;
+    }
+    if warns {
+        warn(agent, module, &doubts);
     }
     Ok(())
 }
 
-/// Returns the doubts that remain as warnings, or refuses. With `edits`, the command edits the
-/// state under a key that a variable's default has selected, so it must not change the readers.
-fn pass_gate(
-    module: &Path,
-    mut doubts: Doubts,
-    obstacle: Option<Obstacle>,
-    edits: bool,
-) -> Result<Doubts> {
-    match obstacle {
-        None => doubts.guesses.clear(),
-        Some(Obstacle::Changes(cause) | Obstacle::Unconfirmed(cause))
-            if !doubts.differences.is_empty() =>
-        {
-            return Err(refusal(module, doubts.differences, Some(cause)));
-        }
-        Some(Obstacle::Changes(cause)) if edits => {
-            return Err(refusal(module, doubts.guesses, Some(cause)));
-        }
-        Some(_) => {}
-    }
-    Ok(doubts)
+fn writes(unit: &Unit, command: &CommandLine) -> bool {
+    let is_dry_run = command.flag("dry-run") == Some(true);
+    (command.stores_data() && !is_dry_run) || copies_local_state(unit, command)
 }
 
-/// The state and its metadata, if the method that encrypts also decrypts it. It is read with the
-/// `environment` of the calling `tofu`, which has the backend's credentials.
-fn read_with_own_key(
-    agent: &Agent,
-    unit: &Unit,
-    backend: &Backend,
-    environment: &Environment,
-) -> Result<Option<(Contents, StoredMetadata)>> {
-    if backend.is_local() && !backend.has_local_state(&unit.workspace) {
-        return Ok(None);
+/// Commands such as `init` and `output` rarely get the variables, even in a correct setup.
+fn shows_warnings(unit: &Unit, command: &CommandLine) -> bool {
+    writes(unit, command) || command.plans_or_writes()
+}
+
+/// Rule 3: if `tofu` has other inputs, keyhost writes only a state that confirms its key. A default
+/// never changes the readers through a command that only edits the state, nor does a given value
+/// that `strict` cannot check.
+fn check_unconfirmed(
+    module: &Path,
+    command: &CommandLine,
+    doubts: &Doubts,
+    obstacle: Obstacle,
+) -> Result<()> {
+    let only_edits = matches!(command.words()[..], ["state" | "taint" | "untaint", ..]);
+    match obstacle {
+        Obstacle::Changes(cause) | Obstacle::Unconfirmed(cause)
+            if !doubts.differences.is_empty() =>
+        {
+            Err(refusal(module, &doubts.differences, Some(cause)))
+        }
+        Obstacle::Changes(cause) if only_edits && !doubts.defaults.is_empty() => {
+            Err(refusal(module, &doubts.defaults, Some(cause)))
+        }
+        Obstacle::Changes(cause) if !doubts.unchecked_values.is_empty() => Err(refusal(
+            module,
+            &doubts.unchecked_values,
+            Some(strictly(cause)),
+        )),
+        _ => Ok(()),
     }
-    if agent.socket.get().is_none() {
-        let server = Server::start(Agent::new(agent.options.clone())?)?;
-        return read_with_own_key(server.agent(), unit, backend, environment);
+}
+
+/// Rule 3 for a state that leaves keyhost, where no state can confirm the key.
+fn check_export(unit: &Unit, exported: &Variant, doubts: &Doubts) -> Result<()> {
+    let mut differences = doubts.differences.clone();
+    if *exported != unit.loaded.variant {
+        differences.push(message!(
+            "tofu has the key of the module and workspace in which `keyhost exec` started",
+            help = "run `keyhost rekey --migrate-to opentofu` instead"
+        ));
+    }
+    if differences.is_empty() {
+        return Ok(());
     }
 
-    let encryption = match agent.callback_program.get() {
-        Some(program) => Encryption::new(program.clone()),
-        None => Encryption::with_current_exe()?,
-    };
-    let runner = Runner {
-        agent,
-        encryption,
-        migration: Migration::None,
-        program: None,
-        key_versions: CurrentVersions::default(),
-    };
+    let cause = message!("the migration could use the wrong key");
+    Err(refusal(unit.site.source(), &differences, Some(cause)))
+}
 
-    let mut launch = Launch::direct(&runner);
-    launch.program = program::chosen(None, environment);
-    launch.environment = environment.clone();
-    let mut site = unit.site.clone();
-    site.backend = backend.clone();
-    site.next_backend = None;
-    let module = Module::at(runner, Location::new(site), launch)?;
-
-    let read = module.observe(
-        &unit.workspace,
-        &module.read_only(),
-        &["state", "pull"],
-        Duration::ZERO,
-    )?;
-
-    let output = &read.process.stdout;
-    let is_answered = read.process.succeeded || read.reached_agent();
-    match read.method {
-        Some((_, true)) => Ok(find_state(output)
-            .and_then(|state| serde_json::from_slice(&output[state]).ok())
-            .map(|contents| (contents, read.stored))),
-        _ if is_answered || read.has_no_state() || read.has_unencrypted_state() => Ok(None),
-        _ => Err(read.error("tofu failed to read the state").into()),
+/// Rule 7: the agent shows each warning now, and `exec` repeats it last.
+fn warn(agent: &Agent, module: &Path, doubts: &Doubts) {
+    for warning in doubts.warnings(module) {
+        agent.warn_about_key(&warning);
     }
 }
 
@@ -262,36 +244,87 @@ fn log_selection(agent: &Agent, unit: &Unit, providers: &KeyProviders<'_>, addre
     }
 }
 
-/// Warns if the user's own commands in this module would select another key. Guesses count only if
-/// `changes_key`.
+/// Rule 6: the variable that gives a state the key of this command, rather than one of its own.
+pub(crate) fn selecting_variable<'a>(
+    module: &Module<'_>,
+    providers: &KeyProviders<'a>,
+    workspace: &str,
+) -> Option<&'a str> {
+    let listed = &module.location.workspaces;
+    if listed.is_empty() || listed.iter().any(|name| name == workspace) {
+        return selection::command_variable(providers);
+    }
+
+    // The `var_files` were declared for other workspaces.
+    let address = writer(providers, &TargetName::State);
+    selection::plain_variables(providers, address.as_slice())
+        .into_iter()
+        .next()
+}
+
+/// Rule 6: call this before `rekey` writes. The real rewrite compares `tofu`'s inputs itself, so only
+/// a preview does that here.
+pub(crate) fn check_rekey(
+    module: &Module<'_>,
+    providers: &KeyProviders<'_>,
+    workspace: &str,
+    changes_key: bool,
+    run: Run,
+) -> Result<()> {
+    let source = module.location.site.source();
+    let mut doubts = match run {
+        Run::Real => Doubts::about_configuration(providers, source),
+        Run::Preview => usual_doubts(module, providers),
+    };
+    if changes_key {
+        doubts.add_selecting_variable(selecting_variable(module, providers, workspace));
+    } else {
+        doubts.confirm();
+    }
+    doubts.add_branch(providers, writer(providers, &TargetName::State).as_slice());
+
+    doubts.check_strict(source)?;
+    warn(module.runner.agent(), source, &doubts);
+    Ok(())
+}
+
+/// For `status`: warns if the user's own commands in this module would select another key.
 pub(crate) fn warn_about_inputs(
     module: &Module<'_>,
     providers: &KeyProviders<'_>,
-    changes_key: bool,
+    is_confirmed: bool,
 ) {
-    let agent = module.runner.agent();
+    let mut doubts = usual_doubts(module, providers);
+    doubts.aliases.clear();
+    if is_confirmed {
+        doubts.confirm();
+    }
+    warn(
+        module.runner.agent(),
+        module.location.site.source(),
+        &doubts,
+    );
+}
+
+fn usual_doubts(module: &Module<'_>, providers: &KeyProviders<'_>) -> Doubts {
     let site = &module.location.site;
     let launch = &module.launch;
 
     let tofu = [(program::VARIABLE.into(), launch.program.clone())];
     let environment = tofu.into_iter().chain(launch.environment.iter()).collect();
-    let comparison = agent.comparison(providers, &environment);
+    let comparison = module.runner.agent().comparison(providers, &environment);
 
     let address = writer(providers, &TargetName::State);
-    let mut doubts = doubts(
+    let mut doubts = Doubts::collect(
         &comparison,
         [&site.working, site.source()],
         None,
         address.as_slice(),
     )
     .unwrap_or_default();
-    if !changes_key {
-        doubts.guesses.clear();
-    }
-
-    for warning in warnings(site.source(), doubts) {
-        agent.warn_once(&warning);
-    }
+    // `rekey` and `status` apply rule 6 instead.
+    doubts.forget_variables();
+    doubts
 }
 
 impl KeyProviders<'_> {
@@ -307,27 +340,36 @@ impl KeyProviders<'_> {
     /// Like [`Self::check_inputs_in`]. If the method that encrypts has decrypted the file,
     /// `metadata` is that of the old envelope and of the new one.
     #[doc(hidden)]
-    pub fn check_rotation_in(
-        &self,
-        module: &Path,
-        metadata: Option<(&StoredMetadata, &StoredMetadata)>,
-    ) -> Result<()> {
+    pub fn check_rotation_in(&self, module: &Path, metadata: Rotation<'_>) -> Result<()> {
         let address = writer(self, &TargetName::State);
         let environment = Environment::current();
         let comparison = Comparison::within(self, &environment);
-        let mut doubts = doubts(&comparison, [module; 2], None, address.as_slice())?;
+        let doubts = Doubts::collect(&comparison, [module; 2], None, address.as_slice())?;
+        self.check_file(module, doubts, metadata)
+    }
 
+    /// Like [`Self::check_rotation_in`], for a configuration that the user has named. It does not
+    /// compare `tofu`'s inputs.
+    #[doc(hidden)]
+    pub fn check_passed_over_in(&self, module: &Path, metadata: Rotation<'_>) -> Result<()> {
+        self.check_file(module, Doubts::about_configuration(self, module), metadata)
+    }
+
+    fn check_file(&self, module: &Path, mut doubts: Doubts, metadata: Rotation<'_>) -> Result<()> {
         let own = |metadata: &StoredMetadata| {
             let (stored, _) = unwrap(metadata.clone());
             stored
         };
         if metadata.is_some_and(|(old, new)| access_changes(&own(old), &own(new)).is_empty()) {
-            doubts.guesses.clear();
-        } else if !doubts.differences.is_empty() {
-            return Err(refusal(module, doubts.differences, None));
+            doubts.confirm();
+        } else if doubts.differences.is_empty() {
+            doubts.add_selecting_variable(selection::command_variable(self));
+        } else {
+            return Err(refusal(module, &doubts.differences, None));
         }
 
-        for warning in warnings(module, doubts) {
+        doubts.check_strict(module)?;
+        for warning in doubts.warnings(module).iter().map(Message::to_string) {
             if self.user.is_new_warning(warning.clone()) {
                 self.user.callbacks.warn(&warning);
             }
@@ -351,8 +393,12 @@ impl KeyProviders<'_> {
         let caller = Caller::started_by_tofu(&environment).with_environment(&environment);
         let comparison = Comparison::within(self, &environment);
         let module = caller.directory();
-        if doubts(&comparison, [module; 2], Some(&caller.command), addresses)? == Doubts::default()
-        {
+        let mut doubts =
+            Doubts::collect(&comparison, [module; 2], Some(&caller.command), addresses)?;
+        if !caller.command.only_prints_state() {
+            doubts.add_branch(self, addresses);
+        }
+        if doubts.warnings(module).is_empty() && !doubts.has_guesses() {
             return Ok(());
         }
 
@@ -360,104 +406,6 @@ impl KeyProviders<'_> {
         let agent = Agent::new(options()?.context(self.config.context().clone()))?;
         check_inputs(&agent, &agent.resolve(&caller)?, &caller, addresses, None)
     }
-}
-
-fn plans_or_writes(command: &CommandLine) -> bool {
-    !command.only_reads_state() || command.words() == ["plan"]
-}
-
-/// Why the state in `backend` does not confirm keyhost's key for a command.
-fn obstacle(
-    agent: &Agent,
-    unit: &Unit,
-    backend: &Backend,
-    environment: &Environment,
-    command: &CommandLine,
-) -> Result<Option<Obstacle>> {
-    let workspace = &unit.workspace;
-    let session = agent.session(&unit.loaded);
-    let Some((state, stored)) = read_with_own_key(agent, unit, backend, environment)? else {
-        return Ok(Some(Obstacle::Unconfirmed(message!(
-            "the state of the workspace {workspace} does not have keyhost's key yet"
-        ))));
-    };
-
-    if let Some(address) = writer(session.providers(), &TargetName::State)
-        && command.stores_data()
-    {
-        let changes = access_changes(&stored, &agent.encryption_key(&session, &address)?.metadata);
-        if !changes.is_empty() {
-            let cause = message!(
-                "the command would change who can read the state of the workspace {workspace}",
-                causes = changes
-            );
-            return Ok(Some(Obstacle::Changes(cause.nested())));
-        }
-    }
-
-    // `init` and `workspace new` can create an empty state, and rarely get the variables.
-    let adds_nothing = matches!(
-        command.words()[..],
-        ["destroy" | "force-unlock", ..] | ["state", "rm", ..]
-    ) || !plans_or_writes(command);
-    let is_empty = state.resources.is_empty() && state.outputs.is_empty();
-    if is_empty && !adds_nothing {
-        return Ok(Some(Obstacle::Unconfirmed(message!(
-            "the state of the workspace {workspace} is empty, but already has keyhost's key",
-            help = "before you select another key, delete that state, for example with `tofu workspace delete`"
-        ))));
-    }
-    Ok(None)
-}
-
-/// The backend whose state a command may encrypt, or plans to. `None` if it encrypts nothing.
-fn written_backend(unit: &Unit, caller: &Caller) -> Option<Backend> {
-    let site = &unit.site;
-    let command = &caller.command;
-    let next = site.next_backend.as_ref().unwrap_or(&site.backend);
-    let is_default = unit.workspace == keyhost_config::workspace::DEFAULT;
-
-    let writes = match command.words()[..] {
-        ["init", ..] => {
-            let copies =
-                !next.covers(&site.backend) && site.backend.has_local_state(&unit.workspace);
-            let saved = Backend::saved(&site.working, &caller.data_directory());
-            copies || site.next_backend.is_none() && saved.is_none()
-        }
-        ["workspace", ..] => command.has("state"),
-        _ => false,
-    };
-    if writes || plans_or_writes(command) {
-        return Some(state_file_backend(unit, command).unwrap_or_else(|| site.backend.clone()));
-    }
-
-    // Most backends write an empty state when they open a missing one.
-    match next.kind.as_str() {
-        "http" | "local" => None,
-        "consul" | "s3" if is_default => None,
-        _ => Some(next.clone()),
-    }
-}
-
-/// The backend that `-state` or `-state-out` selects in place of a local one.
-fn state_file_backend(unit: &Unit, command: &CommandLine) -> Option<Backend> {
-    let site = &unit.site;
-    let file = [command.values("state"), command.values("state-out")]
-        .concat()
-        .pop()?;
-    if !site.backend.is_local() {
-        return None;
-    }
-
-    // Only the default workspace has a `path`. In another one, no state is found.
-    let is_default = unit.workspace == keyhost_config::workspace::DEFAULT;
-    let name = if is_default { "path" } else { "workspace_dir" };
-    let settings = [(name.to_owned(), file.into())];
-    Some(Backend::new(
-        "local",
-        settings.into_iter().collect(),
-        &site.working,
-    ))
 }
 
 /// OpenTofu's `openbao` has no `namespace`, so its environment has to name the same one.

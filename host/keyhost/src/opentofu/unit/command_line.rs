@@ -149,6 +149,11 @@ impl CommandLine {
         }
     }
 
+    /// Whether the command may write the state, or plans to.
+    pub(crate) fn plans_or_writes(&self) -> bool {
+        !self.only_reads_state() || self.words() == ["plan"]
+    }
+
     /// Whether the command puts data into a state or plan, unlike `init` or `test`.
     pub(crate) fn stores_data(&self) -> bool {
         match self.words()[..] {

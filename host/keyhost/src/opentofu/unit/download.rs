@@ -29,7 +29,7 @@ const CACHE: &str = ".terragrunt-cache";
 const MAXIMUM_ANCESTORS: usize = 8;
 
 /// A working directory that Terragrunt copied a unit to.
-pub(super) struct Download<'a> {
+pub(crate) struct Download<'a> {
     working: &'a Path,
     /// Terragrunt's download directory. By default, it is `.terragrunt-cache` inside the unit.
     parent: &'a Path,
@@ -37,7 +37,7 @@ pub(super) struct Download<'a> {
 }
 
 impl<'a> Download<'a> {
-    pub(super) fn containing(working: &'a Path) -> Option<Self> {
+    pub(crate) fn containing(working: &'a Path) -> Option<Self> {
         let copy = working
             .ancestors()
             .find(|parent| parent.join(MARKER).exists())?

@@ -268,7 +268,7 @@ impl Explain for UnitError {
             Self::UnknownConfiguration(directory) => message!(
                 "cannot tell which keyhost.hcl applies to {}\n  no parent directory has one, and the repository has several",
                 shown(directory),
-                help = "run tofu inside the repository, or name the configuration with --config"
+                help = "add a keyhost.hcl to the module or to a parent directory in its repository"
             ),
             Self::UnsearchedConfiguration { directory, config } => message!(
                 "cannot tell which keyhost.hcl applies to {}\n  {} is above it, but parents are searched only inside a Git repository",
@@ -280,7 +280,7 @@ impl Explain for UnitError {
                 "cannot tell which keyhost.hcl applies to {}\n  no parent directory has one, and {} could apply as well",
                 shown(directory),
                 shown(other),
-                help = "name the configuration with --config"
+                help = "give the module its own keyhost.hcl"
             ),
             Self::OtherRepository {
                 directory,
@@ -289,8 +289,7 @@ impl Explain for UnitError {
                 "no keyhost.hcl applies to {}\n  {} is another repository, which `status`, `rekey` and `team retire` do not search",
                 shown(directory),
                 shown(repository),
-                help =
-                    "add a keyhost.hcl to that repository, or name the configuration with --config"
+                help = "add a keyhost.hcl to that repository"
             ),
             Self::LinkedUnit { unit, config } => message!(
                 "cannot tell which keyhost.hcl applies to {}\n  it is below {}, but a symbolic link leads out of that directory",
@@ -306,7 +305,7 @@ impl Explain for UnitError {
             Self::UnlistedCheckout(checkout) => message!(
                 "cannot tell whether the sparse checkout lacks a keyhost.hcl\n  Git cannot list the files of {}",
                 shown(checkout),
-                help = "check that `git ls-files` works there, or name the configuration with --config"
+                help = "check that `git ls-files` works there, or use a full checkout"
             ),
             Self::ExportedElsewhere { exported, config } => message!(
                 "TF_ENCRYPTION was generated from {}, but this module uses {}",
@@ -326,7 +325,7 @@ impl Explain for UnitError {
             ),
             Self::UnprintableValue(variable) => message!(
                 "the printed settings cannot contain --var {variable}, and would use another value",
-                help = "use --var-file instead, or set KEYHOST_VAR_{variable} wherever tofu runs"
+                help = "set it in the `var_files` of a `states` block; if it is a secret, set KEYHOST_VAR_{variable} wherever tofu runs"
             ),
             Self::UnclearCommand { subject, cause } => message!(
                 "the key depends on the {subject}, and keyhost cannot tell which one this command uses\n  {cause}",
@@ -343,7 +342,8 @@ impl Explain for UnitError {
             Self::UnknownUnit(copy) => message!(
                 "cannot tell which Terragrunt unit was copied to {}",
                 shown(copy),
-                help = "run Terragrunt inside the repository, with a path that has no symbolic link, or name the configuration with --config"
+                help =
+                    "run Terragrunt inside the repository, with a path that has no symbolic link"
             ),
             Self::JsonConfiguration(config) => message!(
                 "the nearest configuration is {config}, which is never looked up",
@@ -352,7 +352,7 @@ impl Explain for UnitError {
             Self::CopiedConfiguration(config) => message!(
                 "{} came with the source of a stack's unit, so it may not choose the key",
                 shown(config),
-                help = "remove it from the source, and put the configuration beside terragrunt.stack.hcl; or name one with --config"
+                help = "remove it from the source, and put the configuration beside terragrunt.stack.hcl"
             ),
             Self::SavedPlan(cause) => message!(
                 "cannot confirm that the plan belongs to the location that the module is initialized with\n  {cause}",

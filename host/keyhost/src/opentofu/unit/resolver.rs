@@ -200,7 +200,7 @@ impl Resolver {
 
 /// The file in the checkout at `top` that `config` is an identical copy of. Terragrunt's Git filters
 /// run units in a temporary worktree, which lacks the untracked files, such as a passphrase.
-fn original_in_worktree(config: &Path, top: &Path) -> Option<PathBuf> {
+pub(super) fn original_in_worktree(config: &Path, top: &Path) -> Option<PathBuf> {
     let directory = directory_of(config);
     let worktree = repository(&directory).filter(|root| *root != top)?;
     let original = top.join(identity(config).strip_prefix(worktree).ok()?);

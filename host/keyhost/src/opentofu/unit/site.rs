@@ -27,6 +27,13 @@ fn undeclared() -> Message {
     )
 }
 
+fn ambiguous() -> Message {
+    message!(
+        "the `states` block has several `var_files` for this location, and they cannot differ by workspace",
+        help = "select the key by `terraform.workspace`, and remove those `var_files`"
+    )
+}
+
 /// One backend location of a module.
 #[derive(Clone)]
 pub(crate) struct Site {
@@ -49,6 +56,9 @@ pub(crate) struct StateVariables {
     /// no declaration, or several that disagree; it then has every variable that the
     /// module's declarations set.
     pub(crate) undeclared: BTreeSet<String>,
+    /// Whether several declarations match.
+    #[serde(default)]
+    is_ambiguous: bool,
 }
 
 impl StateVariables {
@@ -81,6 +91,7 @@ impl StateVariables {
             return Ok(variables);
         }
 
+        variables.is_ambiguous = matching.len() > 1;
         for path in declared.iter().flat_map(|one| module.var_files(one)) {
             variables
                 .undeclared
@@ -97,8 +108,13 @@ impl StateVariables {
     }
 
     pub(crate) fn add_to(&self, mut context: Context) -> Context {
+        let reason = if self.is_ambiguous {
+            ambiguous
+        } else {
+            undeclared
+        };
         for name in &self.undeclared {
-            context = context.withhold(name, undeclared());
+            context = context.withhold(name, reason());
         }
         context.state_files(self.files.clone())
     }

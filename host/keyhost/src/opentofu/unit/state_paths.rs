@@ -117,7 +117,7 @@ impl StatePaths {
         Err(failure(message!(
             "{} belongs to another {subject}, which has its own key",
             shown(file),
-            help = "{advice}, or name a configuration with --config"
+            help = "{advice}"
         )))
     }
 

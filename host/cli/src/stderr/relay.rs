@@ -1,0 +1,113 @@
+//! Shows the warnings of a key request to the user, although `tofu` hides its standard error.
+
+use std::env;
+use std::fs::{self, File};
+use std::io::{self, Read, Seek, Write};
+use std::os::unix::fs::{FileTypeExt, MetadataExt, OpenOptionsExt};
+use std::os::unix::process::parent_id;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use keyhost::tofu::Invocation;
+use keyhost_config::program::show_on_terminal;
+use keyhost_secrets::sha256::Digest;
+use keyhost_secrets::shown_text;
+use rustix::process::geteuid;
+
+/// How many of a user's latest warnings are remembered.
+const REMEMBERED: usize = 64;
+
+/// Shows a warning on the terminal or, without one, in a CI job's log.
+pub(super) fn warning(text: &str) {
+    let Some(tofu) = Invocation::of_calling_tofu() else {
+        return to_terminal(text);
+    };
+    if is_repeated(text).unwrap_or(false) {
+        return;
+    }
+
+    if File::open("/dev/tty").is_ok() {
+        to_terminal(text);
+    } else if !tofu.prints_for_program() {
+        // There is nowhere to report a failure.
+        let _ = to_parent(text);
+    }
+}
+
+pub(super) fn to_terminal(text: &str) {
+    show_on_terminal(labelled(text).as_bytes());
+}
+
+/// Writes to the parent's standard error, if it is a pipe. In a file, the parent would overwrite it.
+fn to_parent(text: &str) -> io::Result<()> {
+    let path = format!("/proc/{}/fd/2", parent_id());
+    if !fs::metadata(&path)?.file_type().is_fifo() {
+        return Ok(());
+    }
+
+    File::options()
+        .write(true)
+        .custom_flags(libc::O_NONBLOCK)
+        .open(path)?
+        .write_all(labelled(text).as_bytes())
+}
+
+fn labelled(text: &str) -> String {
+    shown_text::lines(&format!("keyhost: {text}\n"))
+}
+
+/// Records a warning, and returns whether the parent's earlier requests have shown it. `tofu` starts
+/// a process for each request, so only a file can tell.
+fn is_repeated(text: &str) -> io::Result<bool> {
+    let entry = Digest::of(format!("{} {text}", parent_identity()).as_bytes()).to_string();
+    let mut file = open_history()?;
+    let mut history = String::new();
+    file.read_to_string(&mut history)?;
+    if history.lines().any(|line| line == entry) {
+        return Ok(true);
+    }
+
+    // All entries have one length, so the file never has to shrink.
+    let mut kept = vec![entry.as_str()];
+    kept.extend(history.lines().take(REMEMBERED - 1));
+    file.rewind()?;
+    file.write_all(kept.join("\n").as_bytes())?;
+    Ok(false)
+}
+
+/// Fails for a file that another user has planted, which could suppress a warning.
+fn open_history() -> io::Result<File> {
+    let user = geteuid().as_raw();
+    let file = File::options()
+        .read(true)
+        .write(true)
+        .create(true)
+        .truncate(false)
+        .mode(0o600)
+        .custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK)
+        .open(env::temp_dir().join(format!(".keyhost-warnings-{user}")))?;
+
+    let metadata = file.metadata()?;
+    if !metadata.is_file() || metadata.uid() != user || metadata.nlink() != 1 {
+        return Err(io::ErrorKind::PermissionDenied.into());
+    }
+    file.try_lock()?;
+    Ok(file)
+}
+
+/// Process IDs are reused, so this adds the parent's start time or, without `/proc`, the hour.
+fn parent_identity() -> String {
+    /// The position of `starttime` among the fields after the program's name. See proc_pid_stat(5).
+    const START_TIME: usize = 19;
+
+    let id = parent_id();
+    let stat = fs::read_to_string(format!("/proc/{id}/stat")).unwrap_or_default();
+    let (_, fields) = stat.rsplit_once(") ").unwrap_or_default();
+    if let Some(start) = fields.split(' ').nth(START_TIME) {
+        return format!("{id} {start}");
+    }
+
+    let now = SystemTime::now()
+        .duration_since(UNIX_EPOCH)
+        .unwrap_or_default();
+    format!("{id} {}", now.as_secs() / 3_600)
+}

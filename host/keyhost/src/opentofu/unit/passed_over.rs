@@ -1,0 +1,157 @@
+//! Finds a file that is meant to select a module's key, but that a command does not use.
+
+use std::path::{Path, PathBuf};
+
+use keyhost_config::Config;
+use keyhost_config::inputs::Inputs;
+use keyhost_config::lookup::{self, FILE_NAME};
+use keyhost_config::target::TargetName;
+use keyhost_secrets::message::{Message, message};
+
+use super::lookup::refuse_copy;
+use super::resolver::original_in_worktree;
+use super::tree::Tree;
+use crate::keys::key_provider::KeyProviders;
+use crate::keys::key_provider::selection::{
+    before_rekey, command_variable, plain_variables, writer,
+};
+use crate::keys::team::{self, Team};
+use crate::opentofu::paths::{canonical, module_name, repository, shown};
+
+/// What lies between a module and the configuration that encrypts its state.
+pub(crate) struct PassedOver {
+    /// The warning about the nearest file that would select another key.
+    pub(crate) warning: Option<Message>,
+    /// Whether the configuration in use, or one that it passes over, sets `strict`.
+    pub(crate) is_strict: bool,
+}
+
+impl PassedOver {
+    /// Searches the absolute directory `module` and its parents, as far as the lookup would.
+    pub(crate) fn find(providers: &KeyProviders<'_>, module: &Path) -> Self {
+        let config = providers.config;
+        let own = canonical(config.directory());
+        let module = lookup::outside_caches(module);
+        let top = match repository(&module) {
+            _ if module.starts_with(&own) => &*own,
+            Some(top) => top,
+            None => &module,
+        };
+
+        let mut found = Self {
+            warning: None,
+            is_strict: config.is_strict(),
+        };
+        for directory in module.ancestors().take_while(|path| path.starts_with(top)) {
+            let other = directory.join(FILE_NAME);
+            let has_config = other.is_file() && refuse_copy(other.clone()).is_ok();
+            if has_config && is_in_use(config, &other) {
+                break;
+            }
+            found.is_strict |= has_config && lookup::sets_strict(&other);
+
+            let key_file = directory.join(team::FILE_NAME);
+            if key_file.is_file() && used_key_file(providers) == Some(canonical(&key_file)) {
+                break;
+            }
+
+            if has_config && encrypts(&other) {
+                found.warning = Some(about_config(&module, &other));
+                break;
+            }
+            if key_file.is_file() && directory != own && found.warning.is_none() {
+                found.warning = Some(about_key_file(&module, &key_file));
+            }
+        }
+        found
+    }
+
+    /// How to use the nearer file.
+    pub(crate) fn advice(self) -> Option<String> {
+        self.warning?.advice().first().cloned()
+    }
+}
+
+fn about_config(module: &Path, config: &Path) -> Message {
+    message!(
+        "the state in {} does not use {}",
+        module_name(module),
+        shown(config),
+        cause = "this command names another configuration, which applies to every module",
+        help = "unset KEYHOST_CONFIG, and remove any --config option"
+    )
+}
+
+fn about_key_file(module: &Path, key_file: &Path) -> Message {
+    message!(
+        "the state in {} does not use {}",
+        module_name(module),
+        shown(key_file),
+        cause = "no keyhost.hcl beside that file has a `state` block",
+        help = "restore or commit that keyhost.hcl; if the key file is not meant for this module, move or rename it"
+    )
+}
+
+/// Whether `config` was read from `path`, or from the original of Terragrunt's copy at `path`.
+fn is_in_use(config: &Config, path: &Path) -> bool {
+    let Some(own) = config.file().map(canonical) else {
+        return false;
+    };
+    // Two links to one file select different keys, because paths start in the link's directory.
+    let is_own = |path: &Path| {
+        canonical(path) == own && path.parent() == Some(&canonical(config.directory()))
+    };
+
+    is_own(path)
+        || repository(&own)
+            .and_then(|top| original_in_worktree(path, top))
+            .is_some_and(|original| is_own(&original))
+}
+
+/// A file that cannot be parsed counts, as it does for the lookup.
+fn encrypts(config: &Path) -> bool {
+    lookup::encryption_blocks(config, &Inputs::default())
+        .ok()
+        .is_none_or(|blocks| blocks.iter().any(|name| name == "state" || name == "plan"))
+}
+
+fn used_key_file(providers: &KeyProviders<'_>) -> Option<PathBuf> {
+    let address = providers.blocks.team_of(&TargetName::State)?;
+    Some(canonical(&Team::load(providers, &address).ok()?.block.path))
+}
+
+impl KeyProviders<'_> {
+    /// The advice that replaces a suggested `rekey` of `module`, if that could select the wrong key.
+    #[doc(hidden)]
+    pub fn advice_before_rekey(&self, module: &Path) -> Option<String> {
+        PassedOver::find(self, &canonical(module))
+            .advice()
+            .or_else(|| command_variable(self).map(before_rekey))
+    }
+
+    /// Recommends `strict` if the states of the repository can have different keys.
+    #[doc(hidden)]
+    pub fn strict_advice(&self) -> Option<Message> {
+        let config = self.config;
+        let address = writer(self, &TargetName::State)?;
+        if config.is_strict() {
+            return None;
+        }
+
+        let directory = canonical(config.directory());
+        let has_several_configs = || {
+            let tree = Tree::read(repository(&directory).unwrap_or(&directory));
+            tree.configs.iter().filter(|path| encrypts(path)).count() > 1
+        };
+        let has_several_keys = config.depends_on_workspace()
+            || !plain_variables(self, &[address]).is_empty()
+            || has_several_configs();
+
+        has_several_keys.then(|| {
+            message!(
+                "the states can have different keys, and some ways to mix them up cause only a warning",
+                help = "if they have different readers, add `strict = true` to each keyhost.hcl once everyone has keyhost 0.6.0"
+            )
+        })
+    }
+}
