@@ -206,8 +206,18 @@ class Trial:
             path.write_text(path.read_text().replace("var.env", "terraform.workspace"))
         elif remedy == "`var_files`":
             checkout.declare(f'"{self.row.value}"')
+            if not self.scenario.encrypts_plans:
+                self.encrypt_plan(checkout)
         else:
             checkout.exports += " TF_VAR_env=VALUE"
+
+    def encrypt_plan(self, checkout):
+        """Follows the next advice, because `var_files` need an encrypted plan."""
+        refused = checkout.shell(self.scenario.command)
+        require(not refused.ok and "add one, and plan again" in refused.text, "there is no advice for the plan")
+        path = checkout.module / "keyhost.hcl"
+        path.write_text(path.read_text().replace("state {", "plan { method = method.aes_gcm.main }\nstate {"))
+        require(checkout.shell(checkout.fill(self.scenario.before)).ok, "the new plan fails")
 
     def released_state(self, program):
         run, is_right = self.attempt(self.prepare(program))

@@ -220,7 +220,7 @@ pub(crate) fn check_saved_plan(
     new: &StoredMetadata,
 ) -> Result<()> {
     if !providers.config.has_target(&TargetName::Plan) {
-        let cause = "the configuration has no `plan` block, so the plan has no key to compare";
+        let cause = "the configuration has no `plan` block, so the plan has no key to compare; add one, and plan again";
         return Err(UnitError::SavedPlan(cause.to_owned()).into());
     }
 
