@@ -19,6 +19,7 @@ use keyhost_policy::kind::PluginKind;
 use keyhost_policy::limits::{Limit, Limits};
 use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::sha256::Digest;
+use keyhost_secrets::threads::side_by_side;
 use keyhost_secrets::{file, shown_text};
 use wasmtime::component::{Component, InstancePre, Linker};
 
@@ -47,12 +48,23 @@ pub(crate) fn load(
     name: &str,
     request: &Request<'_>,
 ) -> Result<(InstancePre<State>, Contents), Refused> {
-    let (bytes, contents) = request.read_verified()?;
+    // A pin identifies the cache entry, so both files can be hashed in parallel. The entry is loaded
+    // only if the component matches that pin.
+    let (lookup, verified) = match request.sha256 {
+        Some(pin) if request.official.is_none() => {
+            side_by_side(move || cache.look_up(pin), || request.read_verified())
+        }
+        _ => (None, request.read_verified()),
+    };
+    let (bytes, contents) = verified?;
     let invalid = |error: wasmtime::Error| request.invalid(&error);
 
     let component = match request.official.or_else(|| bundled::substitute(&bytes)) {
         Some(official) => bundled::load(engine, official),
-        None => cache.compile(engine, name, contents.digest, &bytes),
+        None => {
+            let lookup = lookup.or_else(|| cache.look_up(contents.digest));
+            cache.compile(engine, name, lookup, &bytes)
+        }
     };
     let component = component.map_err(invalid)?;
     let pre = link(&component, &contents.interface).map_err(invalid)?;
@@ -174,7 +186,7 @@ impl<'a> Request<'a> {
     /// Reads the file, and checks its pin, kind and imports.
     fn read_verified(&self) -> Result<(Cow<'static, [u8]>, Contents), Refused> {
         let bytes = self.read()?;
-        let digest = Digest::of(&bytes);
+        let digest = digest_of(&bytes);
         self.check_pin(&bytes, digest)?;
 
         let refused = |error| self.refused(error);
@@ -270,6 +282,13 @@ fn read_file(path: &Path, limits: &Limits) -> Result<Vec<u8>, Refused> {
     }
 
     Ok(mem::take(&mut *bytes))
+}
+
+/// As [`Digest::of`], but nearly twice as fast on a CPU without SHA extensions. `ring` does not wipe
+/// its state, so this is not for secrets.
+fn digest_of(component: &[u8]) -> Digest {
+    let digest = ring::digest::digest(&ring::digest::SHA256, component);
+    hex::encode(digest).parse().expect("a SHA-256 digest")
 }
 
 /// A summary of a component's file.

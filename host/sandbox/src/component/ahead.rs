@@ -43,7 +43,7 @@ pub fn ensure_cached(
     }
 
     cache
-        .compile(engine, name, contents.digest, &bytes)
+        .compile(engine, name, cache.look_up(contents.digest), &bytes)
         .map_err(|error| request.invalid(&error))?;
     Ok(())
 }

@@ -35,6 +35,12 @@ pub struct Cache {
     announce: Option<Announce>,
 }
 
+/// A component's entry, and its verified file or the reason why there is none.
+pub(super) struct Lookup<'a> {
+    entry: Entry<'a>,
+    file: io::Result<File>,
+}
+
 impl Cache {
     /// A cache in `directory`, which is created on the first write.
     pub fn new(directory: PathBuf, warn: Warn) -> Self {
@@ -70,18 +76,27 @@ impl Cache {
         }
     }
 
-    /// Loads a component from the cache, or compiles and caches it.
-    pub(crate) fn compile(
+    /// Opens and verifies a component's entry, without loading it. Returns `None` if the cache is
+    /// disabled.
+    pub(super) fn look_up(&self, component: Digest) -> Option<Lookup<'_>> {
+        let entry = self.entry(component)?;
+        let file = entry.open();
+        Some(Lookup { entry, file })
+    }
+
+    /// Loads a component from the cache, or compiles and caches it. `lookup` must be for the digest
+    /// of `wasm`.
+    pub(super) fn compile(
         &self,
         engine: &Engine,
         name: &str,
-        component: Digest,
+        lookup: Option<Lookup<'_>>,
         wasm: &[u8],
     ) -> wasmtime::Result<Component> {
-        let Some(entry) = self.entry(component) else {
+        let Some(Lookup { entry, file }) = lookup else {
             return load(engine, &self.compile_anew(name, wasm)?);
         };
-        if let Some(cached) = self.load_entry(engine, &entry) {
+        if let Some(cached) = self.load_entry(engine, &entry, file) {
             return Ok(cached);
         }
 
@@ -97,12 +112,17 @@ impl Cache {
     }
 
     /// Loads an entry's code. Warns if the entry exists but cannot be used.
-    fn load_entry(&self, engine: &Engine, entry: &Entry<'_>) -> Option<Component> {
+    fn load_entry(
+        &self,
+        engine: &Engine,
+        entry: &Entry<'_>,
+        file: io::Result<File>,
+    ) -> Option<Component> {
         // The whole path would be redacted, because the entry's name looks like a key.
         let file_name = entry.path.file_name().unwrap_or_default().display();
         let path = format!("{}/{file_name}", shown_text::path(entry.directory));
 
-        let warning = match entry.open() {
+        let warning = match file {
             Ok(file) => match load_file(engine, &entry.path, &file) {
                 Ok(component) => return Some(component),
                 Err(error) => match error.root_cause().downcast_ref::<io::Error>() {
@@ -204,7 +224,7 @@ fn load_file(engine: &Engine, path: &Path, file: &File) -> wasmtime::Result<Comp
     let path = if opened.exists() { &opened } else { path };
 
     // SAFETY: this program wrote the code: the user owns the file and its directory, no other user
-    // can write them, and the digest matches. Entries are replaced, never modified, so the mapping
+    // can write them, and the checksum matches. Entries are replaced, never modified, so the mapping
     // cannot change. wasmtime checks the version, settings and CPU.
     let mapped = unsafe { Component::deserialize_file(engine.native(), path) };
     // A file on a `noexec` mount cannot be mapped as code.

@@ -7,19 +7,15 @@ use std::path::{Path, PathBuf};
 
 use keyhost_secrets::sha256::Digest;
 use rustix::fs::OFlags;
-use sha2::{Digest as _, Sha256};
 use tempfile::NamedTempFile;
 
-/// The marker that follows an entry's native code. After it comes a SHA-256 digest over the
-/// component's digest and the code. The number in the marker is the version of the entry layout and
-/// of the engine settings that affect what the code does.
-pub(super) const MAGIC: &[u8; 16] = b"keyhost-cache-5\n";
+/// The marker that follows an entry's native code. After it comes the code's checksum. The number
+/// in the marker is the version of the entry layout and of the engine settings that affect what the
+/// code does. It is part of each entry's name, so different versions can share a directory.
+pub(super) const MAGIC: &[u8; 16] = b"keyhost-cache-6\n";
 
-/// The length of `MAGIC` and the digest, in bytes.
-pub(super) const FOOTER_LENGTH: usize = MAGIC.len() + 32;
-
-/// How much of an entry is read at once, in bytes.
-const READ_SIZE: usize = 32 << 10;
+/// The length of `MAGIC` and the checksum, in bytes.
+pub(super) const FOOTER_LENGTH: usize = MAGIC.len() + blake3::OUT_LEN;
 
 /// The write permission bits for group and others.
 const WRITABLE_BY_OTHERS: u32 = 0o022;
@@ -37,7 +33,7 @@ pub(crate) struct Entry<'a> {
 }
 
 impl Entry<'_> {
-    /// Opens the entry, and verifies its owner, mode and digest.
+    /// Opens the entry, and verifies its owner, mode and checksum.
     pub(super) fn open(&self) -> io::Result<File> {
         check_owner("the directory", &fs::symlink_metadata(self.directory)?)?;
         let file = OpenOptions::new()
@@ -63,20 +59,19 @@ impl Entry<'_> {
             return Ok(false);
         };
 
-        let mut digest = Sha256::new_with_prefix(self.component.as_bytes());
-        let mut code = file.take(code_length);
-        let mut buffer = vec![0; READ_SIZE];
-        loop {
-            match code.read(&mut buffer)? {
-                0 => break,
-                length => digest.update(&buffer[..length]),
-            }
-        }
+        let code = file.take(code_length);
+        let checksum = self.hasher().update_reader(code)?.finalize();
 
         let mut footer = [0; FOOTER_LENGTH];
         file.read_exact(&mut footer)?;
         let (magic, expected) = footer.split_at(MAGIC.len());
-        Ok(magic == MAGIC && *expected == digest.finalize()[..])
+        Ok(magic == MAGIC && checksum == *expected)
+    }
+
+    /// The key ties the checksum to one component. Every start hashes the whole entry, which BLAKE3
+    /// does much faster than SHA-256.
+    fn hasher(&self) -> blake3::Hasher {
+        blake3::Hasher::new_keyed(self.component.as_bytes())
     }
 
     /// Creates the file that will become the entry, and the directory if it is missing.
@@ -97,8 +92,7 @@ impl Entry<'_> {
         let mut file = self.create()?;
         file.write_all(code)?;
         file.write_all(MAGIC)?;
-        let digest = Sha256::new_with_prefix(self.component.as_bytes()).chain_update(code);
-        file.write_all(&digest.finalize())?;
+        file.write_all(self.hasher().update(code).finalize().as_bytes())?;
 
         file.as_file()
             .set_permissions(Permissions::from_mode(MODE))?;

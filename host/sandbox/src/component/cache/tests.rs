@@ -25,13 +25,10 @@ impl Fixture {
     fn compile(&self) {
         let warnings = Arc::clone(&self.warnings);
         let warn = Box::new(move |text: &str| warnings.lock().expect("lock").push(text.to_owned()));
-        Cache::new(self.directory.path().join("cache"), warn)
-            .compile(
-                &self.engine,
-                "empty",
-                Digest::of(EMPTY_COMPONENT),
-                EMPTY_COMPONENT,
-            )
+        let cache = Cache::new(self.directory.path().join("cache"), warn);
+        let lookup = cache.look_up(Digest::of(EMPTY_COMPONENT));
+        cache
+            .compile(&self.engine, "empty", lookup, EMPTY_COMPONENT)
             .expect("compiles even if the cache is unusable");
     }
 
