@@ -436,12 +436,13 @@ impl<'a> KeyProviders<'a> {
         }
 
         let chain = self.chain(address)?;
-        passphrase::warn_about_stray_bytes(self, &chain);
         let new = chain.evaluate(Request::New, Strength::Required, |node, inputs, graph| {
             node.provider
                 .provide(Request::New, inputs, graph)
                 .map(Arc::new)
-        })?;
+        });
+        passphrase::warn_about_stray_bytes(self, &chain, new.as_ref().ok());
+        let new = new?;
         let key = new.compute(&self.keys.derived)?;
 
         let recovery = round_trip::check(self, address, &new, &key)?;
@@ -511,15 +512,16 @@ impl<'a> KeyProviders<'a> {
         stored: &StoredMetadata,
         strength: Strength,
     ) -> Result<Evaluation> {
-        passphrase::warn_about_stray_bytes(self, chain);
-
         let request = Request::Stored(stored);
         let fingerprints = chain.fingerprints(stored);
-        chain.evaluate(request, strength, |node, inputs, graph| {
+        let evaluation = chain.evaluate(request, strength, |node, inputs, graph| {
             self.keys.response(node, &fingerprints, || {
                 node.provider.provide(request, inputs, graph)
             })
-        })
+        });
+
+        passphrase::warn_about_stray_bytes(self, chain, evaluation.as_ref().ok());
+        evaluation
     }
 
     /// Derives a key, unless it reuses the salt of an earlier key with another iteration count.

@@ -14,7 +14,7 @@ use serde_json::{Map, Value};
 use super::configured::Configured;
 use super::credentials::object::CredentialsObject;
 use super::ephemeral::outputs::Outputs;
-use super::key_provider::graph::block::{self, Block};
+use super::key_provider::graph::block::{self, Block, SecretUse};
 use super::key_provider::graph::weakness::KeyError;
 use super::key_provider::graph::{DerivationGraph, KeyHandle};
 use super::key_provider::metadata;
@@ -189,12 +189,18 @@ impl<'a> LoneComponent<'a> {
         key_of: fn(&KeyPair) -> Option<&Secret>,
         graph: &mut DerivationGraph,
     ) -> Result<Block, CallError> {
-        let mut keys =
-            block::read_secrets(graph, self.descriptor, &settings.secrets, str::to_owned).map_err(
-                |(name, problem)| {
-                    guest_error(ErrorKind::InvalidConfiguration, format!("{name} {problem}"))
-                },
-            )?;
+        // A test credential has a minimum length too. The suite could not recognize a leak of a short
+        // one, and existing case files expect it to be refused.
+        let mut keys = block::read_secrets(
+            graph,
+            self.descriptor,
+            &settings.secrets,
+            SecretUse::KeyMaterial,
+            str::to_owned,
+        )
+        .map_err(|(name, problem)| {
+            guest_error(ErrorKind::InvalidConfiguration, format!("{name} {problem}"))
+        })?;
         for (name, pair) in &settings.keys {
             let key = key_of(pair).ok_or_else(|| {
                 guest_error(ErrorKind::Failure, format!("{name} has no decryption key"))

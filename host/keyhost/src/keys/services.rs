@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use super::configured::Configured;
 use super::key_provider::KeyProviders;
 use super::key_provider::graph::DerivationGraph;
-use super::key_provider::graph::block::{Block, InputReader};
+use super::key_provider::graph::block::{Block, InputReader, SecretUse};
 use super::key_provider::metadata::StoredMetadata;
 use super::key_provider::provider::Request;
 use super::loaded::Loaded;
@@ -100,6 +100,7 @@ impl<'a> Services<'a> {
             config: self.config(),
             address,
             descriptor,
+            secret_use: SecretUse::of(component.kind(), component.grants()),
             request: Request::New,
             is_nested: false,
         };

@@ -189,6 +189,7 @@ impl<'a> Chain<'a> {
             config: self.config,
             address: &node.address,
             descriptor: &node.descriptor,
+            secret_use: node.provider.secret_use(),
             request,
             is_nested: node.address != self.root,
         };

@@ -268,6 +268,13 @@ impl DerivationGraph {
         derivations
     }
 
+    /// Whether the host derives `key` from a passphrase with this text.
+    pub(super) fn derives_from(&self, key: KeyHandle, passphrase: &Secret) -> bool {
+        self.needed_entries(key).into_iter().any(|entry| {
+            matches!(&self.entries[entry].origin, Origin::Passphrase(text, _) if text == passphrase)
+        })
+    }
+
     fn with_weakness(&mut self, key: KeyHandle, weakness: Option<Weakness>) -> KeyHandle {
         let Entry {
             origin, sources, ..

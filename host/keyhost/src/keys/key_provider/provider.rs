@@ -8,6 +8,7 @@ use keyhost_sandbox::derivation::Key;
 use keyhost_sandbox::recipe::Recipe;
 use keyhost_secrets::secret::Secret;
 
+use super::graph::block::SecretUse;
 use super::graph::{DerivationGraph, Input, KeyHandle};
 use super::metadata::StoredMetadata;
 use crate::error::Result;
@@ -48,6 +49,11 @@ pub(crate) trait Provider: Send + Sync {
     /// Which of the provider's keys are exempt from the host's checks that a new key is strong and
     /// that a decryption key depends on every input.
     fn trust(&self) -> Trust;
+
+    /// What the block's passphrases are for.
+    fn secret_use(&self) -> SecretUse {
+        SecretUse::KeyMaterial
+    }
 
     /// Describes where new keys come from, without credentials. A team key file stores this string
     /// to detect that a member's block was edited.

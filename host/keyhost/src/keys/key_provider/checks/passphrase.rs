@@ -1,14 +1,15 @@
 //! Recognizes passphrases that are probably not what the user meant.
 
 use keyhost_config::Config;
-use keyhost_config::reference::Address;
 use keyhost_policy::descriptor::AttributeType;
 use keyhost_secrets::message::message;
+use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text::is_invisible;
 
 use crate::error::Result;
 use crate::keys::key_provider::KeyProviders;
-use crate::keys::key_provider::chain::Chain;
+use crate::keys::key_provider::chain::{Chain, Evaluation, Node};
+use crate::keys::key_provider::graph::block::SecretUse;
 
 /// Prefixes of secret references that another tool should have resolved, each with that tool's
 /// name.
@@ -21,10 +22,17 @@ const REFERENCES: [(&str, &str); 5] = [
 ];
 
 /// Warns once per passphrase about whitespace or invisible characters that are probably unintended.
-/// They are not trimmed, because existing keys depend on them.
-pub(crate) fn warn_about_stray_bytes(providers: &KeyProviders<'_>, chain: &Chain<'_>) {
-    for (address, name, value) in passphrases(chain) {
+/// They are not trimmed, because existing keys depend on them. A credential, such as a PEM file,
+/// gets a warning only if `evaluation` derives the key from it.
+pub(crate) fn warn_about_stray_bytes(
+    providers: &KeyProviders<'_>,
+    chain: &Chain<'_>,
+    evaluation: Option<&Evaluation>,
+) {
+    for (node, name, value) in passphrases(chain) {
+        let address = &node.address;
         if let Some(problem) = stray_bytes(value)
+            && is_key_material(node, value, evaluation)
             && providers.user.is_new_warning(format!("{address}.{name}"))
         {
             let message = message!(
@@ -40,8 +48,17 @@ pub(crate) fn warn_about_stray_bytes(providers: &KeyProviders<'_>, chain: &Chain
     }
 }
 
+fn is_key_material(node: &Node<'_>, value: &str, evaluation: Option<&Evaluation>) -> bool {
+    if node.provider.secret_use() == SecretUse::KeyMaterial {
+        return true;
+    }
+
+    let value = Secret::new(value.as_bytes().to_vec());
+    evaluation.is_some_and(|evaluation| evaluation.graph.derives_from(evaluation.key(), &value))
+}
+
 pub(crate) fn refuse_references(config: &Config, chain: &Chain<'_>) -> Result<()> {
-    for (address, name, value) in passphrases(chain) {
+    for (node, name, value) in passphrases(chain) {
         // `docker run --env-file` keeps the quotes around a value, so look past an opening quote.
         let value = value.trim_start().trim_start_matches(['"', '\'']);
         if let Some((prefix, tool)) = REFERENCES
@@ -55,7 +72,7 @@ pub(crate) fn refuse_references(config: &Config, chain: &Chain<'_>) -> Result<()
                 "resolve it with {tool}; if data is already encrypted with the reference, keep that in a fallback method"
             );
             return Err(config
-                .attribute_error(address, name, message)
+                .attribute_error(&node.address, name, message)
                 .help(help)
                 .into());
         }
@@ -65,7 +82,7 @@ pub(crate) fn refuse_references(config: &Config, chain: &Chain<'_>) -> Result<()
 }
 
 /// The block, name and value of every passphrase attribute.
-fn passphrases<'a>(chain: &'a Chain<'_>) -> impl Iterator<Item = (&'a Address, &'a str, &'a str)> {
+fn passphrases<'a>(chain: &'a Chain<'_>) -> impl Iterator<Item = (&'a Node<'a>, &'a str, &'a str)> {
     chain.nodes().flat_map(|node| {
         node.decoded
             .secrets
@@ -75,7 +92,7 @@ fn passphrases<'a>(chain: &'a Chain<'_>) -> impl Iterator<Item = (&'a Address, &
                     return None;
                 }
                 let text = str::from_utf8(value.expose()).ok()?;
-                Some((&node.address, name.as_str(), text))
+                Some((node, name.as_str(), text))
             })
     })
 }

@@ -6,6 +6,8 @@ use keyhost_config::Config;
 use keyhost_config::decode::{Decoded, KeySource};
 use keyhost_config::reference::Address;
 use keyhost_policy::descriptor::{AttributeType, Descriptor};
+use keyhost_policy::grants::Grants;
+use keyhost_policy::kind::PluginKind;
 use keyhost_sandbox::call_state::Reveal;
 use keyhost_sandbox::plugins::component::{Component, Given};
 use keyhost_sandbox::plugins::error::CallError;
@@ -23,6 +25,27 @@ use crate::keys::key_provider::provider::Request;
 
 /// The longest key, in bytes.
 const MAXIMUM_KEY_LENGTH: usize = 1 << 10;
+
+/// What a component's attributes of type `passphrase` are for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum SecretUse {
+    /// They become part of a key.
+    KeyMaterial,
+    /// The component can pass them to a service, which decides their length and format. The graph
+    /// still refuses to derive a key from a short one.
+    Credential,
+}
+
+impl SecretUse {
+    pub(crate) fn of(kind: PluginKind, grants: &Grants) -> Self {
+        let reaches_service = !grants.network.is_empty() || kind == PluginKind::CredentialsHelper;
+        if grants.secrets && reaches_service {
+            Self::Credential
+        } else {
+            Self::KeyMaterial
+        }
+    }
+}
 
 /// A component's block, after the host has extracted its secrets.
 #[derive(Clone, Default)]
@@ -79,6 +102,7 @@ pub(crate) struct InputReader<'a> {
     pub(crate) config: &'a Config,
     pub(crate) address: &'a Address,
     pub(crate) descriptor: &'a Descriptor,
+    pub(crate) secret_use: SecretUse,
     pub(crate) request: Request<'a>,
     /// Whether another block refers to this one. If so, the description of each input includes this
     /// block's address.
@@ -94,9 +118,13 @@ impl InputReader<'_> {
         graph: &mut DerivationGraph,
         resolve: impl Fn(&Address, &mut DerivationGraph) -> Result<KeyHandle>,
     ) -> Result<Vec<Input>> {
-        let mut inputs = read_secrets(graph, self.descriptor, &decoded.secrets, |name| {
-            self.describe(name)
-        })
+        let mut inputs = read_secrets(
+            graph,
+            self.descriptor,
+            &decoded.secrets,
+            self.secret_use,
+            |name| self.describe(name),
+        )
         .map_err(|(name, problem)| {
             let message = format!("the attribute \"{name}\" {problem}");
             self.config.attribute_error(self.address, &name, message)
@@ -142,6 +170,7 @@ pub(crate) fn read_secrets(
     graph: &mut DerivationGraph,
     descriptor: &Descriptor,
     secrets: &[(String, Secret)],
+    secret_use: SecretUse,
     describe: impl Fn(&str) -> String,
 ) -> std::result::Result<Vec<(String, KeyHandle)>, (String, String)> {
     let mut keys = Vec::new();
@@ -149,7 +178,7 @@ pub(crate) fn read_secrets(
         let Some(attribute) = descriptor.attribute(name) else {
             continue;
         };
-        let key = read_secret(graph, attribute.kind, text, describe(name))
+        let key = read_secret(graph, attribute.kind, secret_use, text, describe(name))
             .map_err(|problem| (name.clone(), problem))?;
         keys.push((name.clone(), key));
     }
@@ -160,6 +189,7 @@ pub(crate) fn read_secrets(
 fn read_secret(
     graph: &mut DerivationGraph,
     kind: AttributeType,
+    secret_use: SecretUse,
     text: &Secret,
     name: String,
 ) -> std::result::Result<KeyHandle, String> {
@@ -167,7 +197,7 @@ fn read_secret(
         if text.is_empty() {
             return Err("is empty".to_owned());
         }
-        if text.len() < MINIMUM_LENGTH {
+        if secret_use == SecretUse::KeyMaterial && text.len() < MINIMUM_LENGTH {
             return Err(format!("must be at least {MINIMUM_LENGTH} bytes"));
         }
         return Ok(graph.add_passphrase(text.clone(), name));

@@ -11,7 +11,7 @@ use serde_json::{Map, Value};
 use super::{ProvidedKey, Provider, Request, Response, Trust};
 use crate::error::{Error, Result};
 use crate::keys::cache::Cache;
-use crate::keys::key_provider::graph::block::Block;
+use crate::keys::key_provider::graph::block::{Block, SecretUse};
 use crate::keys::key_provider::graph::{DerivationGraph, Input};
 use crate::keys::key_provider::metadata::{self, MetadataError};
 use crate::keys::loaded::Loaded;
@@ -72,6 +72,11 @@ impl Provider for ComponentProvider {
         let mut attributes = Value::Object(self.attributes.clone());
         attributes.sort_all_objects();
         format!("sha256:{}", Digest::of(attributes.to_string().as_bytes()))
+    }
+
+    fn secret_use(&self) -> SecretUse {
+        let component = &self.loaded.component;
+        SecretUse::of(component.kind(), component.grants())
     }
 
     fn trust(&self) -> Trust {

@@ -1,6 +1,8 @@
 //! The rules for secret attributes, and for the keys that depend on them.
 
 use keyhost_policy::descriptor::{Attribute, AttributeType, Descriptor};
+use keyhost_policy::grants::Grants;
+use keyhost_policy::kind::PluginKind;
 use keyhost_sandbox::derivation::{Made, Pbkdf2, Step};
 use keyhost_secrets::crypto::HashFunction;
 use keyhost_secrets::crypto::kdf::{Algorithm, Kdf};
@@ -8,7 +10,7 @@ use keyhost_secrets::secret::Secret;
 
 use crate::keys::key_provider::checks::disclosure::Disclosed;
 use crate::keys::key_provider::graph::DerivationGraph;
-use crate::keys::key_provider::graph::block::read_secrets;
+use crate::keys::key_provider::graph::block::{SecretUse, read_secrets};
 use crate::keys::key_provider::metadata::MetadataError;
 
 /// Why the value of a secret attribute is refused, if it is.
@@ -21,7 +23,13 @@ fn problem(kind: AttributeType, value: String) -> Option<String> {
     };
     let secrets = [("secret".to_owned(), Secret::new(value.into_bytes()))];
     let mut graph = DerivationGraph::default();
-    let keys = read_secrets(&mut graph, &descriptor, &secrets, str::to_owned);
+    let keys = read_secrets(
+        &mut graph,
+        &descriptor,
+        &secrets,
+        SecretUse::KeyMaterial,
+        str::to_owned,
+    );
     keys.err().map(|(_, problem)| problem)
 }
 
@@ -35,6 +43,26 @@ fn a_passphrase_needs_16_bytes() {
     ] {
         let problem = problem(AttributeType::Passphrase, "p".repeat(length));
         assert_eq!(problem.as_deref(), expected, "{length} bytes");
+    }
+}
+
+#[test]
+fn a_passphrase_is_a_credential_only_if_it_can_reach_a_service() {
+    for (kind, secrets, host, is_credential) in [
+        (PluginKind::KeyProvider, true, Some("a.example"), true),
+        (PluginKind::KeyProvider, true, None, false),
+        (PluginKind::KeyProvider, false, Some("a.example"), false),
+        (PluginKind::EphemeralResource, true, Some("a.example"), true),
+        (PluginKind::EphemeralResource, true, None, false),
+        (PluginKind::CredentialsHelper, true, None, true),
+    ] {
+        let grants = Grants {
+            secrets,
+            network: host.into_iter().map(str::to_owned).collect(),
+            ..Grants::default()
+        };
+        let found = SecretUse::of(kind, &grants) == SecretUse::Credential;
+        assert_eq!(found, is_credential, "{kind}, {grants:?}");
     }
 }
 
