@@ -53,6 +53,19 @@ pub(crate) fn files(name: &ProjectName, language: Language, kind: Kind) -> Files
     files
 }
 
+/// The build output that a language's tools need before the first `make`. Go's tools fail without
+/// the module that `go.mod` refers to.
+pub(crate) fn prebuilt_files(language: Language, kind: Kind) -> anyhow::Result<Files> {
+    let mut files = Files::new();
+    if language == Language::Go {
+        for (path, bytes) in bindings::generate(bindings::Language::Go, kind.latest())?.iter() {
+            let text = str::from_utf8(bytes)?;
+            files.insert(format!("build/keyhost/{path}"), text.to_owned());
+        }
+    }
+    Ok(files)
+}
+
 /// The templates under a directory of the project. A file in several layers is their concatenation.
 fn templates(language: Language, kind: Kind, directory: &str) -> Files {
     let expand = |text: &str| {

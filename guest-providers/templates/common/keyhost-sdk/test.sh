@@ -20,7 +20,8 @@ exec 3>&1
 read -r status <"$work/status" || exit
 
 check=$(sed -n 's/^CRASHED \([^ ]*\) .*/\1/p' "$work/errors")
-if [ -z "$check" ] || grep -q '^  log: .*at \(.* (\)\{0,1\}src/[^ ]*:[0-9]' "$work/errors"; then
+source_line='^  log: .*(at (.* \()?src/[^ ]*|\.go):[0-9]'
+if [ -z "$check" ] || grep -Eq "$source_line" "$work/errors"; then
     exit "$status"
 fi
 

@@ -4,5 +4,5 @@ go 1.26
 
 require keyhost v0.0.0
 
-// `make` writes the SDK there with `keyhost bindings`.
+// `keyhost new` and `make` write the SDK there.
 replace keyhost => ./build/keyhost

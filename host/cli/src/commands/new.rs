@@ -66,7 +66,10 @@ fn create(
         .permissions(fs::Permissions::from_mode(0o755))
         .tempdir_in(parent)
         .with_context(write_failed)?;
-    for (path, text) in project::files(name, language, kind) {
+
+    let sources = project::files(name, language, kind);
+    let prebuilt = project::prebuilt_files(language, kind)?;
+    for (path, text) in sources.into_iter().chain(prebuilt) {
         write(&staging.path().join(path), &text).with_context(write_failed)?;
     }
 

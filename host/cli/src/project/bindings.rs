@@ -1,9 +1,10 @@
 //! The WIT files, and bindings for the languages whose toolchains cannot read them.
 
+mod go;
+
 use clap::ValueEnum;
 use wit_bindgen_core::Files;
 use wit_bindgen_core::wit_parser::{Resolve, WorldId, WorldKey};
-use wit_bindgen_go::Format;
 
 use crate::contract::{self, Kind};
 use crate::embedded;
@@ -24,12 +25,6 @@ void __component_type_object_force_link_plugin(void) {}
 
 ";
 
-const GO_MODULE: &str = "keyhost";
-
-/// The Go module from which generated code imports its runtime support. The SDK replaces that
-/// module, because the upstream allocator traps if it triggers a garbage collection.
-const UPSTREAM_RUNTIME: &str = "go.bytecodealliance.org/pkg";
-
 /// A language that keyhost generates bindings for.
 #[derive(Clone, Copy, ValueEnum)]
 pub(crate) enum Language {
@@ -41,7 +36,7 @@ pub(crate) enum Language {
 pub(crate) fn generate(language: Language, kind: Kind) -> anyhow::Result<Files> {
     match language {
         Language::C => generate_c(kind),
-        Language::Go => generate_go(kind),
+        Language::Go => go::generate(kind),
         Language::Wit => Ok(wit()),
     }
 }
@@ -95,39 +90,6 @@ fn short_names(resolve: &Resolve, world: WorldId) -> Vec<(String, String)> {
             (!is_http).then(|| (full_name, name.replace('-', "_")))
         })
         .collect()
-}
-
-/// The Go module `keyhost`: generated bindings, and the SDK that wraps them.
-fn generate_go(kind: Kind) -> anyhow::Result<Files> {
-    let (mut resolve, world) = contract::world(kind)?;
-    let options = wit_bindgen_go::Opts {
-        // Formatting would run `gofmt`, and the output would depend on the machine.
-        format: Format::False,
-        pkg_name: Some(GO_MODULE.to_owned()),
-        ..wit_bindgen_go::Opts::default()
-    };
-    let mut generated = Files::default();
-    options
-        .build()
-        .generate(&mut resolve, world, &mut generated)?;
-
-    let mut files = Files::default();
-    for (path, bytes) in generated.iter() {
-        let text = std::str::from_utf8(bytes)?.replace(UPSTREAM_RUNTIME, GO_MODULE);
-        files.push(path, text.as_bytes());
-    }
-
-    let family = if kind.has_handles() {
-        "handles"
-    } else {
-        "kms-common"
-    };
-    for layer in ["common", family, kind.name()] {
-        for (path, text) in embedded::template_layer(&format!("go/sdk/{layer}")) {
-            files.push(&path, text.as_bytes());
-        }
-    }
-    Ok(files)
 }
 
 #[cfg(test)]

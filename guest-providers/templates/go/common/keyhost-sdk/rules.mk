@@ -3,10 +3,20 @@ GO ?= go
 SDK = build/keyhost
 
 $(COMPONENT): build/core.wasm
-	$(KEYHOST) componentize --kind {{kind}} --wasi stub --output $@ $<
-
-$(DEBUG_COMPONENT): build/core.wasm
 	$(KEYHOST) componentize --kind {{kind}} --wasi shut --output $@ $<
+
+# The component already logs its output and its stack traces.
+$(DEBUG_COMPONENT): $(COMPONENT)
+	cp $< $@
+
+# A project without unit tests need not compile natively.
+UNIT_TESTS = $(shell find . -name '.?*' -prune -o -name '*_test.go' -print)
+test: $(if $(CHECK),,$(if $(UNIT_TESTS),go-unit-tests))
+
+# Standard output is for the compliance report.
+.PHONY: go-unit-tests
+go-unit-tests: $(SDK)/go.mod
+	GOOS= GOARCH= $(GO) test ./... >&2
 
 # Go tracks its own dependencies. The SDK's allocator needs -checklinkname=0.
 .PHONY: build/core.wasm

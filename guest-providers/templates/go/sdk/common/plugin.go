@@ -3,6 +3,8 @@
 //
 // A plugin registers its configuration type from an init function. The host creates a new
 // instance for every call and never runs main.
+//
+// Outside WebAssembly, as under `go test`, every function that calls the host panics.
 package keyhost
 
 import (

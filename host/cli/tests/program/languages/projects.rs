@@ -135,7 +135,10 @@ fn use_go(make: &mut Command) {
 #[ignore = "needs the guest toolchains: `make test-all`"]
 fn new_go_projects_build_and_pass() {
     let kinds = [&KINDS[..], &["kms"]].concat();
-    each_kind(&kinds, "go", None, |_, make| use_go(make));
+    each_kind(&kinds, "go", None, |project, make| {
+        assert!(project.join("main_test.go").exists());
+        use_go(make);
+    });
 }
 
 /// Copies a KMS project created by release f32acbc, and returns its `make` command. The project

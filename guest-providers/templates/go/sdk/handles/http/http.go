@@ -1,7 +1,7 @@
 // Package http is a blocking HTTP client. A plugin that calls it needs the network grant.
 //
 // The host allows only the granted hosts, requires HTTPS except on loopback addresses, limits
-// bodies to 1 MiB and follows no redirects.
+// bodies to 1 MiB and follows no redirects. For a library that uses net/http, see keyhost/nethttp.
 package http
 
 import (

@@ -6,6 +6,16 @@ import (
 	"unsafe"
 )
 
+// NoHost is the panic of a host function outside WebAssembly, as under `go test`.
+const NoHost = "keyhost: host functions work only inside a component; test this code with a compliance case"
+
+// RequireHost panics outside WebAssembly.
+func RequireHost() {
+	if runtime.GOARCH != "wasm" {
+		panic(NoHost)
+	}
+}
+
 // Handle is an index into the host's resource table, or zero once it has been given away.
 type Handle int32
 
