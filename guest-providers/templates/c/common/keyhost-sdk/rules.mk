@@ -16,9 +16,12 @@ CFLAGS = --target=wasm32-wasi -mexec-model=reactor -std=gnu11 -Os -UNDEBUG -Wall
 	-DYYJSON_DISABLE_NON_STANDARD=1 -DYYJSON_DISABLE_UTILS=1 -Dyyjson_inline=inline \
 	-Ikeyhost-sdk -I$(BINDINGS) -I$(YYJSON)
 
+# A component that sends requests needs WASI's clocks and random bytes to sign them.
+WASI_MODE = $$(grep -q wasi:http/ build/core.wasm && echo shut || echo stub)
+
 $(COMPONENT): $(INPUTS) $(SOURCES)
 	$(ZIG) cc $(CFLAGS) -g0 -o build/core.wasm $(SOURCES)
-	$(KEYHOST) componentize --kind {{kind}} --wasi stub --output $@ build/core.wasm
+	$(KEYHOST) componentize --kind {{kind}} --wasi $(WASI_MODE) --output $@ build/core.wasm
 
 # With -g, Zig takes a minute to compile its libc again. So first try to repeat its link command
 # without -s, which keeps the function names.

@@ -82,6 +82,19 @@ fail_with() {
     KEYHOST_CONFIG=edited.hcl with_lease echo opened 2>&1 | sed "/^help:/d; s/${BAO_ADDR#http://}/BAO/g"
 }
 
+# clock_and_nonce: the transcript makes `check` report the time and a nonce for the address "probe".
+# A component without HTTP would get 1970 and fixed bytes there.
+clock_and_nonce() {
+    local start time nonce other
+    start=$(date +%s)
+    read -r time nonce < <(probe)
+    read -r _ other < <(probe)
+    [ "$time" -ge "$start" ] && [ "$time" -le "$(date +%s)" ] && echo "the clock is real"
+    [ "$nonce" != "$other" ] && echo "the nonces differ"
+}
+
+probe() { fail_with 's/address *=.*/address = "probe"/' | sed -n 's/.*probed //p'; }
+
 # failures: prints the errors for a wrong token, a secret without a lease, a lease without a password
 # and an ungranted host. It also counts the leases that the third failure leaves behind.
 failures() {
