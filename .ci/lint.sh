@@ -1,5 +1,5 @@
 #!/bin/bash
-# Lints scripts, workflows and WIT. Run it with `make check-scripts`.
+# Lints scripts, Go, workflows and WIT. Run it with `make check-scripts`.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -23,6 +23,7 @@ files '*.py' | xargs -r ruff check --no-cache || status=1
 # One file at a time, because separate projects use the same module names.
 files '*.py' ':!*/tests/*' ':!host/test-support' | xargs -r -n 1 mypy --strict --follow-imports=silent --cache-dir target/mypy || status=1
 files '*.sh' .ci/run | xargs -r shellcheck --external-sources || status=1
+files '*.go' ':!*/compat/*' | xargs -r "$(go env GOROOT)/bin/gofmt" -d || status=1
 actionlint .github/workflows/*.yml guest-providers/templates/common/.github/workflows/*.yml || status=1
 zizmor --quiet --offline --strict-collection .github compliance/action.yml || status=1
 wasm-tools component wit wit >/dev/null || status=1

@@ -58,6 +58,7 @@ if [ "${2:-}" = --linters ]; then
     has_python || packages="$packages python3-venv"
     install_packages
     [ -x "$tools/bin/pip" ] || python3 -m venv "$tools"
+    python3 "$here/install_tools.py" "$tools" go
     exec "$tools/bin/pip" install --quiet --disable-pip-version-check \
         --requirement "$here/../../.ci/requirements.txt" --constraint "$here/requirements.txt"
 fi
@@ -96,6 +97,8 @@ fi
 install_requirements requirements.txt
 python3 "$here/install_tools.py" "$tools" consul cosign go oras sops terraform terraform-provider-random terragrunt vault
 ln -sf "$("$tools/bin/go" env GOROOT)/bin/gofmt" "$tools/bin"
+# A writable module cache can be deleted with the other tools.
+GOMODCACHE=$tools/go-modules "$tools/bin/go" -C "$here" mod download -modcacherw
 # The package is only unpacked: installing it would start a registry on every network interface.
 if ! PATH=$tools/bin:$PATH command -v docker-registry >/dev/null; then
     if command -v apt-get >/dev/null; then
