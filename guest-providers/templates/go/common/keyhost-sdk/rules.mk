@@ -2,12 +2,14 @@
 GO ?= go
 SDK = build/keyhost
 
-$(COMPONENT): build/core.wasm
-	$(KEYHOST) componentize --kind {{kind}} --wasi shut --output $@ $<
+# A KMS provider's WASI has only publicly known random bytes, so there crypto/rand must trap.
+WASI_MODE = $(if $(findstring kms,{{kind}}),stub,shut)
 
-# The component already logs its output and its stack traces.
-$(DEBUG_COMPONENT): $(COMPONENT)
-	cp $< $@
+$(COMPONENT): build/core.wasm
+	$(KEYHOST) componentize --kind {{kind}} --wasi $(WASI_MODE) --output $@ $<
+
+$(DEBUG_COMPONENT): build/core.wasm
+	$(KEYHOST) componentize --kind {{kind}} --wasi shut --output $@ $<
 
 # A project without unit tests need not compile natively.
 UNIT_TESTS = $(shell find . -name '.?*' -prune -o -name '*_test.go' -print)
