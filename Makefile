@@ -55,7 +55,7 @@ OFFICIAL = $(patsubst %/Cargo.toml,%.wasm,$(filter-out sdk/% faulty/%,$(subst gu
 
 include host/packaging/rules.mk
 
-.PHONY: demo endurance sequences fuzz mutants test test-quick transcripts guests components bindings secrecy bench bench-install bench-programs bench-smoke bench-peers setup tools keyhost clean
+.PHONY: demo endurance sequences fuzz mutants test test-quick transcripts guests components bindings secrecy bench bench-install bench-programs bench-cached bench-smoke bench-peers setup tools keyhost clean
 .PHONY: test-all test-tofu basic-tools rust-guests rebuilt-components test-install
 .PHONY: without-compiler check check-rust check-scripts check-dependencies check-components check-benches compat
 
@@ -200,9 +200,10 @@ compat: setup
 	$(SHARE_BUILD_DIR) bash .ci/compat.sh
 
 BENCH = "$(TOOLS)/bin/python3" -B host/cli/benches/suite/main.py
+BENCH_CACHED = "$(TOOLS)/bin/python3" -B host/cli/benches/suite/cached.py
 PEERS = target/bench-peers
 
-bench: bench-peers bench-install dist bench-programs
+bench: bench-peers bench-install dist bench-programs bench-cached
 
 bench-install: setup
 	python3 -B host/cli/benches/suite/install.py
@@ -210,8 +211,14 @@ bench-install: setup
 bench-programs: bench-peers
 	$(BENCH) target/bench-install/installed/bin target/archive/$(ARCHIVE)/bin $(GUESTS) $(PEERS)
 
+# Measures only the section on cached components.
+BENCH_PROGRAMS = target/bench-install/installed/bin
+bench-cached: guests
+	$(BENCH_CACHED) $(BENCH_PROGRAMS) $(GUESTS)
+
 bench-smoke: bench-peers
 	$(BENCH) target/debug target/debug $(GUESTS) $(PEERS) --smoke
+	$(BENCH_CACHED) target/debug $(GUESTS) --smoke
 
 # Runs each Rust benchmark once.
 check-benches: guests

@@ -1,6 +1,7 @@
 """The scratch directory, configurations and settings that all benchmarks share."""
 
 import os
+import re
 import tempfile
 from dataclasses import replace
 from pathlib import Path
@@ -54,6 +55,11 @@ class Context:
             (directory / name).parent.mkdir(exist_ok=True)
             (directory / name).write_text(text)
         return directory
+
+    def versions(self, lines: list[str]) -> list[str]:
+        """Run commands that print a version, and return the start of each output."""
+        outputs = [Command(self.home, line.split()).run().output for line in lines]
+        return [re.split(r"\n| \(", output)[0] for output in outputs]
 
     def with_dist(self, command: Command) -> Command:
         """Return a keyhost command with the program of `make dist`."""

@@ -1,5 +1,6 @@
 """The cost of the pbkdf2 provider in each guest language."""
 
+import hashlib
 import json
 import shutil
 import sys
@@ -21,10 +22,10 @@ COMPONENTS = {
 }
 
 
-def needs(inspect: Command, limit: str) -> int:
-    """Return what the compliance check of a limit measures for the same component."""
+def needs(context: Context, component: Path, limit: str) -> int:
+    """Return what the compliance check of a limit measures for a component."""
     options = ["--suite", f"limits/{limit}", "--format", "json"]
-    check = replace(inspect, words=["keyhost", "compliance", inspect.words[-1], *options])
+    check = Command(context.home, ["keyhost", "compliance", component, *options])
     report = json.loads(check.run().output)
     return int(report["components"][0]["checks"][0]["detail"].split()[0])
 
@@ -46,15 +47,19 @@ def first_start(context: Context, language: str, cold: Command) -> list[str]:
     ]
 
 
-def compare(context: Context, guests: Path) -> None:
-    warm, rows = {}, []
-    # A debug build needs minutes to compile the larger components.
-    for language in ["Rust", "C"] if context.smoke else list(COMPONENTS):
+def selected(context: Context) -> list[str]:
+    """A debug build needs minutes to compile the larger components."""
+    return ["Rust", "C"] if context.smoke else list(COMPONENTS)
+
+
+def first_starts(context: Context, guests: Path) -> None:
+    rows = []
+    for language in selected(context):
         cache = context.directory({})
         words = ["keyhost", "inspect", str(guests / COMPONENTS[language])]
-        warm[language] = Command(context.home, words, {"KEYHOST_CACHE_DIR": str(cache)})
+        inspect = Command(context.home, words, {"KEYHOST_CACHE_DIR": str(cache)})
         clear = partial(shutil.rmtree, cache, ignore_errors=True)
-        rows.append(first_start(context, language, replace(warm[language], prepare=clear)))
+        rows.append(first_start(context, language, replace(inspect, prepare=clear)))
     caption = (
         "The keyhost column times `keyhost inspect` on a PBKDF2 provider in each language, with an "
         f"empty compile cache. The Wasmtime column times PyPI's `wasmtime` {version('wasmtime')} "
@@ -63,21 +68,36 @@ def compare(context: Context, guests: Path) -> None:
     header = ["", "keyhost (ms)", "Wasmtime (ms)", "Ratio", "Rounds"]
     context.report.section("First start", caption, header, rows)
 
-    later = context.measure(warm, seconds=3)
-    rows = [
-        [
-            language,
-            f"{(guests / COMPONENTS[language]).stat().st_size / 1024:,.0f}",
-            spread([sample.ms for sample in later[language]], 1),
-            f"{needs(command, 'memory') / 1024:,.0f}",
-            f"{needs(command, 'fuel'):,}",
-        ]
-        for language, command in warm.items()
+
+def later_start(context: Context, language: str, component: Path) -> list[str]:
+    """Return a row that compares a cached start with the least that checking a pin can cost."""
+    pin = hashlib.sha256(component.read_bytes()).hexdigest()
+    directory = context.configured(f'component "pbkdf2" {{\npath = "{component}"\nsha256 = "{pin}"\n}}\n')
+    inspect = Command(directory, ["keyhost", "inspect", "pbkdf2"])
+    # This also fills the cache.
+    if pin not in inspect.run().output:
+        raise SystemExit(f"error: keyhost did not load {component.name}")
+
+    peer = Command(directory, ["openssl", "dgst", "-sha256", component])
+    results = context.measure({"own": inspect, "peer": peer}, seconds=5)
+    return [
+        language,
+        f"{component.stat().st_size / 1024:,.0f}",
+        spread([sample.ms for sample in results["own"]], 1),
+        spread([sample.ms for sample in results["peer"]], 1),
+        spread(ratios(results["own"], results["peer"]), 2),
+        str(len(results["own"])),
+        f"{needs(context, component, 'memory') / 1024:,.0f}",
+        f"{needs(context, component, 'fuel'):,}",
     ]
+
+
+def later_starts(context: Context, guests: Path) -> None:
+    rows = [later_start(context, language, guests / COMPONENTS[language]) for language in selected(context)]
     caption = (
-        "This times `keyhost inspect` when the component is already in the cache. The last two "
-        "columns show what the component needs, as measured by `keyhost compliance --suite limits`. "
-        f"Fuel is Wasmtime's count of instructions. Rounds: {len(later['Rust'])}."
+        "This times `keyhost inspect` on a pinned PBKDF2 provider that is already in the cache, and "
+        "`openssl dgst -sha256` on the same file. The last two columns show what the component needs, "
+        "as measured by `keyhost compliance --suite limits`. Fuel is Wasmtime's count of instructions."
     )
-    header = ["", "Size (KiB)", "Time (ms)", "Memory (KiB)", "Fuel"]
+    header = ["", "Size (KiB)", "keyhost (ms)", "OpenSSL (ms)", "Ratio", "Rounds", "Memory (KiB)", "Fuel"]
     context.report.section("Later starts", caption, header, rows)

@@ -1,7 +1,6 @@
-"""Runs every benchmark, and writes benchmarks.md and benchmark.svg. Use `make bench`."""
+"""Runs the main benchmarks, and writes benchmarks.md and benchmark.svg. Use `make bench`."""
 
 import argparse
-import os
 import platform
 import re
 import shutil
@@ -18,11 +17,10 @@ import setups
 import states
 from context import MB, REPOSITORY, Context
 from measure import Command
-from report import processor, with_section
+from report import machine, processor, with_section
 
 PROGRAMS = ["keyhost", "terraform-provider-keyhost"]
 TOOLS = ["age", "age-keygen", "argon2", "bao", "openssl", "ssh-keygen", "terragrunt", "tofu"]
-FEATURES = ["avx2", "avx512f", "bmi2", "sha_ni", "sha2", "sha512"]
 
 
 def check_inputs(programs: Path, dist: Path, guests: Path, peers: Path) -> None:
@@ -39,10 +37,7 @@ def check_inputs(programs: Path, dist: Path, guests: Path, peers: Path) -> None:
 
 
 def describe(context: Context) -> str:
-    flags = Path("/proc/cpuinfo").read_text().split()
-    lines = ["keyhost --version", "tofu version", "bao version", "openssl version"]
-    outputs = [Command(context.home, line.split()).run().output for line in lines]
-    versions = [re.split(r"\n| \(", output)[0] for output in outputs]
+    versions = context.versions(["keyhost --version", "tofu version", "bao version", "openssl version"])
     # conda-forge's Terragrunt calls its version "latest", but `make tools` names its directory.
     terragrunt = Command(context.home, ["terragrunt", "--version"]).run().output
     path = Path(shutil.which("terragrunt") or "").resolve()
@@ -50,9 +45,7 @@ def describe(context: Context) -> str:
     versions.append(f"Terragrunt {found[1] if found else 'of an unknown version'}")
     versions.append(f"age {Command(context.home, ['age', '--version']).run().output.strip()}")
     return (
-        f"- Processor: {processor()} ({', '.join(name for name in FEATURES if name in flags)})\n"
-        f"- System: Linux {platform.release().split('-')[0]}, "
-        f"load average {os.getloadavg()[0]:.1f} at the start\n"
+        f"{machine()}"
         f"- Programs: {', '.join(versions)}\n"
         f"- PBKDF2: SHA-512 with {context.iterations:,} iterations, unless stated\n"
     )
@@ -74,7 +67,7 @@ def run(context: Context, guests: Path, peers: Path) -> tuple[str, str]:
     states.beside_age(context)
     states.large(context)
     keys.startup(context)
-    languages.compare(context, guests)
+    languages.first_starts(context, guests)
     builds = context.programs, context.dist
     rows = [
         [f"`{name}`", *(f"{(build / name).stat().st_size / MB:.1f}" for build in builds)]

@@ -8,10 +8,22 @@ from statistics import median
 
 from measure import Results, ratios
 
+FEATURES = ["avx2", "avx512f", "bmi2", "sha_ni", "sha2", "sha512"]
+
 
 def processor() -> str:
     model = re.search(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())
     return f"{model[1] if model else platform.machine()}, {len(os.sched_getaffinity(0))} cores"
+
+
+def machine() -> str:
+    """Describe the processor and the system, as list items."""
+    flags = Path("/proc/cpuinfo").read_text().split()
+    return (
+        f"- Processor: {processor()} ({', '.join(name for name in FEATURES if name in flags)})\n"
+        f"- System: Linux {platform.release().split('-')[0]}, "
+        f"load average {os.getloadavg()[0]:.1f} at the start\n"
+    )
 
 
 def with_section(page: Path, name: str, text: str) -> str:
