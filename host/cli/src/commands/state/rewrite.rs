@@ -110,15 +110,13 @@ fn check_key(
         states.check_write(file, config, &global.workspace())?;
     }
 
-    let (Sealed::Envelope(new), Some(module)) = (sealed, states.module_of(file)) else {
+    let Sealed::Envelope(new) = sealed else {
         return Ok(());
     };
     let metadata = outcome.metadata.as_ref().map(|old| (old, &new.metadata));
-    if is_named {
-        targets.providers.check_passed_over_in(module, metadata)
-    } else {
-        targets.providers.check_rotation_in(module, metadata)
-    }
+    targets
+        .providers
+        .check_state_file(states, file, is_named, metadata)
 }
 
 /// Refuses to encrypt `tofu`'s own files, and warns before `output` is replaced with a file that

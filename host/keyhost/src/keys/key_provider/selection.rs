@@ -222,12 +222,17 @@ pub(crate) const SELECT_BY_STATE: &str =
 /// Every module has the default workspace, so that needs a key even if it is unused.
 const DEFAULT_WORKSPACE: &str = r#"the default workspace needs a key too, as in `terraform.workspace == "default" ? "dev" : terraform.workspace`"#;
 
-/// A variable that selects the key of states, and is neither secret nor from their `var_files`. One
-/// command gives the same value to all states.
-pub(crate) fn command_variable<'a>(providers: &KeyProviders<'a>) -> Option<&'a str> {
+/// The variables that select the key of states, and are neither secret nor from their `var_files`.
+/// One command gives the same values to all states.
+pub(crate) fn command_variables<'a>(providers: &KeyProviders<'a>) -> impl Iterator<Item = &'a str> {
     plain_variables(providers, writer(providers, &TargetName::State).as_slice())
         .into_iter()
-        .find(|name| !providers.config.is_set_by_location(name))
+        .filter(|name| !providers.config.is_set_by_location(name))
+}
+
+/// The first of the [`command_variables`].
+pub(crate) fn command_variable<'a>(providers: &KeyProviders<'a>) -> Option<&'a str> {
+    command_variables(providers).next()
 }
 
 /// What to do before a rekey, if a command's value for the variable `name` would select the keys.

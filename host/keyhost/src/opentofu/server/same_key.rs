@@ -32,6 +32,7 @@ use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::loader::Variant;
 use crate::opentofu::unit::program;
 use crate::opentofu::unit::resolver::Unit;
+use crate::opentofu::unit::state_paths::StatePaths;
 
 /// The metadata of a state's old envelope and of its new one, if one method has both keys.
 type Rotation<'a> = Option<(&'a StoredMetadata, &'a StoredMetadata)>;
@@ -341,21 +342,48 @@ impl KeyProviders<'_> {
     /// `metadata` is that of the old envelope and of the new one.
     #[doc(hidden)]
     pub fn check_rotation_in(&self, module: &Path, metadata: Rotation<'_>) -> Result<()> {
+        let variable = selection::command_variable(self);
+        self.check_file(module, self.doubts_in(module)?, variable, metadata)
+    }
+
+    /// Like [`Self::check_rotation_in`], for a file that may be one of `states`. If the user has
+    /// named the configuration, `tofu`'s inputs are not compared.
+    #[doc(hidden)]
+    pub fn check_state_file(
+        &self,
+        states: &StatePaths,
+        file: &Path,
+        is_named: bool,
+        metadata: Rotation<'_>,
+    ) -> Result<()> {
+        let Some(module) = states.module_of(file) else {
+            return Ok(());
+        };
+        let doubts = if is_named {
+            Doubts::about_configuration(self, module)
+        } else {
+            self.doubts_in(module)?
+        };
+
+        let variable = selection::command_variables(self)
+            .find(|name| !states.declares_value(file, self.config, name));
+        self.check_file(module, doubts, variable, metadata)
+    }
+
+    fn doubts_in(&self, module: &Path) -> Result<Doubts> {
         let address = writer(self, &TargetName::State);
         let environment = Environment::current();
         let comparison = Comparison::within(self, &environment);
-        let doubts = Doubts::collect(&comparison, [module; 2], None, address.as_slice())?;
-        self.check_file(module, doubts, metadata)
+        Doubts::collect(&comparison, [module; 2], None, address.as_slice())
     }
 
-    /// Like [`Self::check_rotation_in`], for a configuration that the user has named. It does not
-    /// compare `tofu`'s inputs.
-    #[doc(hidden)]
-    pub fn check_passed_over_in(&self, module: &Path, metadata: Rotation<'_>) -> Result<()> {
-        self.check_file(module, Doubts::about_configuration(self, module), metadata)
-    }
-
-    fn check_file(&self, module: &Path, mut doubts: Doubts, metadata: Rotation<'_>) -> Result<()> {
+    fn check_file(
+        &self,
+        module: &Path,
+        mut doubts: Doubts,
+        selecting_variable: Option<&str>,
+        metadata: Rotation<'_>,
+    ) -> Result<()> {
         let own = |metadata: &StoredMetadata| {
             let (stored, _) = unwrap(metadata.clone());
             stored
@@ -363,7 +391,7 @@ impl KeyProviders<'_> {
         if metadata.is_some_and(|(old, new)| access_changes(&own(old), &own(new)).is_empty()) {
             doubts.confirm();
         } else if doubts.differences.is_empty() {
-            doubts.add_selecting_variable(selection::command_variable(self));
+            doubts.add_selecting_variable(selecting_variable);
         } else {
             return Err(refusal(module, &doubts.differences, None));
         }

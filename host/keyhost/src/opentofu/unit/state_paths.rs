@@ -126,6 +126,20 @@ impl StatePaths {
         self.owners(file).next().map(|(site, _)| &*site.working)
     }
 
+    /// Whether the `var_files` of the state in `file` give the variable `name` the value that it
+    /// has in `config`.
+    pub(crate) fn declares_value(&self, file: &Path, config: &Config, name: &str) -> bool {
+        self.owners(file).any(|(site, _)| {
+            let Ok(Some(path)) = self.lookup.state_config(site.source(), None) else {
+                return false;
+            };
+
+            let context = site.variables.add_to(config.context().fork().beside(&path));
+            Config::load_in(&context, &path, &self.lookup.environment.inputs())
+                .is_ok_and(|own| own.is_set_by_location(name) && !own.has_other_value(name, config))
+        })
+    }
+
     /// Whether a backend that is in use has this file.
     pub(super) fn is_state(&self, file: &Path) -> bool {
         self.owners(file)
