@@ -12,7 +12,7 @@
 # make mutants        measure the compliance suite with mutants of the Rust guests and templates
 # make endurance      run the tests that take hours
 # make bench          measure the programs and the build, and write docs/benchmarks.md; see also bench-smoke
-# make install        install into PREFIX (/usr/local) under DESTDIR; see also uninstall
+# make install        install into PREFIX (/usr/local) under DESTDIR; PLUGIN=no skips the plugin; see also uninstall
 # make dist           write the static archive, Debian package and wheel to target/release-files
 # make deb            write a Debian package for this system's C library; see also archive, sbom
 # make check-dist     install each file of `make dist`, and run the quick start with it
@@ -120,7 +120,7 @@ $(if $(TOFU),,$(error set TOFU to the path of a tofu program))
 endif
 
 # The unit tests, and the integration tests that need no guest, server or other program.
-QUICK_TESTS = callbacks component_editing distribution http_client layout messages refusals
+QUICK_TESTS = callbacks component_editing distribution http_client refusals source
 test-quick: setup
 	$(CARGO) test --locked --workspace --no-fail-fast --lib --bins $(addprefix --test ,$(QUICK_TESTS)) -- --quiet
 
@@ -130,7 +130,7 @@ transcripts: $(if $(NEEDS_ALL_TOOLS),guests,basic-tools rust-guests) test-instal
 	ls -S $(TRANSCRIPTS) | $(WITH_TEST_BUILD) xargs -n 1 -P 4 $(PRYSK) $(UPDATE)
 
 test-install: keyhost
-	@$(MAKE) --silent --old-file=programs install PROFILE=dev DESTDIR="$(CURDIR)/target/installed" PREFIX=/usr
+	@$(MAKE) --silent --old-file=programs install PROFILE=dev PLUGIN=yes DESTDIR="$(CURDIR)/target/installed" PREFIX=/usr
 
 guests: tools rust-guests
 	sh guest-providers/build-other-languages.sh "$(CURDIR)/$(KEYHOST)" "$(CURDIR)/$(GUESTS)"

@@ -1,5 +1,5 @@
 //! Everything that knows about modules and `tofu`. The modules are layers, whose order is in
-//! `tests/layout.rs`.
+//! `tests/source/layout.rs`.
 
 pub mod defaults;
 #[doc(hidden)]

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use keyhost_test_support::{component, example, guest};
 
-const STATE: &str = include_str!("../../cli/tests/transcripts/data/static.tfstate");
+const STATE: &str = include_str!("../../../cli/tests/transcripts/data/static.tfstate");
 
 /// Runs an example in a directory whose configuration has one key.
 fn run(name: &str, argument: &str) -> String {

@@ -1,0 +1,4 @@
+//! Checks rules about the source code.
+
+mod layout;
+mod messages;
