@@ -1,8 +1,13 @@
 # Installation and packages.
 
 PREFIX = /usr/local
-# The tests use PROFILE=dev to avoid a second build.
+# PROFILE=dev shares its build with the tests.
 PROFILE = release
+# Whether to build and install terraform-provider-keyhost.
+PLUGIN = yes
+ifeq ($(filter yes no,$(PLUGIN)),)
+$(error PLUGIN must be yes or no)
+endif
 # A target triple to build for with Zig. The programs must be able to run on this machine.
 CROSS =
 BUILT = $(CURDIR)/target/$(CROSS)/$(patsubst dev,debug,$(PROFILE))
@@ -15,11 +20,11 @@ CROSS_CARGO = sh host/packaging/cross.sh "$(TOOLS)"
 
 # The name that terraform and tofu give this platform.
 PLATFORM := $(shell uname -s | tr A-Z a-z)_$(subst x86_64,amd64,$(subst aarch64,arm64,$(shell uname -m)))
-PLUGIN = share/terraform/plugins/keyhost.local/keyhost/keyhost/$(VERSION)/$(PLATFORM)/terraform-provider-keyhost
+PLUGIN_LINK = share/terraform/plugins/keyhost.local/keyhost/keyhost/$(VERSION)/$(PLATFORM)/terraform-provider-keyhost
 # Not in PATH by default, where it would replace tofu for every user.
 SHIM = lib/keyhost/shim/tofu
-INSTALLED = $(SHIM) bin/keyhost bin/terraform-provider-keyhost $(PLUGIN) \
-	share/man/man1/keyhost.1 share/man/man1/terraform-provider-keyhost.1 \
+PLUGIN_FILES = bin/terraform-provider-keyhost $(PLUGIN_LINK) share/man/man1/terraform-provider-keyhost.1
+KEYHOST_FILES = bin/keyhost $(SHIM) share/man/man1/keyhost.1 \
 	share/bash-completion/completions/keyhost share/zsh/site-functions/_keyhost \
 	share/fish/vendor_completions.d/keyhost.fish
 
@@ -27,21 +32,26 @@ INSTALLED = $(SHIM) bin/keyhost bin/terraform-provider-keyhost $(PLUGIN) \
 .PHONY: check-deb check-picture check-install check-dist check-macos check-arm
 
 programs: setup $(if $(CROSS),packaging-tools)
-	$(if $(CROSS),$(CROSS_CARGO) $(CROSS),$(CARGO)) build --profile $(PROFILE) --locked --workspace --bins
+	$(if $(CROSS),$(CROSS_CARGO) $(CROSS),$(CARGO)) build --profile $(PROFILE) --locked --workspace \
+		$(if $(filter no,$(PLUGIN)),--bin keyhost,--bins)
 
 install: programs
-	umask 022 && mkdir -p "$(DESTDIR)$(PREFIX)" && cd "$(DESTDIR)$(PREFIX)" && mkdir -p $(dir $(INSTALLED)) && \
-		install "$(BUILT)/keyhost" "$(BUILT)/terraform-provider-keyhost" bin && \
-		install -m 644 "$(CURDIR)/host/packaging/terraform-provider-keyhost.1" share/man/man1 && \
-		ln -sf ../../../../../../../../bin/terraform-provider-keyhost $(PLUGIN) && \
+	umask 022 && mkdir -p "$(DESTDIR)$(PREFIX)" && cd "$(DESTDIR)$(PREFIX)" && mkdir -p $(dir $(KEYHOST_FILES)) && \
+		install "$(BUILT)/keyhost" bin && \
 		ln -sf ../../../bin/keyhost $(SHIM) && \
 		bin/keyhost man > share/man/man1/keyhost.1 && \
 		bin/keyhost completions bash > share/bash-completion/completions/keyhost && \
 		bin/keyhost completions zsh > share/zsh/site-functions/_keyhost && \
 		bin/keyhost completions fish > share/fish/vendor_completions.d/keyhost.fish
+ifeq ($(PLUGIN),yes)
+	umask 022 && cd "$(DESTDIR)$(PREFIX)" && mkdir -p $(dir $(PLUGIN_FILES)) && \
+		install "$(BUILT)/terraform-provider-keyhost" bin && \
+		install -m 644 "$(CURDIR)/host/packaging/terraform-provider-keyhost.1" share/man/man1 && \
+		ln -sf ../../../../../../../../bin/terraform-provider-keyhost $(PLUGIN_LINK)
+endif
 
 uninstall:
-	cd "$(DESTDIR)$(PREFIX)" && rm -f $(INSTALLED)
+	cd "$(DESTDIR)$(PREFIX)" && rm -f $(KEYHOST_FILES) $(PLUGIN_FILES)
 
 packaging-tools:
 	@cmp -s host/packaging/requirements.txt "$(PACKAGING)/requirements.txt" || { python3 -m venv "$(PACKAGING)" && \
