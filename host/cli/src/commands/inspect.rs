@@ -17,7 +17,7 @@ use keyhost_secrets::shown_text;
 use serde_json::{Map, Value, json};
 
 use crate::cli::{Format, Global, Inspect};
-use crate::error::UsageError;
+use crate::error::{UsageError, explain};
 use crate::{files, stderr};
 
 /// A component's kind, imports and descriptor.
@@ -59,7 +59,11 @@ pub(crate) fn run(global: &Global, command: &Inspect) -> anyhow::Result<()> {
         }
         (None, None, None) if name.is_some() => {
             if let Some(Err(error)) = config {
-                return Err(error);
+                let message = message!(
+                    "{shown} is neither a file nor a bundled component, and the configuration does not load",
+                    cause = explain(&error)
+                );
+                return Err(UsageError::new(message).into());
             }
             let message = message!(
                 "{shown} is neither a file nor a configured or bundled component",
