@@ -2,7 +2,7 @@
 # Runs transcripts without the developer's settings, and with the Rust toolchain of the guests.
 #
 # Usage: prysk.sh [OPTION...] TRANSCRIPT...
-for name in $(env | grep -oE '^(KEYHOST|TF|GIT|XDG|SSH)_[A-Za-z0-9_]*'); do
+for name in $(env | grep -oE '^(KEYHOST|TF|GIT|XDG|SSH|SOPS)_[A-Za-z0-9_]*'); do
     [ "$name" = KEYHOST_CACHE_DIR ] || unset "$name"
 done
 unset CLICOLOR_FORCE FORCE_COLOR

@@ -55,7 +55,7 @@ fn attributes() -> Vec<Attribute> {
         Attribute::optional(
             "identity_file",
             String,
-            "A file or pipe with the private key; by default a matching key in ~/.ssh.",
+            "A file or pipe with the private key; by default a matching key from ~/.ssh or sops.",
         ),
         Attribute::optional(
             "refuse_reader_changes",

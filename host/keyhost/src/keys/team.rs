@@ -67,7 +67,7 @@ pub(super) fn attributes() -> Vec<Attribute> {
         Attribute::optional(
             "identity_file",
             AttributeType::String,
-            "A file or pipe with the private key; by default a matching key in ~/.ssh.",
+            "A file or pipe with the private key; by default a matching key from ~/.ssh or sops.",
         ),
     ]
 }

@@ -2,6 +2,7 @@
 
 mod key_file;
 mod prompt;
+mod sops;
 mod ssh_directory;
 mod ssh_key;
 mod unusable;
@@ -60,7 +61,7 @@ pub struct Identities {
     sources: Mutex<Vec<(Source, Option<KeyFile>)>>,
     /// The advice if no key matches.
     advice: Option<&'static str>,
-    /// Whether the user named no key, so that `~/.ssh` is searched.
+    /// Whether the user named no key, so that those of SSH and sops are tried.
     is_default: bool,
     /// Whether the last failed search reported a key that it could not use.
     has_unusable_key: AtomicBool,
@@ -76,7 +77,7 @@ impl Identities {
         Self::new(vec![Source::File(path)], None)
     }
 
-    /// The keys from the environment and the configuration, or else those in `~/.ssh`.
+    /// The keys from the environment and the configuration, or else those of SSH and sops.
     pub(super) fn of_user(value: Option<Secret>, file: Option<PathBuf>) -> Self {
         let variable = |name| env::var_os(name).filter(|value| !value.is_empty());
         let explicit = [
@@ -213,6 +214,10 @@ impl Identities {
     ) -> Result<T> {
         let mut sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
         if self.is_default {
+            // These keys may be unrelated to keyhost, so the error does not depend on them.
+            if let Some(found) = sops::keys().iter().find_map(|key| attempt(key).ok()) {
+                return found;
+            }
             add_matching_ssh_keys(&mut sources, tags);
         }
 

@@ -1,0 +1,63 @@
+//! Finds the age keys that the user has set up for sops.
+//!
+//! The user did not name these keys for keyhost, so they must cause no error or prompt. Only plain
+//! age keys are used, and everything else is ignored.
+
+use std::env;
+use std::os::unix::ffi::OsStringExt;
+use std::path::PathBuf;
+
+use age::x25519;
+use keyhost_secrets::{env_path, file};
+use zeroize::Zeroizing;
+
+use super::{MAXIMUM_FILE_SIZE, PrivateKey, Prompt};
+use crate::age::text;
+
+/// All of the keys. As in sops, a variable does not replace the default file.
+pub(super) fn keys() -> Vec<PrivateKey> {
+    let contents = [
+        env::var_os("SOPS_AGE_KEY").map(|keys| Zeroizing::new(keys.into_vec())),
+        env_path::get("SOPS_AGE_KEY_FILE").and_then(read),
+        default_file().and_then(read),
+    ];
+    contents
+        .iter()
+        .flatten()
+        .flat_map(|bytes| plain_keys(bytes))
+        .collect()
+}
+
+fn default_file() -> Option<PathBuf> {
+    let in_home = if cfg!(target_os = "macos") {
+        "Library/Application Support"
+    } else {
+        ".config"
+    };
+
+    let directory = match env_path::absolute("XDG_CONFIG_HOME") {
+        Some(directory) => directory,
+        None => env_path::home()?.join(in_home),
+    };
+    Some(directory.join("sops/age/keys.txt"))
+}
+
+fn read(path: PathBuf) -> Option<Zeroizing<Vec<u8>>> {
+    // Opening a pipe could take its contents from sops, or make a password manager prompt.
+    if !path.is_file() {
+        return None;
+    }
+    file::read(&path, MAXIMUM_FILE_SIZE).ok()
+}
+
+fn plain_keys(bytes: &[u8]) -> Vec<PrivateKey> {
+    text::lines(&text::decode(bytes))
+        // In its variable, sops accepts several keys on a line.
+        .flat_map(|(_, line)| line.split_whitespace())
+        .filter_map(|word| word.parse::<x25519::Identity>().ok())
+        .map(|identity| PrivateKey {
+            identity: Box::new(identity),
+            prompt: Prompt::Never,
+        })
+        .collect()
+}
