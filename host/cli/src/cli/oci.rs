@@ -73,7 +73,7 @@ const KEYLESS: [&str; 3] = [
 
 #[derive(Args)]
 pub(crate) struct Pull {
-    /// The components to download [default: all that have a source]
+    /// The components to download [default: all that have a source, also in subdirectories]
     #[arg(value_name = "TYPE")]
     pub(crate) components: Vec<String>,
 }

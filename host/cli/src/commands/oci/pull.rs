@@ -1,5 +1,8 @@
 //! `keyhost pull`.
 
+use std::path::Path;
+
+use keyhost::unit;
 use keyhost_config::Config;
 use keyhost_config::components::{ComponentConfig, store_directory};
 use keyhost_config::source::ConfigError;
@@ -11,8 +14,10 @@ use keyhost_secrets::shown_text;
 use super::download_bar;
 use crate::cli::Global;
 use crate::cli::oci::Pull;
-use crate::error::UsageError;
-use crate::files;
+use crate::error::{UsageError, explain, fail_if_any};
+use crate::{files, stderr};
+
+const OFFLINE_HELP: &str = "to work without the registry, copy ~/.local/share/keyhost/components, or KEYHOST_COMPONENT_DIR, from a machine that has the component";
 
 pub(super) fn run(global: &Global, command: &Pull) -> anyhow::Result<()> {
     if command.components.iter().any(|name| name.contains('/')) {
@@ -23,18 +28,70 @@ pub(super) fn run(global: &Global, command: &Pull) -> anyhow::Result<()> {
         return Err(UsageError::new(message).into());
     }
 
-    let config = global.load_config()?;
+    let nested = if command.components.is_empty() && global.named_config().is_none() {
+        unit::nested_configs(Path::new(""))
+    } else {
+        Vec::new()
+    };
+
+    let has_own_config = global.config_path().exists();
+    let mut has_components = false;
+    if has_own_config || nested.is_empty() {
+        has_components = pull(global, &global.load_config()?, &command.components, "")?;
+    }
+
+    let mut errors = Vec::new();
+    for path in &nested {
+        match pull_nested(global, path) {
+            Ok(has_any) => has_components |= has_any,
+            Err(error) => errors.push(error),
+        }
+    }
+
+    if !has_components && errors.is_empty() {
+        files::print("nothing to pull: no component block has a source\n")?;
+    }
+    // The user may need only their own configuration, and lack access to the others' registries.
+    if has_own_config {
+        return Ok(());
+    }
+    fail_if_any(&errors)
+}
+
+/// Like [`pull`], for the configuration of a subdirectory. Prints its error as a warning.
+fn pull_nested(global: &Global, path: &Path) -> anyhow::Result<bool> {
+    let directory = files::shown(files::parent(path));
+    let global = Global {
+        found_config: Some(path.to_owned()),
+        ..global.clone()
+    };
+
+    global
+        .load_config_without_state()
+        .and_then(|config| pull(&global, &config, &[], &format!("{directory}: ")))
+        .inspect_err(|error| {
+            stderr::warning(&message!(
+                "skipped the components of {directory}",
+                cause = explain(error),
+                help = "run any further commands for them in that directory"
+            ));
+        })
+}
+
+/// Downloads and compiles the components with these `names`, or else all that have a source. Prints
+/// a line for each, after `prefix`, and returns whether there was any.
+fn pull(global: &Global, config: &Config, names: &[String], prefix: &str) -> anyhow::Result<bool> {
     let store = Store::new(store_directory()?);
     let credentials = Credentials::from_environment();
 
     let mut downloads = Vec::new();
     let mut report = String::new();
-    let components = config.chosen_components(&command.components)?;
+    let components = config.chosen_components(names)?;
     for component in &components {
         let name = &component.name;
         let limit = component.limits.get(Limit::ComponentSize);
         let status = match &component.source {
-            None if command.components.is_empty() => continue,
+            None if names.is_empty() => continue,
             None => "has no source".to_owned(),
             Some(_)
                 if component
@@ -44,14 +101,14 @@ pub(super) fn run(global: &Global, command: &Pull) -> anyhow::Result<()> {
                 "already downloaded".to_owned()
             }
             Some(source) => {
-                downloads.push(download(&config, component, &credentials)?);
+                downloads.push(download(config, component, &credentials)?);
                 format!(
                     "downloaded; signer: {}",
                     Policy::describe(source.signer.as_ref())
                 )
             }
         };
-        report += &format!("{name}: {}\n", shown_text::sanitize(&status));
+        report += &format!("{prefix}{name}: {}\n", shown_text::sanitize(&status));
     }
 
     // Nothing is stored unless every download succeeded.
@@ -59,22 +116,27 @@ pub(super) fn run(global: &Global, command: &Pull) -> anyhow::Result<()> {
         store.insert(bytes)?;
     }
 
-    if report.is_empty() {
-        report += "nothing to pull: no component block has a source\n";
-    }
-    files::print(report)?;
+    files::print(&report)?;
 
-    #[cfg(feature = "compiler")]
-    for component in &components {
-        // Only a warning, because the download succeeded and another keyhost may run the component.
-        if component.source.is_some()
-            && let Err(error) = crate::commands::precompile::ensure_cached(global, component)
-        {
-            crate::stderr::warning(&format!("\"{}\" was not compiled: {error}", component.name));
-        }
+    for component in components
+        .iter()
+        .filter(|component| component.source.is_some())
+    {
+        compile(global, component);
     }
-    Ok(())
+    Ok(!report.is_empty())
 }
+
+/// A failure is only a warning, because another keyhost may run the component.
+#[cfg(feature = "compiler")]
+fn compile(global: &Global, component: &ComponentConfig) {
+    if let Err(error) = crate::commands::precompile::ensure_cached(global, component) {
+        stderr::warning(&format!("\"{}\" was not compiled: {error}", component.name));
+    }
+}
+
+#[cfg(not(feature = "compiler"))]
+fn compile(_: &Global, _: &ComponentConfig) {}
 
 fn download(
     config: &Config,
@@ -86,6 +148,9 @@ fn download(
     keyhost_oci::pull(component, config.directory(), credentials, bar).map_err(|error| {
         let error = match error.kind() {
             ErrorKind::InvalidInput => ConfigError::from(error.explain()).into(),
+            ErrorKind::Registry | ErrorKind::RateLimited => {
+                anyhow::Error::from(error.explain().help(OFFLINE_HELP))
+            }
             _ => anyhow::Error::from(error),
         };
         error.context(format!(

@@ -89,11 +89,15 @@ pub fn refuse_unsearched_config(directory: &Path) -> Result<()> {
 
 /// Whether a directory below `directory` has a configuration of its own.
 pub fn has_nested_config(directory: &Path) -> bool {
+    !nested_configs(directory).is_empty()
+}
+
+/// The configurations in the directories below `directory`, except hidden and downloaded ones.
+pub fn nested_configs(directory: &Path) -> Vec<PathBuf> {
     let own = directory.join(lookup::FILE_NAME);
-    Tree::read(directory)
-        .configs
-        .iter()
-        .any(|config| *config != own)
+    let mut configs = Tree::read(directory).configs;
+    configs.retain(|config| *config != own);
+    configs
 }
 
 /// Whether `directory` is a Terragrunt unit, or Terragrunt's copy of one.
