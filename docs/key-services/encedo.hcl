@@ -1,5 +1,4 @@
 # Encedo HEM. Confirm its key field with `keyhost pin http_kms --allow-key-field msg`.
-# `login` is untested with it, so use `token` or `token_command`.
 key_provider "http_kms" "encedo" {
   wrap_url           = "https://encedo.example/api/crypto/cipher/encrypt"
   unwrap_url         = "https://encedo.example/api/crypto/cipher/decrypt"

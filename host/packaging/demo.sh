@@ -27,7 +27,8 @@ show_refusal() {
 }
 
 say "1. pbkdf2.wasm is a WebAssembly component that implements OpenTofu's pbkdf2 key provider." \
-    "   The compliance suite runs its test cases, generated blocks and hostile metadata."
+    "   The compliance suite runs its test cases, generated blocks and hostile metadata." \
+    "   Its test block has only 200,000 iterations, to save time."
 show "keyhost compliance pbkdf2.wasm --strict"
 
 say "2. A configuration loads the component by path, and pins its digest."
@@ -40,7 +41,7 @@ END
 show "keyhost pin"
 show "cat keyhost.hcl"
 
-say "3. OpenTofu 1.11.5 encrypted this state with its own pbkdf2 provider."
+say "3. OpenTofu 1.11.5 encrypted this state with its own pbkdf2 provider, and the default 600,000 iterations."
 show "keyhost state inspect production.tfstate"
 
 say "   The component reads that metadata and decides how to derive the key. It never sees the" \
@@ -55,4 +56,5 @@ say "5. If the component changes by even one byte, keyhost refuses to run it."
 show "echo >> pbkdf2.wasm"
 show_refusal "does not match its pinned digest" "keyhost state decrypt production.tfstate"
 
-say "Both refusals were expected. README.md shows how to write a provider of your own."
+say "Both refusals were expected. The build of \`make demo\` runs only the bundled components." \
+    "README.md shows how to install a complete keyhost, and write a provider of your own."
