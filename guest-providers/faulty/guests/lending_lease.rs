@@ -75,7 +75,14 @@ fn lease(client: &Client, response: &Value, now: u64) -> Lease {
     } else {
         1_000
     };
-    let end = response["ttl_ms"].as_u64().map(|it| now + it / unit);
+    let end = response["ttl_ms"].as_u64().map(|ttl| {
+        let granted = ttl / unit;
+        now + match client.fault.as_str() {
+            "limits_itself" => granted.min(5),
+            "keeps_margin" => granted.saturating_sub(300).max(1),
+            _ => granted,
+        }
+    });
     Lease {
         private: json!([client, response["id"]]).to_string(),
         renew_at: end.filter(|_| !matches!(client.fault.as_str(), "singleton" | "unrenewable")),

@@ -6,7 +6,7 @@ use chrono::{DateTime, FixedOffset, SecondsFormat};
 use serde_json::Value;
 
 use super::{
-    NEVER_RENEWED, each_cycle, first_cycle, is_renewed, main_resource, not_refused, opened,
+    NEVER_RENEWED, each_cycle, first_cycle, is_renewed, leases, main_resource, not_refused, opened,
 };
 use crate::case::{GrantedDuration, TimeUnit};
 use crate::check::{CheckResult, Finding, completed, not_applicable};
@@ -20,6 +20,9 @@ const ZONE: i32 = 19_800;
 /// The maximum number of renewals that the lifetime check performs. A lease that never expires is
 /// still caught, because the check ends by renewing after the maximum lifetime.
 const MAXIMUM_RENEWALS: u32 = 1_000;
+
+/// The smallest ratio between two units of time.
+const UNIT_RATIO: u64 = 60;
 
 pub(super) fn renew_at(context: &Context<'_>) -> CheckResult {
     each_cycle(context, Some((is_renewed, NEVER_RENEWED)), |_, cycle| {
@@ -109,6 +112,7 @@ pub(super) fn granted_duration(context: &Context<'_>) -> CheckResult {
 
 /// Opens and renews a lease while the service grants only a part of its usual duration.
 fn shorter_leases(context: &Context<'_>, duration: &GrantedDuration, zone: i32) -> CheckResult {
+    let cycles = &leases(context)?[0].cycles;
     let start = Instant::now();
     let resource = &*main_resource(context)?;
     let mut findings = Vec::new();
@@ -116,7 +120,7 @@ fn shorter_leases(context: &Context<'_>, duration: &GrantedDuration, zone: i32) 
     let mut values = Vec::new();
     let mut is_tested = false;
 
-    for (call, divisor) in [("open", 2), ("renew", 4)] {
+    for (step, (call, divisor)) in [("open", 2), ("renew", 4)].into_iter().enumerate() {
         let variation = shortening(duration, resource.now(), divisor, zone);
         let (lease, traffic) = context.service.watch(variation, || match &private {
             None => resource.open().map(|opened| opened.lease),
@@ -137,8 +141,7 @@ fn shorter_leases(context: &Context<'_>, duration: &GrantedDuration, zone: i32) 
             }
         }
 
-        if let Some(seconds) = granted {
-            is_tested = true;
+        if let Some(&seconds) = granted.last() {
             let case = format!("{call}, if the service grants {seconds} seconds");
             let term = Term::of(resource, &lease);
             let end = (term.now + drift(start)).saturating_add(seconds);
@@ -146,6 +149,19 @@ fn shorter_leases(context: &Context<'_>, duration: &GrantedDuration, zone: i32) 
                 None => Some(Finding::new(case, "a lease that ends", "an endless one")),
                 Some(_) => outlives(&case, term, end).or_else(|| untimely(&case, term)),
             });
+
+            // A later call's term may still depend on what an earlier call was granted.
+            if !is_tested && let Some(usual) = cycles.iter().find_map(|cycle| cycle.terms.get(step))
+            {
+                let shortened = Shortened {
+                    call,
+                    divisor,
+                    granted: granted[0],
+                    term,
+                };
+                findings.extend(oversized_unit(context, duration, *usual, &shortened));
+            }
+            is_tested = true;
         }
 
         if lease.renew_at.is_none() {
@@ -172,6 +188,52 @@ fn shorter_leases(context: &Context<'_>, duration: &GrantedDuration, zone: i32) 
     }
 
     completed(findings, "1 lease")
+}
+
+/// A call for which the service's usual duration was divided.
+struct Shortened {
+    call: &'static str,
+    divisor: u64,
+    /// The divided duration in seconds, if the declared unit is right.
+    granted: u64,
+    term: Term,
+}
+
+/// Detects a declared unit that is too large, with which any lease would seem to end in time.
+fn oversized_unit(
+    context: &Context<'_>,
+    duration: &GrantedDuration,
+    usual: Term,
+    shortened: &Shortened,
+) -> Option<Finding> {
+    let usual_length = length(usual)?;
+    let usual_grant = shortened.granted.saturating_mul(shortened.divisor);
+    if duration.unit == TimeUnit::Rfc3339 || usual_length > usual_grant / UNIT_RATIO {
+        return None;
+    }
+
+    // A lease that does not shrink in proportion may have a limit or a safety margin of its own.
+    let scaled_length = length(shortened.term)?.saturating_mul(shortened.divisor);
+    let is_proportional = scaled_length.abs_diff(usual_length) < usual_length / 3;
+
+    let field = &duration.field;
+    if !is_proportional || usual.ends_at.is_none() {
+        context.note(&format!(
+            "not covered: a shorter grant, because the lease uses very little of `{field}`; lower that value, or check the `unit` in `granted_duration`"
+        ));
+        return None;
+    }
+
+    Some(Finding::new(
+        shortened.call,
+        format!("the same unit for `{field}` in the component and in `granted_duration`"),
+        format!("a lease of {usual_length} seconds, where the declared unit gives {usual_grant}"),
+    ))
+}
+
+/// The seconds until a lease ends or, if it has no end, until its renewal.
+fn length(term: Term) -> Option<u64> {
+    Some(term.ends_at.or(term.renew_at)?.saturating_sub(term.now))
 }
 
 /// Whether a number is declared as a time, or a time as a number.
@@ -233,8 +295,8 @@ fn amount(duration: &GrantedDuration, field: &Field, now: u64) -> Option<u64> {
     (amount > 0).then_some(amount)
 }
 
-/// The longest duration in the fields, in seconds.
-fn granted(duration: &GrantedDuration, fields: &[Field], now: u64) -> Option<u64> {
+/// The durations in the fields, in seconds, from the shortest to the longest. A login may have one too.
+fn granted(duration: &GrantedDuration, fields: &[Field], now: u64) -> Vec<u64> {
     let seconds = |amount: u64| match duration.unit {
         TimeUnit::Nanoseconds => amount.div_ceil(1_000_000_000),
         TimeUnit::Milliseconds => amount.div_ceil(1_000),
@@ -243,11 +305,13 @@ fn granted(duration: &GrantedDuration, fields: &[Field], now: u64) -> Option<u64
         TimeUnit::Hours => amount.saturating_mul(3_600),
     };
 
-    fields
+    let mut durations: Vec<_> = fields
         .iter()
         .filter_map(|field| amount(duration, field, now))
-        .max()
         .map(seconds)
+        .collect();
+    durations.sort_unstable();
+    durations
 }
 
 #[cfg(test)]
