@@ -5,6 +5,9 @@ use crate::subject::{Failure, FailureKind, Kind};
 
 pub use crate::finding::Finding;
 
+/// What findings and notes say about the change of an attribute that selects the key.
+pub(crate) const UNREADABLE: &str = "makes existing data unreadable";
+
 /// One check. Its identifier is stable.
 #[derive(Clone, Copy, Debug)]
 pub struct Check {
@@ -131,6 +134,14 @@ pub struct Note {
     pub check: &'static str,
     /// One line of text.
     pub text: String,
+}
+
+impl Note {
+    /// Whether the note only illustrates an entry of [`Report::selects_key`](crate::Report::selects_key).
+    #[doc(hidden)]
+    pub fn repeats_selects_key(&self) -> bool {
+        self.check == "generated/changed-block" && self.text.contains(UNREADABLE)
+    }
 }
 
 /// The outcome of a check.

@@ -6,7 +6,7 @@ use keyhost_policy::descriptor::Attribute;
 
 use super::{Generated, Observation, listed};
 use crate::case::Declaration;
-use crate::check::{CheckResult, Finding, completed, not_applicable};
+use crate::check::{CheckResult, Finding, UNREADABLE, completed, not_applicable};
 use crate::context::Context;
 use crate::generator::{Block, Budget, KeySource, Probe, Refusal, Trial};
 use crate::mutate::shape;
@@ -22,8 +22,6 @@ const MAXIMUM_VALUES: usize = 8;
 const MAXIMUM_FORMATS: usize = 4;
 
 const EXPECTED: &str = "the key that encrypted the data";
-
-const UNREADABLE: &str = "makes existing data unreadable";
 
 /// Metadata of the case file, with its block and key.
 struct Stored {

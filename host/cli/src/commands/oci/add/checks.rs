@@ -158,7 +158,9 @@ fn report(report: &Report) -> anyhow::Result<String> {
     }
 
     for note in &report.notes {
-        details += &format!("  note: {}\n", note.text);
+        if !note.repeats_selects_key() {
+            details += &format!("  note: {}\n", note.text);
+        }
     }
     if !report.selects_key.is_empty() {
         let names = report.selects_key.join(", ");
