@@ -352,7 +352,7 @@ pub(crate) fn unwrap_config_error(error: keyhost::Error) -> anyhow::Error {
 
 fn cache(directory: Option<PathBuf>) -> Cache {
     let cache = match directory.or_else(defaults::cache) {
-        Some(directory) => Cache::new(directory, Box::new(stderr::warning)),
+        Some(directory) => Cache::new(directory, Box::new(stderr::warning_once)),
         None => Cache::none(),
     };
     cache.announcing(|name| {

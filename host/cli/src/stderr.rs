@@ -2,6 +2,7 @@
 
 mod relay;
 
+use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::io::{IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -97,6 +98,19 @@ pub(crate) fn warning(message: &(impl Display + ?Sized)) {
     let text = advice::current().complete_help(&message.to_string());
     print_or_hold(log_and_label("warning", "33", &text));
     copy_warning(&format!("warning: {text}"));
+}
+
+/// Prints a warning, unless this function has already printed it.
+pub(crate) fn warning_once(message: &str) {
+    static PRINTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+
+    let is_new = PRINTED
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner)
+        .insert(message.to_owned());
+    if is_new {
+        warning(message);
+    }
 }
 
 /// Prints advice after a command that succeeded.
