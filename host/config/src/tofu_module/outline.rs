@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::iter;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use keyhost_policy::descriptor::METADATA_ALIAS_ATTRIBUTE;
 
@@ -173,6 +173,23 @@ fn merged_body(files: &ModuleFiles, inputs: &Inputs) -> Body {
     merged
 }
 
+/// The module's files that have an `encryption` block. Invalid files are skipped.
+#[doc(hidden)]
+pub fn files_with_encryption(directory: &Path) -> Vec<PathBuf> {
+    let has_block = |mut body: Body| {
+        normalise(&mut body);
+        body.blocks("encryption").next().is_some()
+    };
+
+    let files = ModuleFiles::find(directory).unwrap_or_default();
+    files
+        .primary
+        .into_iter()
+        .chain(files.overrides)
+        .filter(|path| body_that_mentions(path, "encryption").is_some_and(has_block))
+        .collect()
+}
+
 /// Whether the module declares this variable, and has neither a default for it nor an automatically
 /// loaded variables file that mentions it. Invalid files are skipped.
 #[doc(hidden)]
@@ -203,12 +220,14 @@ fn bodies_that_mention(files: &ModuleFiles, word: &str) -> impl Iterator<Item = 
         .primary
         .iter()
         .chain(&files.overrides)
-        .filter_map(move |path| {
-            let source = read(path)
-                .ok()
-                .filter(|source| source.text().contains(word))?;
-            Syntax::of(path).parse(&source, &MODULE_FILE).ok()
-        })
+        .filter_map(move |path| body_that_mentions(path, word))
+}
+
+fn body_that_mentions(path: &Path, word: &str) -> Option<Body> {
+    let source = read(path)
+        .ok()
+        .filter(|source| source.text().contains(word))?;
+    Syntax::of(path).parse(&source, &MODULE_FILE).ok()
 }
 
 fn provider(encryption: &Body, method: &str) -> Option<OwnProvider> {

@@ -3,14 +3,11 @@
 //! Plain `tofu` follows the committed block, so a stale one keeps accepting what the configuration
 //! no longer does.
 
-use std::path::{Path, PathBuf};
-
 use keyhost_config::inputs::Inputs;
-use keyhost_config::module::{GUARD_FILE, is_module_file};
-use keyhost_config::outline::{Outline, OwnMethod};
+use keyhost_config::module::GUARD_FILE;
+use keyhost_config::outline::{Outline, OwnMethod, files_with_encryption};
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
-use keyhost_secrets::file;
 use keyhost_secrets::message::{Message, message};
 
 use crate::keys::decision::{Circumstances, Key, decide};
@@ -21,10 +18,6 @@ use crate::opentofu::agent::Agent;
 use crate::opentofu::paths::shown;
 use crate::opentofu::unit::resolver::Unit;
 use crate::opentofu::unit::survey::Survey;
-use crate::opentofu::unit::tree::Listing;
-
-/// The limit for a file that is searched for the block.
-const MAXIMUM_FILE_SIZE: usize = 16 << 20;
 
 /// Describes how a module's own block undermines the team key of its state, if it does.
 pub(crate) fn problem(agent: &Agent, unit: &Unit) -> Option<Message> {
@@ -60,35 +53,15 @@ pub(crate) fn problem(agent: &Agent, unit: &Unit) -> Option<Message> {
     );
     if unit.site.working != unit.site.source() {
         // The advice spares the rest of the copy, which may hold a local state.
-        for path in files_with_block(&unit.site.working) {
+        let files = files_with_encryption(&unit.site.working);
+        for path in files.iter().filter(|path| !path.ends_with(GUARD_FILE)) {
             problem = problem.help(format!(
                 "Terragrunt keeps the files that it has generated, so also delete the block from {}",
-                shown(&path)
+                shown(path)
             ));
         }
     }
     Some(problem)
-}
-
-/// The module's files, other than the guard, whose text opens an `encryption` block.
-fn files_with_block(module: &Path) -> Vec<PathBuf> {
-    let has_block = |path: &PathBuf| {
-        let bytes = file::read(path, MAXIMUM_FILE_SIZE).unwrap_or_default();
-        let text = String::from_utf8_lossy(&bytes);
-        text.contains("\"encryption\":")
-            || text
-                .lines()
-                .any(|line| line.trim_start().starts_with("encryption {"))
-    };
-
-    Listing::read(module)
-        .unwrap_or_default()
-        .files
-        .iter()
-        .filter(|name| is_module_file(name) && *name != GUARD_FILE)
-        .map(|name| module.join(name))
-        .filter(has_block)
-        .collect()
 }
 
 fn is_stale(providers: &KeyProviders<'_>, name: &TargetName, methods: &[OwnMethod]) -> bool {
