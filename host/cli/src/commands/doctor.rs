@@ -311,9 +311,9 @@ fn check_module(global: &Global, config: &Config, report: &mut Report) -> anyhow
         options = options.providers(move |config| global.key_providers(config));
     }
 
+    let providers = global.key_providers(config);
     for finding in diagnosis::examine(&Agent::new(options)?, directory) {
-        let message =
-            advice::current().describe_in(&finding, &global.key_providers(config), Path::new(""));
+        let message = advice::current().describe_in(&finding, &providers, Path::new(""));
         match finding {
             Finding::MissingGuard(_) | Finding::UnguardedStack(_) => report.note("guard", &message),
             Finding::UnencryptedBackup(_) => report.note("backup", &message),

@@ -89,9 +89,15 @@ impl Check {
         let mut guarded = BTreeSet::new();
         let mut others = BTreeSet::new();
         for directory in self.modules(agent) {
+            let data = self.data_directory(agent, &directory);
+            let backend =
+                Backend::saved(&directory, &data).unwrap_or_else(|| Backend::implicit(&directory));
+
             self.warn_about_test_state(agent, &directory);
-            self.warn_about_other_key(agent, &directory);
-            if self.invocation.is_test() || !self.has_plaintext(agent, &directory, deadline) {
+            self.warn_about_other_key(agent, &directory, &backend);
+            if self.invocation.is_test()
+                || !self.has_plaintext(agent, &directory, &data, backend, deadline)
+            {
                 continue;
             }
 
@@ -136,15 +142,11 @@ impl Check {
     }
 
     /// Warns about a local state that the command encrypted without keyhost.
-    fn warn_about_other_key(&self, agent: &Agent, directory: &Path) {
-        if was_served(agent, directory) {
-            return;
-        }
-
-        let data = self.data_directory(agent, directory);
-        let backend =
-            Backend::saved(directory, &data).unwrap_or_else(|| Backend::implicit(directory));
-        if !backend.is_local() || !self.new_states(&backend).any(|state| has_other_key(&state)) {
+    fn warn_about_other_key(&self, agent: &Agent, directory: &Path, backend: &Backend) {
+        if was_served(agent, directory)
+            || !backend.is_local()
+            || !self.new_states(backend).any(|state| has_other_key(&state))
+        {
             return;
         }
 
@@ -198,10 +200,14 @@ impl Check {
     }
 
     /// Whether the command used the module, and left it with a state that should be encrypted.
-    fn has_plaintext(&self, agent: &Agent, directory: &Path, deadline: Instant) -> bool {
-        let data = self.data_directory(agent, directory);
-        let backend =
-            Backend::saved(directory, &data).unwrap_or_else(|| Backend::implicit(directory));
+    fn has_plaintext(
+        &self,
+        agent: &Agent,
+        directory: &Path,
+        data: &Path,
+        backend: Backend,
+        deadline: Instant,
+    ) -> bool {
         let is_required = || !diagnosis::reads_unencrypted(agent, directory);
 
         if backend.is_local() {
@@ -218,13 +224,13 @@ impl Check {
         // A command that requested no key at all may have left none.
         let is_suspect = || {
             directory == canonical(&self.invocation.directory)
-                || directory.join(guard::FILE_NAME).exists() && is_from_terraform(&data)
+                || directory.join(guard::FILE_NAME).exists() && is_from_terraform(data)
         };
         let was_used = self.is_new(&data.join(STATE_FILE))
             || self.may_write
                 && (self.is_refreshed_copy(directory) || !agent.was_used() && is_suspect());
 
-        let workspace = workspace::selected(agent.environment().get("TF_WORKSPACE"), &data);
+        let workspace = workspace::selected(agent.environment().get("TF_WORKSPACE"), data);
         was_used
             && !was_served(agent, directory)
             && is_required()
