@@ -1317,8 +1317,8 @@ pub mod exports {
                     Bool,
                     ListOfString,
                     MapOfString,
-                    /// A secret string of at least 16 bytes. It must go through PBKDF2 or Argon2id
-                    /// before it is used as a key.
+                    /// A secret string. To become a key, it must have at least 16 bytes and go
+                    /// through PBKDF2 or Argon2id.
                     Passphrase,
                     /// A secret key, written in hexadecimal.
                     Key,
