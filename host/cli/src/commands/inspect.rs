@@ -61,7 +61,8 @@ pub(crate) fn run(global: &Global, command: &Inspect) -> anyhow::Result<()> {
             if let Some(Err(error)) = config {
                 let message = message!(
                     "{shown} is neither a file nor a bundled component, and the configuration does not load",
-                    cause = explain(&error)
+                    cause = explain(&error),
+                    help = "correct the configuration, or pass the path of the .wasm file"
                 );
                 return Err(UsageError::new(message).into());
             }

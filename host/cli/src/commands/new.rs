@@ -84,7 +84,7 @@ fn create(
     let _ = staging.keep();
 
     files::print(format!(
-        "wrote {shown}: {article} {kind} in {language}\n\n    cd {shown}\n    make         # builds {name}.wasm; see README.md for the requirements\n    make test    # runs the compliance suite\n",
+        "wrote {shown}: {article} {kind} in {language}\n\n    cd {shown}\n    make         # builds {name}.wasm; see README.md for the requirements\n    make test    # runs the tests, including the compliance suite\n",
         article = kind.article(),
     ))
 }

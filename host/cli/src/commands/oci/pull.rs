@@ -73,7 +73,7 @@ fn pull_nested(global: &Global, path: &Path) -> anyhow::Result<bool> {
             stderr::warning(&message!(
                 "skipped the components of {directory}",
                 cause = explain(error),
-                help = "run any further commands for them in that directory"
+                help = "correct this in the directory {directory}, then run `keyhost pull` again"
             ));
         })
 }
