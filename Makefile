@@ -45,7 +45,7 @@ CACHE = $(BUILD_DIR)/tmp/cache
 INSTALL_TOOLS = python3 host/test-support/install_tools.py "$(TOOLS)"
 PRYSK = sh host/test-support/prysk.sh
 WITH_TEST_BUILD = env PATH="$(CURDIR)/target/installed/usr/bin:$$PATH" GUESTS="$(CURDIR)/$(GUESTS)" KEYHOST_CACHE_DIR="$(CACHE)"
-TRANSCRIPTS = host/cli/tests/transcripts/*.md
+TRANSCRIPTS = host/cli/tests/transcripts/*/*.md
 # Every guest in Rust but the SDK and the faulty ones.
 OFFICIAL = $(patsubst %/Cargo.toml,%.wasm,$(filter-out sdk/% faulty/%,$(subst guest-providers/,,$(wildcard guest-providers/*/Cargo.toml))))
 

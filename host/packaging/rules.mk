@@ -97,8 +97,8 @@ packed: setup
 # These checks unpack or install into a temporary directory outside the checkout.
 TEMPORARY_ROOT = root=$$(mktemp -d) && trap 'rm -rf "$$root"' EXIT
 WITH_INSTALLED = test -x "$$root/usr/bin/keyhost" && PATH="$$root/usr/bin:$$PATH" $(PRYSK)
-QUICK_START = host/cli/tests/transcripts/quick-start.md
-TUTORIALS = host/cli/tests/transcripts/*tutorial.md
+QUICK_START = host/cli/tests/transcripts/manual/quick-start.md
+TUTORIALS = host/cli/tests/transcripts/manual/*tutorial.md
 
 # Building the guests downloads the crates for the author tutorial.
 check-deb: FILES = $(CURDIR)/target/check-deb

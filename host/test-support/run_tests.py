@@ -136,13 +136,23 @@ def component_jobs(tiers: list[str], cache: str) -> list[Job]:
     return jobs + [Job(f"compliance of {name}", [*compliance, f"target/guests/{name}.wasm"]) for name in names]
 
 
+def transcripts_by_name() -> dict[str, Path]:
+    """Job lists and the manual name a transcript without its directory, so names must be unique."""
+    paths: dict[str, Path] = {}
+    for path in TRANSCRIPTS.glob("*.md"):
+        sys.exit(f"error: {path} is not in the directory of a subject")
+    for path in TRANSCRIPTS.glob("*/*.md"):
+        if paths.setdefault(path.name, path) != path:
+            sys.exit(f"error: {path} has the same name as {paths[path.name]}")
+    return paths
+
+
 def transcript_jobs(tiers: list[str], prysk: list[str]) -> list[Job]:
-    lines = (TRANSCRIPTS / "make-test.txt").read_text().splitlines()
-    listed = {TRANSCRIPTS / line for line in lines if line and not line.startswith("#")}
-    by_tier = {"test": listed, "test-all": set(TRANSCRIPTS.glob("*.md")) - listed}
     # Without a recorded duration, the size is the best guess.
-    paths = sorted((path for tier in tiers for path in by_tier.get(tier, ())), key=lambda path: -path.stat().st_size)
-    return [Job(path.name, [*prysk, str(path)]) for path in paths]
+    paths = sorted(transcripts_by_name().values(), key=lambda path: -path.stat().st_size)
+    jobs = [Job(path.name, [*prysk, str(path)]) for path in paths]
+    listed = named_in(TRANSCRIPTS / "make-test.txt", jobs)
+    return [job for job in jobs if ("test" if job.name in listed else "test-all") in tiers]
 
 
 def differential_jobs(tiers: list[str], cache: str) -> list[Job]:

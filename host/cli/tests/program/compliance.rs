@@ -232,17 +232,17 @@ const EPHEMERAL_ROWS: [Row; 13] = [
 
 #[test]
 fn every_check_that_a_guest_can_fail_has_a_guest_that_fails_it() {
-    // The failures of these checks are tested in `transcripts/compliance.md`.
+    // The failures of these checks are tested in `transcripts/compliance/compliance.md`.
     let elsewhere = ["completeness/case-file", "completeness/valid-metadata"];
     let rows = ROWS.iter().chain(&HELPER_ROWS).chain(&EPHEMERAL_ROWS);
     let failed: BTreeSet<_> = rows.map(|(_, _, id)| *id).chain(elsewhere).collect();
     let transcripts = [
-        include_str!("../transcripts/kms-compliance.md"),
-        include_str!("../transcripts/compliance-generated.md"),
-        include_str!("../transcripts/compliance-against.md"),
-        include_str!("../transcripts/compliance-examples.md"),
-        include_str!("../transcripts/compliance-leases.md"),
-        include_str!("../transcripts/compliance-services.md"),
+        include_str!("../transcripts/compliance/kms-compliance.md"),
+        include_str!("../transcripts/compliance/compliance-generated.md"),
+        include_str!("../transcripts/compliance/compliance-against.md"),
+        include_str!("../transcripts/compliance/compliance-examples.md"),
+        include_str!("../transcripts/compliance/compliance-leases.md"),
+        include_str!("../transcripts/compliance/compliance-services.md"),
     ]
     .concat();
     let checks = runner::checks();

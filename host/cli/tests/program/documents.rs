@@ -22,8 +22,12 @@ fn collect_tests(directory: &Path, prefix: &str, tests: &mut Vec<String>) {
             name => format!("{prefix}{name}::"),
         };
         match path.extension().and_then(OsStr::to_str) {
+            // A transcript's name is unique, so a citation leaves out its subject.
+            None if path.is_dir() && directory.ends_with("transcripts") => {
+                collect_tests(&path, prefix, tests);
+            }
             _ if path.is_dir() => collect_tests(&path, &module, tests),
-            Some("md") if directory.ends_with("transcripts") => tests.push(module),
+            Some("md") if prefix.ends_with("::transcripts::") => tests.push(module),
             Some("rs") => {
                 let text = fs::read_to_string(&path).expect("text");
                 let inline = if text.contains("mod tests {") {

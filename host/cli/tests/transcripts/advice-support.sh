@@ -20,16 +20,16 @@ stored() { new_module "$1" && (cd "$1" && plain_state | keyhost "${@:2}" state e
 
 # says TEXT COMMAND...: keeps the command and its output, which it prints only if that lacks TEXT.
 says() {
+    local status=0
     original=("${@:2}")
-    "${original[@]}" &>"$MESSAGE"
-    exit_code=$?
+    "${original[@]}" &>"$MESSAGE" || status=$?
     grep -qF -- "$1" "$MESSAGE" || cat "$MESSAGE"
+    return $status
 }
 
 # fails TEXT COMMAND...: like `says`, for a command that must fail.
 fails() {
-    says "$@"
-    [ "$exit_code" != 0 ] || echo 'the command succeeded'
+    if says "$@"; then echo 'the command succeeded'; fi
 }
 
 # again [ARGUMENT...]: repeats the kept command, and prints its output only if it fails.

@@ -24,7 +24,11 @@ block() { printf 'terraform {\nencryption {\n%s\n}\n}\n' "$(cat)"; }
 # advice COMMAND...: prints only keyhost's own warnings and errors.
 advice() {
     "$@" 2>&1 >/dev/null | awk '/^(warning|error): / && !/message below/ { shown = 1 } /^(Error|$)/ { shown = 0 } shown'
+    return "${PIPESTATUS[0]}"
 }
 
 # on_terminal COMMAND: runs a shell command on a pseudo-terminal.
-on_terminal() { NO_COLOR=1 script -qec "$1" /dev/null </dev/null | tr -d '\r'; }
+on_terminal() {
+    NO_COLOR=1 script -qec "$1" /dev/null </dev/null | tr -d '\r'
+    return "${PIPESTATUS[0]}"
+}

@@ -2,7 +2,7 @@
 # support.sh, and a helper that runs the examples of the README and the manual.
 
 # shellcheck source=/dev/null
-. "$TESTDIR/support.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/support.sh"
 
 # examples PAGE [HEADING]: runs the examples of a page, or of one section and its subsections, in
 # this shell. PAGE is relative to the repository.
@@ -15,11 +15,11 @@
 examples() {
     local _steps _step _status
     _steps=$(mktemp -d "$SERVERS/examples.XXXXXX")
-    sed "${EDIT:-}" "$REPOSITORY/$1" | python3 -B "$TESTDIR/data/examples.py" split "$_steps" "${2:-}" || return
+    sed "${EDIT:-}" "$REPOSITORY/$1" | python3 -B "$TRANSCRIPT_DATA/examples.py" split "$_steps" "${2:-}" || return
     for _step in "$_steps"/*.sh; do
         # shellcheck source=/dev/null
         . "$_step" </dev/null >"${_step%.sh}.output" 2>&1 && _status=0 || _status=$?
-        python3 -B "$TESTDIR/data/examples.py" check "$_step" "$_status" || return
+        python3 -B "$TRANSCRIPT_DATA/examples.py" check "$_step" "$_status" || return
     done
     echo "examples ran as shown"
 }

@@ -2,7 +2,7 @@
 # Helpers for transcripts that use docker-registry, oras and cosign.
 
 # shellcheck source=/dev/null
-. "$TESTDIR/support.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/support.sh"
 
 unset "${!COSIGN_@}" "${!SIGSTORE_@}" "${!DOCKER_@}" "${!REGISTRY_@}" "${!XDG_@}" KEYHOST_COMPONENT_DIR
 export CARGO_HOME=${CARGO_HOME:-$HOME/.cargo} RUSTUP_HOME=${RUSTUP_HOME:-$HOME/.rustup}
@@ -43,7 +43,12 @@ stored_blob() {
 }
 
 # quietly COMMAND...: prints the command's output only if it fails.
-quietly() { "$@" >"$SERVERS/output" 2>&1 || { cat "$SERVERS/output"; return 1; }; }
+quietly() {
+    local status=0
+    "$@" >"$SERVERS/output" 2>&1 || status=$?
+    [ $status = 0 ] || cat "$SERVERS/output"
+    return $status
+}
 
 # masked COMMAND...: replaces the registry's port, digests and the test directory in the output.
 masked() {

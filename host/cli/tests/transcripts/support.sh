@@ -1,11 +1,14 @@
 # shellcheck shell=bash
 # Helpers for transcripts that run real programs. Load them with:
 #
-#     $ . "$TESTDIR/support.sh"
+#     $ . "$TESTDIR/../support.sh"
 #
-# Servers listen on a free loopback port and stop when the transcript ends.
+# Servers listen on a free loopback port and stop when the transcript ends. A helper that filters
+# the output of a command returns that command's exit status.
 
 REPOSITORY=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../../.." && pwd)
+# shellcheck disable=SC2034 # The other helper files use it.
+TRANSCRIPT_DATA=$REPOSITORY/host/cli/tests/transcripts/data
 SERVERS=$(mktemp -d)
 server_pids=()
 postgres_directory=
@@ -317,4 +320,7 @@ END
 own_error() { awk '/^error: / && !/message below/ { shown = !count++ } /^$/ { shown = 0 } shown'; }
 
 # refused_key COMMAND...: prints keyhost's error, without tofu's wrapping.
-refused_key() { "$@" 2>&1 | own_error | paste -sd ' ' | sed -E 's/ +$//; s/   | (help: )/\n\1/g'; }
+refused_key() {
+    "$@" 2>&1 | own_error | paste -sd ' ' | sed -E 's/ +$//; s/   | (help: )/\n\1/g'
+    return "${PIPESTATUS[0]}"
+}

@@ -11,7 +11,7 @@ export GIT_COMMITTER_NAME=alice GIT_COMMITTER_EMAIL=alice@example.com
 mkdir "$PEOPLE" "$HOME"
 
 # people NAME...: installs fixed SSH keys, so that `make test` does not need ssh-keygen.
-people() { for name; do install -m 600 "$REPOSITORY/host/cli/tests/transcripts/data/people/$name"{,.pub} "$PEOPLE"; done; }
+people() { for name; do install -m 600 "$TRANSCRIPT_DATA/people/$name"{,.pub} "$PEOPLE"; done; }
 people alice bob carol
 
 # keys NAME...: prints public keys.
@@ -37,8 +37,10 @@ backend() { printf 'terraform {\n  backend %s\n}\n' "$1"; }
 
 # quietly COMMAND...: prints the command's output only if it fails.
 quietly() {
-    local output
-    output=$("$@" 2>&1) || { echo "$output"; return 1; }
+    local output status=0
+    output=$("$@" 2>&1) || status=$?
+    [ $status = 0 ] || echo "$output"
+    return $status
 }
 
 # short COMMAND...: leaves out fingerprints, ports and the closing note of `rekey`.
@@ -48,7 +50,10 @@ short() {
 }
 
 # refusal COMMAND...: prints the first line of keyhost's error, which tofu may wrap and quote.
-refusal() { "$@" 2>&1 | own_error | sed -E '/^(  |help: |$)/,$d' | paste -sd ' '; }
+refusal() {
+    "$@" 2>&1 | own_error | sed -E '/^(  |help: |$)/,$d' | paste -sd ' '
+    return "${PIPESTATUS[0]}"
+}
 
 # as NAME COMMAND...: runs a command with this person's private key.
 as() { KEYHOST_AGE_IDENTITY_FILE=$PEOPLE/$1 "${@:2}"; }
@@ -70,7 +75,10 @@ changes() {
 }
 
 # cause COMMAND...: prints why the team key refused some data.
-cause() { "$@" 2>&1 | sed -nE 's/^ *(method.aes_gcm.[a-z]*|error): (the (data|plan|team key).*)/\2/p' | sort -u; }
+cause() {
+    "$@" 2>&1 | sed -nE 's/^ *(method.aes_gcm.[a-z]*|error): (the (data|plan|team key).*)/\2/p' | sort -u
+    return "${PIPESTATUS[0]}"
+}
 
 # first PATTERN: prints the first match. It reads to the end, because a closed pipe would kill
 # `tofu` while it holds the lock.

@@ -17,12 +17,12 @@ server.main()'
 start_fixed_emulator() {
     pushd "$SERVERS" >/dev/null || return
     # shellcheck source=/dev/null
-    . "$TESTDIR/data/kms/support.sh"
+    . "$TRANSCRIPT_DATA/kms/support.sh"
     popd >/dev/null || return
     new_certificates
     export TOKEN=fixture-token-for-the-kms-emulator
     echo "$TOKEN" >"$KMS/token"
-    export PATH=$TESTDIR/data/kms:$PATH HTTPS_PROXY=$KMS_URL SSL_CERT_FILE=$KMS/ca.pem
+    export PATH=$TRANSCRIPT_DATA/kms:$PATH HTTPS_PROXY=$KMS_URL SSL_CERT_FILE=$KMS/ca.pem
 }
 
 # Prints one line per Redis key: its name and its value in base64.

@@ -3,7 +3,6 @@
 # shellcheck source-path=SCRIPTDIR
 set -euo pipefail
 cd "$(dirname "$0")"
-TESTDIR=$(cd ../../transcripts && pwd)
 . ../../transcripts/support.sh
 . ./servers.sh
 fixtures=$PWD/1169b519

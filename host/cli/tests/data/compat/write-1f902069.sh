@@ -8,7 +8,6 @@
 set -euo pipefail
 commit=1f902069 guests=$1
 cd "$(dirname "$0")"
-TESTDIR=$(cd ../../transcripts && pwd)
 . ../../transcripts/support.sh
 . ./servers.sh
 mkdir $commit

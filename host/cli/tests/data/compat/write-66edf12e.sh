@@ -8,7 +8,6 @@
 set -euo pipefail
 commit=66edf12e guests=$1
 cd "$(dirname "$0")"
-TESTDIR=$(cd ../../transcripts && pwd)
 . ../../transcripts/support.sh
 . ./servers.sh
 mkdir $commit

@@ -6,7 +6,6 @@
 set -euo pipefail
 commit=$1
 cd "$(dirname "$0")"
-TESTDIR=$(cd ../../transcripts && pwd)
 . ../../transcripts/oci-support.sh
 . ./servers.sh
 mkdir "$commit"

@@ -5,9 +5,9 @@ KMS=$SERVERS/kms
 TOKEN=5f0c9a1e-7b3d-4c62-9e84-d21a6b70f3c5
 mkdir "$KMS"
 echo "$TOKEN" >"$KMS/token"
-cp "$TESTDIR/data/plain.tfstate" .
+cp "$TRANSCRIPT_DATA/plain.tfstate" .
 unset "${!GOOGLE_@}" "${!ARM_@}" "${!AZURE_@}" "${!SCW_@}" {http,https,no}_proxy {HTTP,HTTPS,NO}_PROXY
-start_server kms python3 "$TESTDIR/data/kms/emulator.py" @PORT@ "$KMS"
+start_server kms python3 "$TRANSCRIPT_DATA/kms/emulator.py" @PORT@ "$KMS"
 export KMS_URL=http://127.0.0.1:$PORT GCE_METADATA_HOST=127.0.0.1:$PORT
 
 # Writes a CA, and the server's and a client's certificate.

@@ -2,9 +2,9 @@
 # Helpers for lease-templates.md. Load them after ../../support.sh.
 
 # shellcheck source=/dev/null
-. "$TESTDIR/clock-support.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/../../clock-support.sh"
 
-LEASES=$TESTDIR/data/leases
+LEASES=$TRANSCRIPT_DATA/leases
 PROJECTS=$PWD
 
 # start_servers: serves PostgreSQL roles that last an hour at database/creds/app, and a secret
@@ -31,7 +31,12 @@ set_ttl() {
 }
 
 # quietly COMMAND...: prints the command's output only if it fails.
-quietly() { "$@" >"$SERVERS/output" 2>&1 || { cat "$SERVERS/output"; return 1; }; }
+quietly() {
+    local status=0
+    "$@" >"$SERVERS/output" 2>&1 || status=$?
+    [ $status = 0 ] || cat "$SERVERS/output"
+    return $status
+}
 
 # new_project LANGUAGE SOURCE: enters a new project, and replaces its source with the example.
 new_project() {
@@ -80,6 +85,7 @@ use_lease() {
 fail_with() {
     sed "$1" keyhost.hcl >edited.hcl
     KEYHOST_CONFIG=edited.hcl with_lease echo opened 2>&1 | sed "/^help:/d; s/${BAO_ADDR#http://}/BAO/g"
+    return "${PIPESTATUS[0]}"
 }
 
 # clock_and_nonce: the transcript makes `check` report the time and a nonce for the address "probe".

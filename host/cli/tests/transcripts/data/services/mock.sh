@@ -18,7 +18,7 @@ start_mock() {
     export MOCK_CA=$SERVERS/ca/cert.pem
     self_signed "$MOCK_CA" "$SERVERS/key.pem"
     touch "$SERVERS/script"
-    start_server mock python3 "$TESTDIR/data/services/mock.py" @PORT@ "$SERVERS"
+    start_server mock python3 "$TRANSCRIPT_DATA/services/mock.py" @PORT@ "$SERVERS"
     export MOCK=http://127.0.0.1:$PORT MOCK_TLS=https://localhost:$PORT
     # A request for any other host ends at the mock, too.
     export HTTP_PROXY=$MOCK HTTPS_PROXY=$MOCK
@@ -51,4 +51,5 @@ END
 new_key() {
     : >"$SERVERS/requests"
     { keyhost provide "$PROVIDER" >/dev/null && echo ok; } 2>&1 | without_ports
+    return "${PIPESTATUS[0]}"
 }

@@ -2,7 +2,7 @@
 # Starts OpenBao, and the emulator of the other services at $SERVICES_URL. Load ../../../support.sh
 # and ../support.sh first.
 
-SERVICES=$TESTDIR/data/kms/services
+SERVICES=$TRANSCRIPT_DATA/kms/services
 TENANT=aaaaaaaa-bbbb-4ccc-8ddd-eeeeeeeeeeee
 export PYTHONDONTWRITEBYTECODE=1
 unset "${!EXOSCALE_@}" "${!OCI_@}" all_proxy ALL_PROXY
@@ -26,7 +26,7 @@ export SERVICES_URL=http://127.0.0.1:$PORT
 # The emulator refuses to be a proxy, so a request for a vendor's host stops there.
 export HTTPS_PROXY=$SERVICES_URL
 
-EXAMPLES=$TESTDIR/../../../../docs/key-services
+EXAMPLES=$REPOSITORY/docs/key-services
 
 # example NAME: prints the manual's block, with the emulator in place of each URL's host.
 example() {
