@@ -56,7 +56,7 @@ OFFICIAL = $(patsubst %/Cargo.toml,%.wasm,$(filter-out sdk/% faulty/%,$(subst gu
 include host/packaging/rules.mk
 
 .PHONY: demo endurance sequences fuzz mutants test test-quick transcripts guests components bindings secrecy bench bench-install bench-programs bench-cached bench-smoke bench-peers setup tools keyhost clean
-.PHONY: test-all test-tofu basic-tools rust-guests rebuilt-components test-install
+.PHONY: test-all test-tofu basic-tools rust-guests bundled-guests rebuilt-components test-install test-programs
 .PHONY: without-compiler check check-rust check-scripts check-dependencies check-components check-benches compat
 
 secrecy: rust-guests
@@ -104,12 +104,12 @@ RUN_OPTIONS =
 RUN_TESTS = CARGO="$(CARGO)" python3 host/test-support/run_tests.py $(addprefix --tier ,$(1)) --skips $(SKIPS) --cache "$(CACHE)" \
 	$(RUN_OPTIONS) -- $(WITH_TEST_BUILD) $(PRYSK)
 
-test: basic-tools rust-guests test-install
+test: basic-tools test-programs rust-guests test-install
 	@$(call RUN_TESTS,test)
 
 # TIERS=test-all leaves out what `make test` runs.
 TIERS = test test-all
-test-all test-tofu: guests without-compiler test-install
+test-all test-tofu: tools test-programs guests without-compiler test-install
 	@# Otherwise several tests would compile each of these at once.
 	@for guest in $(GUESTS)/pbkdf2-*.wasm; do $(KEYHOST) --cache-dir "$(CACHE)" inspect $$guest >/dev/null || exit; done
 	@$(WITH_TOFU) $(call RUN_TESTS,$(TIERS))
@@ -124,9 +124,17 @@ QUICK_TESTS = callbacks component_editing distribution http_client refusals sour
 test-quick: setup
 	$(CARGO) test --locked --workspace --no-fail-fast --lib --bins $(addprefix --test ,$(QUICK_TESTS)) -- --quiet
 
-# Runs the transcripts against the installed program. UPDATE=-iy records the current output.
 NEEDS_ALL_TOOLS = $(filter-out $(shell grep '[.]md$$' host/cli/tests/transcripts/make-test.txt),$(notdir $(wildcard $(TRANSCRIPTS))))
-transcripts: $(if $(NEEDS_ALL_TOOLS),guests,basic-tools rust-guests) test-install
+MENTIONING = $(shell grep -lwE '$(1)' /dev/null $(wildcard $(TRANSCRIPTS)))
+# A transcript that builds a project uses the toolchain and the downloads of that language's guests.
+NEEDED_GUESTS = bundled-guests \
+	$(if $(call MENTIONING,faulty|guest-providers|make guests),rust-guests) \
+	$(if $(call MENTIONING,pbkdf2-(c|go|javascript|python)),guests)
+
+# Runs the transcripts against the installed program, and builds only the guests that they mention.
+# UPDATE=-iy records the current output.
+transcripts: export KEEP_COMPONENTS = yes
+transcripts: $(if $(NEEDS_ALL_TOOLS),tools,basic-tools) $(NEEDED_GUESTS) test-install
 	ls -S $(TRANSCRIPTS) | $(WITH_TEST_BUILD) xargs -n 1 -P 4 $(PRYSK) $(UPDATE)
 
 test-install: keyhost
@@ -135,9 +143,12 @@ test-install: keyhost
 guests: tools rust-guests
 	sh guest-providers/build-other-languages.sh "$(CURDIR)/$(KEYHOST)" "$(CURDIR)/$(GUESTS)"
 
-# The tests use the bundled components as committed, and check that their sources are unchanged.
-rust-guests: keyhost
+rust-guests: keyhost bundled-guests
 	sh guest-providers/build.sh "$(CURDIR)/$(KEYHOST)" "$(CURDIR)/$(GUESTS)/faulty" faulty
+
+# The tests use the bundled components as committed, and check that their sources are unchanged.
+bundled-guests:
+	mkdir -p $(GUESTS)
 	cp host/components/*.wasm guest-providers/*/*.compliance.toml $(GUESTS)
 
 rebuilt-components: keyhost
@@ -152,8 +163,12 @@ components: bindings rebuilt-components
 bindings: setup
 	UPDATE=1 $(CARGO) test --locked --workspace --bins the_sdk_bindings_match_the_wit_files
 
-# Builds the tests too, so that dependencies are compiled with only one set of features.
+# With `--workspace`, the dependencies have the same features as in the tests, and are compiled once.
+# `check-dependencies` keeps it so.
 keyhost: setup
+	$(CARGO) build --locked --workspace --bins
+
+test-programs: setup
 	$(CARGO) test --locked --workspace --no-run
 
 setup:
@@ -191,6 +206,9 @@ check-dependencies: setup
 	@features() { $(CARGO) tree --locked --package $$1 --edges normal --invert keyhost --depth 0 --format '{f}'; }; \
 		[ "$$(features terraform-provider-keyhost)" = "$$(features keyhost-cli)" ] || { \
 		echo "error: both programs must enable the same features of the keyhost library" >&2; exit 1; }
+	@features() { $(CARGO) tree --locked --workspace --edges $$1 --prefix none --format '{p} {f}' | sed 's/ (\*)$$//' | sort -u; }; \
+		if features no-dev | grep -vxF "$$(features normal,build,dev)"; then \
+		echo "error: a dev-dependency adds features to these crates, so the tests would compile them again" >&2; exit 1; fi
 
 check-components: rebuilt-components
 	@sh guest-providers/provenance.sh check $(REBUILT)

@@ -3,6 +3,8 @@
 # them into components with `keyhost componentize`.
 #
 # Usage: build.sh KEYHOST OUTPUT_DIRECTORY bundled|faulty
+#
+# With KEEP_COMPONENTS=yes, a newer keyhost alone does not rebuild the faulty components.
 set -eu
 
 keyhost=$1
@@ -36,7 +38,9 @@ else
     for source in faulty/guests/*.rs; do
         name=$(basename "$source" .rs)
         module=$CARGO_TARGET_DIR/$target/release/examples/$name.wasm
-        [ "$output/$name.wasm" -nt "$module" ] && [ "$output/$name.wasm" -nt "$keyhost" ] && continue
+        if [ "$output/$name.wasm" -nt "$module" ]; then
+            if [ "${KEEP_COMPONENTS:-}" = yes ] || [ "$output/$name.wasm" -nt "$keyhost" ]; then continue; fi
+        fi
         "$keyhost" componentize --output "$output/$name.wasm" "$module"
     done
 fi
