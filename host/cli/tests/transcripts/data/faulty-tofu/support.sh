@@ -1,0 +1,17 @@
+# shellcheck shell=bash
+# A `tofu` that fails silently when `keyhost rekey` rewrites a state. Load ../../support.sh first.
+
+# An empty mirror, so that `tofu` cannot download a provider.
+mkdir "$SERVERS/providers"
+export TF_CLI_CONFIG_FILE=$SERVERS/providers.tfrc
+cat >"$TF_CLI_CONFIG_FILE" <<END
+provider_installation {
+  filesystem_mirror { path = "$SERVERS/providers" }
+}
+END
+
+# with_fault skip|truncate COMMAND...: runs a command with the `tofu` beside this file.
+with_fault() {
+    FAULT=$1 REAL_TOFU=$(command -v tofu) MODE_FILE=$SERVERS/directory-mode \
+        PATH=$TRANSCRIPT_DATA/faulty-tofu:$PATH "${@:2}"
+}
