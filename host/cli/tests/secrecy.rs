@@ -198,3 +198,26 @@ fn a_planted_leak_is_found() {
     let leaking = programs.find(|program| runner.run(program, 0) != runner.run(program, 1));
     assert!(leaking.expect("a difference").text.contains("Reveal"));
 }
+
+/// With fresh random bytes, a component could return the right key on only some occasions.
+#[test]
+#[ignore = "needs guests: `make test`"]
+fn only_a_new_key_gets_fresh_random_bytes() {
+    let runner = Runner::load(&Engine::new().expect("engine"), "any_program");
+    let component = LoneComponent::new(&runner.component, &runner.descriptor);
+    let program = Program {
+        text: json!([{ "RandomBytes": 16 }]).to_string(),
+        ..Program::new(1, &[])
+    };
+    let settings = program.settings(0);
+    // The guest returns everything that it saw as its metadata.
+    let seen = |stored| {
+        component
+            .provide(&settings, stored)
+            .expect("a key")
+            .metadata
+    };
+
+    assert_ne!(seen(None), seen(None));
+    assert_eq!(seen(Some("{}")), seen(Some("{}")));
+}

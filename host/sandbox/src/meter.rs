@@ -127,9 +127,11 @@ mod tests {
         let mut limits = Limits::default();
         limits.set(Limit::Memory, 100_000);
         let mut meter = Meter::new(Arc::new(limits));
-        assert!(meter.memory_growing(0, 65_536, None).is_ok());
-        assert!(meter.table_growing(0, 1_000, None).is_ok());
-        assert!(meter.memory_growing(0, 65_536, None).is_err());
+
+        // Any two of these fit within the limit.
+        assert!(meter.memory_growing(0, 40_000, None).is_ok());
+        assert!(meter.table_growing(0, 5_000, None).is_ok());
+        assert!(meter.memory_growing(0, 40_000, None).is_err());
         assert_eq!(
             meter.exceeded().map(|exceeded| exceeded.limit),
             Some(Limit::Memory)

@@ -167,3 +167,48 @@ fn seed_generators(context: &mut WasiCtxBuilder, seed: u64) {
         .insecure_random(StdRng::from_rng(&mut seeds))
         .insecure_random_seed(u128::from(seeds.next_u64()) << 64 | u128::from(seeds.next_u64()));
 }
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use keyhost_policy::grants::Grants;
+    use keyhost_policy::log::NoLog;
+    use wasmtime_wasi::p2::bindings::random::{insecure, insecure_seed, random};
+
+    use super::{Meter, RestrictedWasi, Sandbox};
+    use crate::engine::Engine;
+
+    /// The first number from each of WASI's generators in a new call.
+    fn first_numbers(sandbox: &Sandbox) -> [u64; 3] {
+        let mut wasi = RestrictedWasi::new(&Meter::new(Arc::default()), sandbox);
+        let generators = wasi.context.random();
+        let (seed, _) = insecure_seed::Host::insecure_seed(generators).expect("a seed");
+        [
+            random::Host::get_random_u64(generators).expect("a number"),
+            insecure::Host::get_insecure_random_u64(generators).expect("a number"),
+            seed,
+        ]
+    }
+
+    #[test]
+    fn only_a_deterministic_call_repeats_its_random_numbers() {
+        let sandbox = Sandbox {
+            engine: Engine::new().expect("engine"),
+            component: "it".to_owned(),
+            limits: Arc::default(),
+            grants: Grants::default(),
+            bucket: None,
+            log: Arc::new(NoLog),
+            redacts: true,
+            seed: None,
+            is_online: false,
+            withholds_requests: false,
+            observer: None,
+        };
+        assert_ne!(first_numbers(&sandbox), first_numbers(&sandbox));
+
+        let sandbox = sandbox.deterministic();
+        assert_eq!(first_numbers(&sandbox), first_numbers(&sandbox));
+    }
+}

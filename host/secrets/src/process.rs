@@ -91,3 +91,31 @@ pub extern "C" fn record_closed_output() {
 pub fn is_output_closed() -> bool {
     CLOSED.load(Ordering::Relaxed)
 }
+
+#[cfg(test)]
+mod tests {
+    use std::env;
+    use std::process::Command;
+
+    #[test]
+    fn a_panic_shows_its_location_but_not_its_message() {
+        // Hardening affects the whole process, so the test runs itself in another one.
+        if let Ok(message) = env::var("PANIC_MESSAGE") {
+            super::harden();
+            panic!("{message}");
+        }
+
+        let output = Command::new(env::current_exe().expect("test program"))
+            .args(["--nocapture", "a_panic_shows_its_location"])
+            .env("PANIC_MESSAGE", "hunter2")
+            .output()
+            .expect("test program");
+
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert!(!stderr.contains("hunter2"), "{stderr}");
+        assert!(
+            stderr.contains(concat!("keyhost panicked at ", file!())),
+            "{stderr}"
+        );
+    }
+}

@@ -92,6 +92,9 @@ pub struct KeyPair {
 
 #[cfg(test)]
 mod tests {
+    use std::fs::File;
+    use std::os::unix::fs::FileExt;
+
     use super::Secret;
 
     #[test]
@@ -118,5 +121,24 @@ mod tests {
         let kibibytes = locked.and_then(|line| line.trim().strip_suffix(" kB"));
         let kibibytes: usize = kibibytes.expect("VmLck").parse().expect("a number");
         assert!(kibibytes >= 32, "{kibibytes} KiB");
+    }
+
+    #[test]
+    #[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
+    fn a_dropped_secret_is_wiped() {
+        const MARK: [u8; 16] = *b"wipe this secret";
+
+        let memory = File::open("/proc/self/mem").expect("own memory");
+        let secret = Secret::new(MARK.repeat(8));
+        // The allocator overwrites the start of a freed block, so look at the middle.
+        let address = secret.expose()[64..].as_ptr() as u64;
+        let is_in_memory = || {
+            let mut found = [0; 16];
+            memory.read_exact_at(&mut found, address).is_ok() && found == MARK
+        };
+
+        assert!(is_in_memory());
+        drop(secret);
+        assert!(!is_in_memory());
     }
 }

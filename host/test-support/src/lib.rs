@@ -4,6 +4,7 @@
 //! the tools and `make guests` builds the guests.
 
 mod client;
+mod owner;
 mod paths;
 mod process;
 mod server;
@@ -11,6 +12,7 @@ mod skip;
 pub mod strace;
 
 pub use client::Client;
+pub use owner::give_away;
 pub use paths::{built_guest, component, example, guest, repository, tool, tools};
 pub use process::{Run, Running, converse, eventually, run};
 pub use server::{Server, free_port};

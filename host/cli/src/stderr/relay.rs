@@ -5,6 +5,7 @@ use std::fs::{self, File};
 use std::io::{self, Read, Seek, Write};
 use std::os::unix::fs::{FileTypeExt, MetadataExt, OpenOptionsExt};
 use std::os::unix::process::parent_id;
+use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use keyhost::tofu::Invocation;
@@ -59,7 +60,7 @@ fn labelled(text: &str) -> String {
 /// a process for each request, so only a file can tell.
 fn is_repeated(text: &str) -> io::Result<bool> {
     let entry = Digest::of(format!("{} {text}", parent_identity()).as_bytes()).to_string();
-    let mut file = open_history()?;
+    let mut file = open_history(&env::temp_dir())?;
     let mut history = String::new();
     file.read_to_string(&mut history)?;
     if history.lines().any(|line| line == entry) {
@@ -75,7 +76,7 @@ fn is_repeated(text: &str) -> io::Result<bool> {
 }
 
 /// Fails for a file that another user has planted, which could suppress a warning.
-fn open_history() -> io::Result<File> {
+fn open_history(directory: &Path) -> io::Result<File> {
     let user = geteuid().as_raw();
     let file = File::options()
         .read(true)
@@ -84,7 +85,7 @@ fn open_history() -> io::Result<File> {
         .truncate(false)
         .mode(0o600)
         .custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK)
-        .open(env::temp_dir().join(format!(".keyhost-warnings-{user}")))?;
+        .open(directory.join(format!(".keyhost-warnings-{user}")))?;
 
     let metadata = file.metadata()?;
     if !metadata.is_file() || metadata.uid() != user || metadata.nlink() != 1 {
@@ -110,4 +111,53 @@ fn parent_identity() -> String {
         .duration_since(UNIX_EPOCH)
         .unwrap_or_default();
     format!("{id} {}", now.as_secs() / 3_600)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::os::unix::fs::{MetadataExt, symlink};
+    use std::path::PathBuf;
+
+    use keyhost_test_support::give_away;
+    use tempfile::TempDir;
+
+    use super::open_history;
+
+    /// A directory with a history, and the history's path.
+    fn new_history() -> (TempDir, PathBuf) {
+        let directory = tempfile::tempdir().expect("directory");
+        open_history(directory.path()).expect("a new history");
+
+        let mut entries = fs::read_dir(&directory).expect("listing");
+        let path = entries.next().expect("a file").expect("entry").path();
+        (directory, path)
+    }
+
+    #[test]
+    fn the_history_is_private() {
+        let (_directory, path) = new_history();
+        assert_eq!(fs::metadata(path).expect("metadata").mode() & 0o777, 0o600);
+    }
+
+    #[test]
+    fn a_link_is_not_used_as_the_history() {
+        let (directory, path) = new_history();
+        let other = directory.path().join("other");
+
+        fs::hard_link(&path, &other).expect("link");
+        open_history(directory.path()).expect_err("a hard link");
+
+        fs::remove_file(&path).expect("remove");
+        symlink(&other, &path).expect("link");
+        open_history(directory.path()).expect_err("a symbolic link");
+    }
+
+    #[test]
+    fn the_history_of_another_user_is_not_used() {
+        let (directory, path) = new_history();
+        if give_away(&path) {
+            open_history(directory.path()).expect_err("another owner");
+        }
+    }
 }

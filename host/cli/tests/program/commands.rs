@@ -2,9 +2,13 @@
 
 use std::fs;
 use std::io::Read;
-use std::process::{Command, Stdio};
+use std::os::unix::fs::MetadataExt;
+use std::os::unix::process::CommandExt;
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
 
 use keyhost_test_support::skipped;
+use rustix::process::geteuid;
 
 use crate::support::{component, guest, program, run};
 
@@ -22,22 +26,48 @@ fn configured() -> tempfile::TempDir {
     directory
 }
 
-#[test]
-fn the_process_leaves_no_core_file() {
-    let directory = configured();
-    let mut child = program()
-        .current_dir(directory.path())
+/// Starts keyhost, and returns once it waits for its input.
+fn start_waiting(command: &mut Command, directory: &Path) -> Child {
+    let mut child = command
+        .current_dir(directory)
         .args(["external", "key_provider.static.s"])
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
         .spawn()
         .expect("start");
-    // The protocol header shows that the process has finished starting up. It then waits for its
-    // input, so its limits can be read.
+
+    // The protocol header shows that the process has finished starting up.
     let mut header = [0; 1];
     let stdout = child.stdout.as_mut().expect("stdout");
     stdout.read_exact(&mut header).expect("header");
+    child
+}
+
+/// Linux gives root the files in `/proc` of a process that its user may not debug.
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
+fn the_users_other_processes_cannot_debug_the_process() {
+    let directory = configured();
+    let mut command = program();
+    if geteuid().is_root() {
+        // Root owns the files either way, so only their group can show the difference.
+        command.gid(12_345);
+    }
+
+    let mut child = start_waiting(&mut command, directory.path());
+    let memory = fs::metadata(format!("/proc/{}/mem", child.id())).expect("metadata");
+    child.kill().expect("kill");
+    child.wait().expect("wait");
+
+    assert_eq!((memory.uid(), memory.gid()), (0, 0));
+}
+
+#[test]
+fn the_process_leaves_no_core_file() {
+    let directory = configured();
+    let mut child = start_waiting(&mut program(), directory.path());
+
     let limits = fs::read_to_string(format!("/proc/{}/limits", child.id())).expect("limits");
     let core = limits
         .lines()

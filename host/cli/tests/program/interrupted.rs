@@ -201,6 +201,21 @@ fn an_interrupted_encryption_leaves_the_old_or_the_new_file() {
     });
 }
 
+/// A kill cannot show this, because only a power failure loses data that was not synced.
+#[test]
+#[cfg_attr(target_os = "linux", ignore = "needs strace: `make test-all`")]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
+fn a_file_is_synced_before_it_is_renamed_and_its_directory_afterwards() {
+    let fixture = Fixture::new(|fixture| write(fixture, &["a"]));
+    let encrypt = ["state", "encrypt", "--in-place", "a"];
+    let (run, log) = traced(&fixture, &encrypt, "", &["fsync,renameat,renameat2"]);
+    run.expect_success();
+
+    let (before, after) = log.split_once(" renameat").expect("a rename");
+    assert!(before.contains(" fsync("), "{log}");
+    assert!(after.contains(" fsync("), "{log}");
+}
+
 #[test]
 #[ignore = "needs strace: `make test-all`"]
 fn an_interrupted_decryption_leaves_the_old_or_the_new_file() {

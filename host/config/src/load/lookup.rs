@@ -141,9 +141,13 @@ pub fn relative_to(directory: &Path, path: &Path) -> PathBuf {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+    use std::os::unix::fs::symlink;
     use std::path::Path;
 
-    use super::{check_owner, owner};
+    use keyhost_test_support::give_away;
+
+    use super::{FILE_NAME, check_owner, find, owner};
 
     #[test]
     fn a_file_owned_by_another_user_is_refused() {
@@ -152,5 +156,35 @@ mod tests {
         assert_eq!(check_owner(path.clone(), &[Some(user)]), Ok(path.clone()));
         let error = check_owner(path, &[Some(user + 1)]).expect_err("untrusted");
         assert!(error.message().contains("belongs to another user"));
+    }
+
+    #[test]
+    fn a_parents_configuration_is_refused_if_another_user_owns_its_link_or_target() {
+        for name in [FILE_NAME, "target.hcl"] {
+            let repository = tempfile::tempdir().expect("directory");
+            let top = repository.path();
+            let module = top.join("module");
+            fs::create_dir(&module).expect("directory");
+            fs::create_dir(top.join(".git")).expect("directory");
+            fs::write(top.join("target.hcl"), "").expect("write");
+            symlink("target.hcl", top.join(FILE_NAME)).expect("link");
+            assert!(find(&module).expect("our own file").is_some());
+
+            if !give_away(&top.join(name)) {
+                return;
+            }
+            let error = find(&module).expect_err(name);
+            assert!(error.message().contains("belongs to another user"));
+        }
+    }
+
+    #[test]
+    fn the_search_ends_at_the_top_of_the_repository() {
+        let outside = tempfile::tempdir().expect("directory");
+        let repository = outside.path().join("repository");
+        fs::create_dir_all(repository.join(".git")).expect("directory");
+        fs::write(outside.path().join(FILE_NAME), "").expect("write");
+
+        assert_eq!(find(&repository), Ok(None));
     }
 }

@@ -5,7 +5,10 @@ use std::sync::Arc;
 
 use keyhost_http::{Client, ErrorKind, Tls};
 use rcgen::{BasicConstraints, Certificate, CertificateParams, IsCa, KeyPair};
+use rustls::crypto::ring::sign::any_supported_type;
 use rustls::server::WebPkiClientVerifier;
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::version::{TLS12, TLS13};
 use rustls::{RootCertStore, ServerConfig, ServerConnection, StreamOwned};
 
 use crate::server::{Server, get, read_request, respond};
@@ -30,7 +33,6 @@ impl Identity {
         tls
     }
 
-    /// Records each connection, and responds with the SNI name.
     fn serve(&self, client: Option<&Self>, head: &str) -> Server {
         let verifier = client.map_or_else(WebPkiClientVerifier::no_client_auth, |client| {
             let mut roots = RootCertStore::empty();
@@ -43,17 +45,22 @@ impl Identity {
         let config = ServerConfig::builder()
             .with_client_cert_verifier(verifier)
             .with_single_cert(vec![self.0.der().clone()], key);
-        let config = Arc::new(config.expect("configuration"));
-        let head = head.to_owned();
-        Server::start(move |stream, record| {
-            record(String::new());
-            let connection = ServerConnection::new(config.clone()).map_err(io::Error::other)?;
-            let mut stream = StreamOwned::new(connection, stream);
-            read_request(&mut stream)?;
-            let name = stream.conn.server_name().unwrap_or_default().to_owned();
-            respond(stream, &head, &name)
-        })
+        serve(config.expect("configuration"), head)
     }
+}
+
+/// Records each connection, and responds with the SNI name.
+fn serve(config: ServerConfig, head: &str) -> Server {
+    let config = Arc::new(config);
+    let head = head.to_owned();
+    Server::start(move |stream, record| {
+        record(String::new());
+        let connection = ServerConnection::new(config.clone()).map_err(io::Error::other)?;
+        let mut stream = StreamOwned::new(connection, stream);
+        read_request(&mut stream)?;
+        let name = stream.conn.server_name().unwrap_or_default().to_owned();
+        respond(stream, &head, &name)
+    })
 }
 
 fn connect(server: &Server, tls: Tls) -> Result<Vec<u8>, ErrorKind> {
@@ -84,6 +91,27 @@ fn a_self_signed_certificate_must_be_trusted_unexpired_and_match_the_host() {
             assert_eq!(server.seen().len(), 1, "certificate errors are not retried");
             tls.insecure_skip_verify = true;
             connect(&server, tls).expect("unverified");
+        }
+    }
+}
+
+#[test]
+fn a_server_needs_the_private_key_of_its_certificate() {
+    let identity = Identity::new("127.0.0.1", CA, 4000);
+    let Identity(certificate, own_key) = &identity;
+    let other_key = KeyPair::generate().expect("key");
+
+    for version in [&TLS12, &TLS13] {
+        for (key, expected) in [(own_key, Ok(())), (&other_key, Err(ErrorKind::Certificate))] {
+            let key = key.serialize_der().try_into().expect("key");
+            let key = any_supported_type(&key).expect("key");
+            let presented = CertifiedKey::new(vec![certificate.der().clone()], key);
+            let config = ServerConfig::builder_with_protocol_versions(&[version])
+                .with_no_client_auth()
+                .with_cert_resolver(Arc::new(SingleCertAndKey::from(presented)));
+
+            let result = connect(&serve(config, "200 OK"), identity.trusted());
+            assert_eq!(result.map(drop), expected, "{version:?}");
         }
     }
 }

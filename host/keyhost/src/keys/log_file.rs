@@ -83,3 +83,46 @@ fn time() -> String {
         .and_then(|seconds| DateTime::from_timestamp(seconds, 0))
         .map_or_else(String::new, |time| format!("{time:?}"))
 }
+
+#[cfg(test)]
+mod tests {
+    use std::fs::{self, Permissions};
+    use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
+
+    use keyhost_test_support::give_away;
+    use tempfile::NamedTempFile;
+
+    use super::write;
+
+    #[test]
+    fn an_existing_log_is_made_private() {
+        let log = NamedTempFile::new().expect("file");
+        fs::set_permissions(&log, Permissions::from_mode(0o644)).expect("chmod");
+
+        write(log.path(), "text").expect("written");
+        assert_eq!(fs::metadata(&log).expect("metadata").mode() & 0o777, 0o600);
+    }
+
+    #[test]
+    fn a_symbolic_link_is_not_followed() {
+        let directory = tempfile::tempdir().expect("directory");
+        let log = directory.path().join("log");
+        symlink("target", &log).expect("link");
+
+        assert!(write(&log, "text").is_err());
+        assert!(!directory.path().join("target").exists());
+    }
+
+    #[test]
+    fn the_file_of_another_user_is_not_written() {
+        // Not directly in /tmp, where Linux itself may refuse to open such a file.
+        let directory = tempfile::tempdir().expect("directory");
+        let log = NamedTempFile::new_in(&directory).expect("file");
+        if !give_away(log.path()) {
+            return;
+        }
+
+        assert!(write(log.path(), "text").is_err());
+        assert_eq!(fs::read(&log).expect("read"), b"");
+    }
+}

@@ -1,15 +1,16 @@
 //! The agent, used as a library.
 
-use std::fs;
+use std::fs::{self, Permissions};
 use std::io::{Read, Write};
 use std::net::Shutdown;
+use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::os::unix::net::UnixStream;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use keyhost::Inputs;
 use keyhost::agent::{Agent, Client, Options, Server};
-use keyhost_test_support::{self as support, eventually};
+use keyhost_test_support::{self as support, eventually, give_away};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -126,6 +127,41 @@ fn dropping_the_server_releases_the_agent() {
     drop(server);
     assert!(!client.is_available());
     assert!(eventually(|| Arc::strong_count(&agent) == 1));
+}
+
+#[test]
+fn the_socket_is_in_a_private_directory() {
+    let (_directory, _, _, server) = start();
+    let socket = server.socket();
+    let parent = socket.parent().expect("a directory");
+
+    assert_eq!(
+        fs::metadata(parent).expect("metadata").mode() & 0o777,
+        0o700
+    );
+}
+
+/// Anyone who can replace the socket could choose the key.
+#[test]
+fn a_client_ignores_a_socket_that_another_user_could_have_made() {
+    let (directory, path, _, server) = start();
+    let socket = server.socket();
+    let parent = socket.parent().expect("a directory");
+    let client = Client::new(server.socket(), &path);
+
+    for (mode, is_used) in [(0o730, false), (0o703, false), (0o700, true)] {
+        fs::set_permissions(parent, Permissions::from_mode(mode)).expect("chmod");
+        assert_eq!(client.is_available(), is_used, "{mode:o}");
+    }
+
+    let link = directory.path().join("link");
+    symlink(parent, &link).expect("link");
+    let through_link = link.join(socket.file_name().expect("a name"));
+    assert!(!Client::new(through_link, &path).is_available());
+
+    if give_away(parent) {
+        assert!(!client.is_available());
+    }
 }
 
 #[test]

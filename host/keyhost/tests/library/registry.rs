@@ -232,6 +232,22 @@ fn lasting_key_refuses_a_provider_with_public_keys() {
 }
 
 #[test]
+fn lasting_key_refuses_metadata_that_makes_the_key_weak() {
+    with_providers(|providers, _| {
+        let chained = address("pbkdf2.chained");
+        let mut stored = providers.new_key(&chained).expect("a key").metadata;
+        providers
+            .lasting_key(&chained, &stored)
+            .expect("a strong key");
+
+        let entry = stored.get_mut(&chained.to_string()).expect("metadata");
+        *entry = entry.replace("200000", "1");
+        let result = providers.lasting_key(&chained, &stored).map(drop);
+        assert!(matches!(result, Err(Error::Weak { .. })), "{result:?}");
+    });
+}
+
+#[test]
 fn metadata_over_the_size_limit_is_refused() {
     with_providers(|providers, _| {
         providers.new_key(&address("large.it")).expect("a key");

@@ -2,13 +2,17 @@ use std::path::Path;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use keyhost_config::Config;
 use keyhost_config::components::Signer;
-use keyhost_oci::{ErrorKind, Policy, Result};
+use keyhost_config::inputs::Inputs;
+use keyhost_config::source::Source;
+use keyhost_config::syntax::Syntax;
+use keyhost_oci::{Credentials, ErrorKind, Policy, Result};
 use keyhost_secrets::sha256::Digest;
 use rcgen::{KeyPair, PublicKeyData, SigningKey};
 use serde_json::{Value, json};
 
-use crate::registry::{Registry, assert_fails, response};
+use crate::registry::{COMPONENT, Registry, assert_fails, response};
 
 const BUNDLE: &str = "application/vnd.dev.sigstore.bundle.v0.3+json";
 const SIGNATURE: &str = "https://sigstore.dev/cosign/sign/v1";
@@ -54,6 +58,26 @@ impl Fixture {
         self.registry
             .resolve()
             .verify(&Policy::new(&signer, Path::new(""))?)
+    }
+
+    /// Pulls a `component` block that has the digest of `pinned`, and this key as its signer.
+    fn pull(&self, pinned: &str) -> Result<Vec<u8>> {
+        let block = json!({
+            "source": self.registry.resolve().reference().to_string(),
+            "sha256": Digest::of(pinned.as_bytes()).to_string(),
+            "signer": { "public_key": STANDARD.encode(self.key.subject_public_key_info()) },
+        });
+        let text = json!({ "component": { "a": block } }).to_string();
+        let source = Source::new("keyhost.json".to_owned(), text);
+        let directory = Path::new("");
+        let config = Config::parse(source, Syntax::Json, directory, &Inputs::default())
+            .expect("configuration");
+
+        let component = config
+            .components()
+            .find(|component| component.name == "a")
+            .expect("the block");
+        keyhost_oci::pull(component, directory, &Credentials::default(), |_, _| {})
     }
 }
 
@@ -218,4 +242,29 @@ fn a_referrers_tag_that_is_not_an_index_lists_nothing() {
         is_tag.then(|| response(200, "", &subject))
     });
     assert_fails(fixture.verify(&[]), ErrorKind::Unsigned, "is not signed");
+}
+
+#[test]
+fn pull_requires_the_signer_and_the_digest_of_the_block() {
+    let mut fixture = Fixture::new();
+    assert_fails(
+        fixture.pull(COMPONENT),
+        ErrorKind::Unsigned,
+        "is not signed",
+    );
+
+    fixture.verify(&[fixture.signature()]).expect("signed");
+    assert_eq!(fixture.pull(COMPONENT).expect("pull"), COMPONENT.as_bytes());
+    assert_fails(
+        fixture.pull("other bytes"),
+        ErrorKind::Integrity,
+        "wrong digest",
+    );
+
+    fixture.key = KeyPair::generate().expect("key");
+    assert_fails(
+        fixture.pull(COMPONENT),
+        ErrorKind::WrongSigner,
+        "expected signer",
+    );
 }

@@ -5,6 +5,8 @@
 mod fixture;
 
 use std::fs;
+use std::io;
+use std::process::{Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -309,4 +311,25 @@ fn the_docs_command_lists_every_resource_type() {
             .expect("read")
             .is_empty()
     );
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
+fn the_plugin_leaves_no_core_file() {
+    let mut child = Command::new(env!("CARGO_BIN_EXE_terraform-provider-keyhost"))
+        .arg("--help")
+        .stdout(Stdio::piped())
+        .spawn()
+        .expect("start");
+
+    // The limits of a process that has ended stay readable until its parent waits for it.
+    io::read_to_string(child.stdout.take().expect("stdout")).expect("output");
+    let limits = fs::read_to_string(format!("/proc/{}/limits", child.id())).expect("limits");
+    child.wait().expect("wait");
+
+    let core = limits
+        .lines()
+        .find_map(|line| line.strip_prefix("Max core file size"))
+        .expect("a limit");
+    assert_eq!(Vec::from_iter(core.split_whitespace()), ["0", "0", "bytes"]);
 }

@@ -140,6 +140,7 @@ fn without_temporary_name(error: io::Error) -> io::Error {
 mod tests {
     use std::fs::{self, File};
     use std::io;
+    use std::os::unix::fs::MetadataExt;
     use std::path::Path;
 
     use super::{named, replace, sync_directory, unnamed};
@@ -224,5 +225,18 @@ mod tests {
         {
             keyhost_test_support::skipped("unnamed files need Linux and O_TMPFILE");
         }
+    }
+
+    #[test]
+    fn a_file_is_private_while_it_is_written() {
+        let directory = tempfile::tempdir().expect("directory");
+        let path = directory.path().join("a");
+        let fill = |file: &mut File| {
+            assert_eq!(file.metadata().expect("metadata").mode() & 0o777, 0o600);
+            Ok(())
+        };
+
+        unnamed(directory.path(), &path, fill).expect("filled");
+        named(directory.path(), &path, fill).expect("filled");
     }
 }

@@ -197,3 +197,19 @@ pub(crate) fn send(socket: &Path) -> Result<Payload> {
     response.into_result()?;
     Ok(output)
 }
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::MetadataExt;
+
+    use super::{SCRIPT_NAME, create_program};
+
+    #[test]
+    fn the_script_is_private() {
+        let directory = tempfile::tempdir().expect("directory");
+        create_program(directory.path()).expect("created");
+
+        let script = directory.path().join(SCRIPT_NAME);
+        assert_eq!(script.metadata().expect("metadata").mode() & 0o777, 0o700);
+    }
+}

@@ -2,6 +2,8 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::sync::{Arc, Mutex};
 
+use keyhost_test_support::give_away;
+
 use super::{Cache, Digest, compile, entry_name};
 use crate::engine::Engine;
 
@@ -75,9 +77,57 @@ fn a_directory_writable_by_other_users_is_not_used() {
     let fixture = Fixture::new();
     fixture.compile();
     let cache = fixture.directory.path().join("cache");
-    fs::set_permissions(&cache, fs::Permissions::from_mode(0o777)).expect("chmod");
+    for mode in [0o720, 0o702] {
+        fs::set_permissions(&cache, fs::Permissions::from_mode(mode)).expect("chmod");
+        fixture.compile();
+        assert!(fixture.warnings()[0].contains("writable by other users"));
+    }
+}
+
+#[test]
+fn nothing_is_stored_in_a_directory_writable_by_other_users() {
+    let directory = tempfile::tempdir().expect("directory");
+    fs::set_permissions(&directory, fs::Permissions::from_mode(0o777)).expect("chmod");
+    let cache = Cache::new(directory.path().to_owned(), Box::new(|_| {}));
+    let entry = cache
+        .entry(Digest::of(EMPTY_COMPONENT))
+        .expect("a directory");
+
+    assert!(entry.write(b"code").is_err());
+    assert!(!entry.path.exists());
+}
+
+#[test]
+fn an_entry_or_directory_of_another_user_is_not_used() {
+    let fixture = Fixture::new();
     fixture.compile();
-    assert!(fixture.warnings()[0].contains("writable by other users"));
+
+    for (path, warning) in [
+        (fixture.entry(), "the entry belongs to another user"),
+        (
+            fixture.directory.path().join("cache"),
+            "the directory belongs to another user",
+        ),
+    ] {
+        if !give_away(&path) {
+            return;
+        }
+        fixture.compile();
+        assert!(fixture.warnings()[0].contains(warning));
+    }
+}
+
+#[test]
+fn a_symlinked_directory_is_not_used() {
+    let fixture = Fixture::new();
+    fixture.compile();
+    let cache = fixture.directory.path().join("cache");
+    let elsewhere = fixture.directory.path().join("elsewhere");
+    fs::rename(&cache, &elsewhere).expect("rename");
+    std::os::unix::fs::symlink(&elsewhere, &cache).expect("link");
+
+    fixture.compile();
+    assert!(fixture.warnings()[0].contains("is a symbolic link"));
 }
 
 #[test]
@@ -161,4 +211,15 @@ fn entries_depend_on_the_full_wasmtime_version() {
             .entry()
             .ends_with(entry_name(component, wasmtime_environ::VERSION))
     );
+}
+
+#[test]
+fn a_component_over_the_budget_is_not_compiled() {
+    let globals = "(global i32 (i32.const 0))".repeat(10_000);
+    let instances = "(core instance (instantiate $m))".repeat(900);
+    let text = format!("(component (core module $m {globals}) {instances})");
+    let wasm = wat::parse_str(text).expect("WAT");
+
+    let error = compile(&wasm).map(drop).expect_err("over budget");
+    assert!(error.to_string().contains("more memory"), "{error}");
 }

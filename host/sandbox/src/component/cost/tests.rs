@@ -60,6 +60,15 @@ fn large_functions_are_compiled_one_at_a_time() {
 }
 
 #[test]
+fn functions_that_each_fit_in_memory_can_together_take_too_long() {
+    let function = format!("(func {})", "call 0 ".repeat(20_000));
+    assert_refused(
+        &format!("(core module {})", function.repeat(20)),
+        "more time",
+    );
+}
+
+#[test]
 fn an_expensive_function_is_refused_before_validation() {
     let [results, values, drops] = ["i32 ", "i64.const 0 ", "drop "].map(|item| item.repeat(1_000));
     let table = |targets| {

@@ -15,7 +15,9 @@ use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 use keyhost_test_support::example;
 use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair, PKCS_ECDSA_P256_SHA256};
 use rustix::process::{Pid, Signal, kill_process};
+use rustls::crypto::ring::sign::any_supported_type;
 use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer, ServerName};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 use tempfile::TempDir;
 
@@ -96,10 +98,10 @@ impl Plugin {
         let mut config = match client {
             Some(client) => {
                 let key = PrivatePkcs8KeyDer::from(client.key.serialize_der());
-                let chain = vec![client.certificate.clone()];
-                config
-                    .with_client_auth_cert(chain, key.into())
-                    .expect("identity")
+                let key = any_supported_type(&key.into()).expect("key");
+                // Unlike `with_client_auth_cert`, this accepts the key of another certificate.
+                let identity = CertifiedKey::new(vec![client.certificate.clone()], key);
+                config.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity)))
             }
             None => config.with_no_client_auth(),
         };
@@ -181,6 +183,18 @@ fn accepts_only_the_client_that_started_it() {
     assert_eq!(frame[3], 4);
     plugin.signal(Signal::TERM);
     plugin.finish();
+}
+
+#[test]
+fn refuses_the_right_certificate_without_its_private_key() {
+    let mut client = Identity::new();
+    let plugin = Plugin::start(&client);
+    client.key = Identity::new().key;
+
+    let result = plugin.connect(Some(&client));
+    plugin.signal(Signal::TERM);
+    plugin.finish();
+    assert!(result.is_err());
 }
 
 #[test]

@@ -333,6 +333,24 @@ fn argon2id_needs_the_owasp_minimum_and_a_random_salt() {
 }
 
 #[test]
+fn argon2id_needs_the_minimum_after_it_rounds_its_memory_down() {
+    // RFC 9106, section 3.2: three lanes use a multiple of 12 KiB.
+    let algorithm = Algorithm::Argon2id {
+        memory_kib: 19_456,
+        iterations: 2,
+        parallelism: 3,
+    };
+    let (graph, key) = derived(passphrase, algorithm, true);
+
+    let expected = Weakness::RoundedMemory {
+        lanes: 3,
+        used: 19_452,
+        needed: 19_464,
+    };
+    assert_eq!(graph.weakness(key), Some(expected));
+}
+
+#[test]
 fn hkdf_needs_a_strong_key_and_a_random_salt() {
     let hkdf = || Algorithm::Hkdf {
         info: Vec::new(),
