@@ -150,6 +150,19 @@ fn allocations_are_counted_for_every_instance() {
     }
 }
 
+/// A Rust guest exhausts the stack in its own memory first. This function uses only the host's.
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
+fn endless_recursion_traps_before_the_hosts_stack_overflows() {
+    let text = "(component
+        (core module $m (func $f call $f) (start $f))
+        (core instance (instantiate $m)))";
+    let path = guest_with("recursion", &wat::parse_str(text).expect("WAT"));
+
+    let error = inspect(&path).expect("a trap");
+    assert!(error.contains("call stack exhausted"), "{error}");
+}
+
 /// Components just under the limits are the most expensive, because they are compiled.
 #[test]
 #[ignore = "takes minutes, and changes only with wasmtime: `make endurance`"]

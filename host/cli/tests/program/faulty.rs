@@ -15,7 +15,7 @@ use keyhost_sandbox::component::imports::InterfaceError;
 use keyhost_sandbox::fault::Fault;
 use keyhost_sandbox::plugins::error::CallError;
 
-use crate::support::{Recorded, cache, component, guest, parse};
+use crate::support::{Recorded, cache, component, guest, parse, program, run};
 
 mod wasi;
 
@@ -437,6 +437,26 @@ fn an_unknown_import_is_refused() {
            (export \"keyhost:plugin/key-provider@0.2.0\" (instance $i)))",
     );
     assert!(matches!(refused(&path), Refused::Invalid { .. }));
+}
+
+/// With `outputs`, a helper could make up a token without any grant.
+#[test]
+fn a_credentials_helper_cannot_import_the_functions_that_make_secrets() {
+    let path = wat(
+        "helper-with-outputs.wasm",
+        "(component
+           (import \"keyhost:plugin/outputs@0.2.0\" (instance))
+           (instance $i)
+           (export \"keyhost:plugin/credentials-helper@0.2.0\" (instance $i)))",
+    );
+
+    let error = run(program().arg("inspect").arg(path), b"")
+        .expect_failure()
+        .stderr;
+    assert!(
+        error.contains("never available to a credentials helper"),
+        "{error}"
+    );
 }
 
 #[test]

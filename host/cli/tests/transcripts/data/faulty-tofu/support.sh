@@ -12,6 +12,5 @@ END
 
 # with_fault skip|truncate COMMAND...: runs a command with the `tofu` beside this file.
 with_fault() {
-    FAULT=$1 REAL_TOFU=$(command -v tofu) MODE_FILE=$SERVERS/directory-mode \
-        PATH=$TRANSCRIPT_DATA/faulty-tofu:$PATH "${@:2}"
+    FAULT=$1 REAL_TOFU=$(command -v tofu) PATH=$TRANSCRIPT_DATA/faulty-tofu:$PATH "${@:2}"
 }

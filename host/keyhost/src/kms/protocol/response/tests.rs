@@ -107,6 +107,22 @@ fn a_value_of_the_unwrap_request_is_never_taken_as_the_key() {
 }
 
 #[test]
+fn an_unwrap_response_must_name_the_approved_key() {
+    let mut service = Service::default();
+    service.key_field = "plaintext".to_owned();
+    service.key_id = Some(("kid".to_owned(), "main".to_owned()));
+
+    for (body, is_accepted) in [
+        (r#"{"plaintext":"a2V5","kid":"main"}"#, true),
+        (r#"{"plaintext":"a2V5","kid":"other"}"#, false),
+        (r#"{"plaintext":"a2V5"}"#, false),
+    ] {
+        let response = Response::new(200, body.to_owned().into(), Vec::new());
+        assert_eq!(response.key(&service, "").is_ok(), is_accepted, "{body}");
+    }
+}
+
+#[test]
 fn a_response_has_at_most_256_kib() {
     for (size, is_accepted) in [(256 << 10, true), ((256 << 10) + 1, false)] {
         let body = " ".repeat(size - 2) + "{}";
