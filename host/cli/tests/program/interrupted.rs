@@ -203,9 +203,12 @@ fn an_interrupted_encryption_leaves_the_old_or_the_new_file() {
 
 /// A kill cannot show this, because only a power failure loses data that was not synced.
 #[test]
-#[cfg_attr(target_os = "linux", ignore = "needs strace: `make test-all`")]
-#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
+#[ignore = "needs strace: `make test-all`"]
 fn a_file_is_synced_before_it_is_renamed_and_its_directory_afterwards() {
+    if !cfg!(target_os = "linux") {
+        return skipped("strace exists only on Linux");
+    }
+
     let fixture = Fixture::new(|fixture| write(fixture, &["a"]));
     let encrypt = ["state", "encrypt", "--in-place", "a"];
     let (run, log) = traced(&fixture, &encrypt, "", &["fsync,renameat,renameat2"]);
