@@ -14,3 +14,11 @@ END
 with_fault() {
     FAULT=$1 REAL_TOFU=$(command -v tofu) PATH=$TRANSCRIPT_DATA/faulty-tofu:$PATH "${@:2}"
 }
+
+# while_locked FILE COMMAND...: runs a command while a file has the lock that `tofu` takes.
+while_locked() {
+    python3 -Sc 'import fcntl, subprocess, sys
+with open(sys.argv[1], "r+") as state:
+    fcntl.lockf(state, fcntl.LOCK_EX)
+    sys.exit(subprocess.call(sys.argv[2:]))' "$@"
+}
