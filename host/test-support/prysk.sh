@@ -14,5 +14,7 @@ export GIT_CONFIG_GLOBAL="$settings/gitconfig" GIT_CONFIG_NOSYSTEM=1 PATH="${TOO
 # they all write plugin.wasm.
 export CARGO_BUILD_BUILD_DIR="${CARGO_BUILD_BUILD_DIR:-$PWD/guest-providers/target}"
 unset CARGO_TARGET_DIR
+# A pipe to a filter would hide the exit status of a command, so transcripts send its output here.
+export OUT="$settings/output"
 umask 022
 prysk --shell /bin/bash --indent 4 "$@"

@@ -105,8 +105,12 @@ probe() { fail_with 's/address *=.*/address = "probe"/' | sed -n 's/.*probed //p
 # and an ungranted host. It also counts the leases that the third failure leaves behind.
 failures() {
     fail_with 's/var.token/"not-a-token-of-this-server"/'
+    echo "status $?"
     fail_with 's|database/creds/app|plain/large|'
+    echo "status $?"
     fail_with 's|database/creds/app|leased/other|'
+    echo "status $?"
     echo "$(bao list sys/leases/lookup/leased/other 2>/dev/null | tail -n +3 | wc -l) leases left"
     fail_with 's/network = .*/network = ["bao.invalid"]/'
+    echo "status $?"
 }
