@@ -1,12 +1,11 @@
 //! Checks and their results.
 
 use crate::context::Context;
+use crate::skip::Skip;
 use crate::subject::{Failure, FailureKind, Kind};
+use crate::untrusted::shown;
 
 pub use crate::finding::Finding;
-
-/// What findings and notes say about the change of an attribute that selects the key.
-pub(crate) const UNREADABLE: &str = "makes existing data unreadable";
 
 /// One check. Its identifier is stable.
 #[derive(Clone, Copy, Debug)]
@@ -20,21 +19,44 @@ pub struct Check {
     /// The kind of plugin that the check applies to, or `None` for all kinds.
     pub kind: Option<Kind>,
     pub(crate) run: fn(&Context<'_>) -> CheckResult,
+    pub(crate) requirement: Option<Requirement>,
+    pub(crate) gap: Option<Gap>,
+    /// Whether it also runs if the descriptor is invalid.
+    pub(crate) tests_descriptor: bool,
+    /// Whether its summary describes how a new key is made.
+    pub(crate) shows_recipe: bool,
+    pub(crate) tests_component: bool,
+}
+
+/// What a check needs in order to appear in a report.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Requirement {
+    Network,
+    Kms,
+    EarlierRelease,
+}
+
+/// A finding that may show a gap in the case file, rather than a fault in the component.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Gap {
+    /// A case is missing, without which the rest of the suite still runs.
+    MissingCase,
+    /// An attribute has no effect in these cases.
+    UnshownEffect,
 }
 
 /// A check's findings and a summary of what it tested, or the reason why it was skipped.
-pub(crate) type CheckResult = Result<(Vec<Finding>, String), String>;
+pub(crate) type CheckResult = Result<(Vec<Finding>, String), Skip>;
 
 /// How many findings of a check are reported, so that a report stays small enough to read.
 pub(crate) const MAXIMUM_FINDINGS: usize = 10;
 
-/// The prefix of a skip reason that marks a check as having nothing to test, as opposed to being
-/// unable to run.
+/// How [`Outcome::Skipped`], which has only a string, represents [`Skip::NotApplicable`].
 const NOT_APPLICABLE: &str = "not applicable: ";
 
 /// The result of a check that has nothing to test. Unlike other skips, it never fails a component.
 pub(crate) fn not_applicable(reason: &str) -> CheckResult {
-    Err(format!("{NOT_APPLICABLE}{reason}"))
+    Err(Skip::NotApplicable(reason.to_owned()))
 }
 
 /// The result of a check that ran `count` cases. If `count` is zero, the check is reported as not
@@ -99,6 +121,11 @@ impl Check {
             fails: true,
             kind: None,
             run,
+            requirement: None,
+            gap: None,
+            tests_descriptor: false,
+            shows_recipe: false,
+            tests_component: true,
         }
     }
 
@@ -114,10 +141,36 @@ impl Check {
         self
     }
 
+    pub(crate) const fn requires(mut self, requirement: Requirement) -> Self {
+        self.requirement = Some(requirement);
+        self
+    }
+
+    pub(crate) const fn finds_gap(mut self, gap: Gap) -> Self {
+        self.gap = Some(gap);
+        self
+    }
+
+    pub(crate) const fn tests_descriptor(mut self) -> Self {
+        self.tests_descriptor = true;
+        self
+    }
+
+    pub(crate) const fn shows_recipe(mut self) -> Self {
+        self.shows_recipe = true;
+        self
+    }
+
+    /// Marks a check that no component that loads can fail.
+    pub(crate) const fn tests_host(mut self) -> Self {
+        self.tests_component = false;
+        self
+    }
+
     /// Whether a component that loads can fail the check. If not, summaries do not count it as passed.
     #[doc(hidden)]
     pub fn tests_component(&self) -> bool {
-        !matches!(self.id, "limits/imports" | "kms/failing-responses")
+        self.tests_component
     }
 
     /// The suite that the check belongs to, as `--suite` names it.
@@ -134,13 +187,14 @@ pub struct Note {
     pub check: &'static str,
     /// One line of text.
     pub text: String,
+    pub(crate) repeats_selects_key: bool,
 }
 
 impl Note {
     /// Whether the note only illustrates an entry of [`Report::selects_key`](crate::Report::selects_key).
     #[doc(hidden)]
     pub fn repeats_selects_key(&self) -> bool {
-        self.check == "generated/changed-block" && self.text.contains(UNREADABLE)
+        self.repeats_selects_key
     }
 }
 
@@ -159,6 +213,16 @@ pub enum Outcome {
 }
 
 impl Outcome {
+    /// A reason may quote a component, so its text must not decide [`Self::is_not_applicable`].
+    pub(crate) fn skipped(skip: &Skip) -> Self {
+        let prefix = match skip {
+            Skip::NotApplicable(_) => NOT_APPLICABLE,
+            Skip::Blocked(reason) if shown(reason).starts_with(NOT_APPLICABLE) => "could not run: ",
+            Skip::Blocked(_) => "",
+        };
+        Self::Skipped(shown(&format!("{prefix}{}", skip.reason())))
+    }
+
     /// Whether the check was skipped because it had nothing to test.
     pub fn is_not_applicable(&self) -> bool {
         matches!(self, Self::Skipped(reason) if reason.starts_with(NOT_APPLICABLE))
@@ -174,4 +238,18 @@ pub struct Judgement {
     pub outcome: Outcome,
     /// The duration in milliseconds.
     pub milliseconds: u64,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Outcome, Skip};
+
+    #[test]
+    fn the_text_of_a_reason_cannot_make_a_check_inapplicable() {
+        for reason in ["no lease", "not applicable: no lease"] {
+            let inapplicable = Skip::NotApplicable(reason.to_owned());
+            assert!(Outcome::skipped(&inapplicable).is_not_applicable());
+            assert!(!Outcome::skipped(&Skip::blocked(reason)).is_not_applicable());
+        }
+    }
 }

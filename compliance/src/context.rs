@@ -14,6 +14,7 @@ use crate::generator::{Block, Probe};
 use crate::hosted::HostedComponent;
 use crate::recorded::Recorded;
 use crate::service::Service;
+use crate::skip::Skip;
 use crate::subject::{Descriptor, Failure, FailureKind, Kind, Provided, Settings, Subject, Syntax};
 use crate::untrusted::shown;
 
@@ -45,8 +46,8 @@ pub(crate) struct Context<'a> {
     /// `None` if the component is not hosted, or has no valid descriptor.
     probe: Option<Probe<'a>>,
     pub(crate) recorded: Recorded,
-    /// The notes of the running check.
-    notes: Mutex<Vec<String>>,
+    /// The notes of the running check, each with the declaration that it illustrates, if any.
+    notes: Mutex<Vec<(String, Option<Declaration>)>>,
     started: Instant,
 }
 
@@ -127,14 +128,18 @@ impl<'a> Context<'a> {
 
     /// Adds a note to the running check.
     pub(crate) fn note(&self, text: &str) {
+        self.note_about(None, text);
+    }
+
+    pub(crate) fn note_about(&self, declaration: Option<Declaration>, text: &str) {
         let text = shown(text);
         let mut notes = self.notes.lock().unwrap_or_else(PoisonError::into_inner);
-        if !notes.contains(&text) {
-            notes.push(text);
+        if notes.iter().all(|(other, _)| *other != text) {
+            notes.push((text, declaration));
         }
     }
 
-    pub(crate) fn take_notes(&self) -> Vec<String> {
+    pub(crate) fn take_notes(&self) -> Vec<(String, Option<Declaration>)> {
         std::mem::take(&mut self.notes.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
@@ -180,14 +185,15 @@ impl<'a> Context<'a> {
         names_granted_host || self.service.is_simulated() && text.contains(&self.service.url)
     }
 
-    pub(crate) fn cases(&self) -> Result<&'a Cases, String> {
-        self.cases.ok_or_else(|| "there is no case file".to_owned())
+    pub(crate) fn cases(&self) -> Result<&'a Cases, Skip> {
+        self.cases
+            .ok_or_else(|| Skip::blocked("there is no case file"))
     }
 
-    pub(crate) fn descriptor(&self) -> Result<&Descriptor, String> {
+    pub(crate) fn descriptor(&self) -> Result<&Descriptor, Skip> {
         self.descriptor
             .as_ref()
-            .map_err(|_| "the component returned no descriptor".to_owned())
+            .map_err(|_| Skip::blocked("the component returned no descriptor"))
     }
 
     pub(crate) fn decode(&self, syntax: Syntax, text: &str) -> Result<Settings, Failure> {
@@ -219,17 +225,17 @@ impl<'a> Context<'a> {
         self.decode(Syntax::Json, &block.to_string())
     }
 
-    pub(crate) fn provide_case(&self) -> Result<(&'a ProvideCase, Settings), String> {
+    pub(crate) fn provide_case(&self) -> Result<(&'a ProvideCase, Settings), Skip> {
         let case = self.cases()?.provide.as_ref();
         self.configured("provide", case, |case| &case.attributes)
     }
 
-    pub(crate) fn helper_case(&self) -> Result<(&'a HelperCase, Settings), String> {
+    pub(crate) fn helper_case(&self) -> Result<(&'a HelperCase, Settings), Skip> {
         let case = self.cases()?.helper.as_ref();
         self.configured("helper", case, |case| &case.attributes)
     }
 
-    pub(crate) fn ephemeral_case(&self) -> Result<(&'a EphemeralCase, Settings), String> {
+    pub(crate) fn ephemeral_case(&self) -> Result<(&'a EphemeralCase, Settings), Skip> {
         let case = self.cases()?.ephemeral.as_ref();
         self.configured("ephemeral", case, |case| &case.attributes)
     }
@@ -239,25 +245,29 @@ impl<'a> Context<'a> {
         name: &str,
         case: Option<&'a C>,
         attributes: impl Fn(&C) -> &BTreeMap<String, Value>,
-    ) -> Result<(&'a C, Settings), String> {
-        let case = case.ok_or_else(|| format!("the case file has no {name} case"))?;
-        let settings = self
-            .settings(attributes(case))
-            .map_err(|failure| format!("the {name} case does not decode: {}", failure.message))?;
+    ) -> Result<(&'a C, Settings), Skip> {
+        let case =
+            case.ok_or_else(|| Skip::Blocked(format!("the case file has no {name} case")))?;
+        let settings = self.settings(attributes(case)).map_err(|failure| {
+            Skip::Blocked(format!(
+                "the {name} case does not decode: {}",
+                failure.message
+            ))
+        })?;
         Ok((case, settings))
     }
 
     /// Requests a new key, with the attributes in the case file's `[provide]` section.
-    pub(crate) fn first_response(&self) -> Result<(Settings, Provided), String> {
+    pub(crate) fn first_response(&self) -> Result<(Settings, Provided), Skip> {
         let (_, settings) = self.provide_case()?;
         let provided = self
             .subject
             .provide(&settings, None)
-            .map_err(|_| "the provide case returned no keys")?;
+            .map_err(|_| Skip::blocked("the provide case returned no keys"))?;
 
         let metadata = provided.decision.metadata.as_deref();
         if !metadata.is_none_or(is_object) {
-            return Err("the provide case returned invalid metadata".to_owned());
+            return Err(Skip::blocked("the provide case returned invalid metadata"));
         }
 
         Ok((settings, provided))
@@ -306,7 +316,7 @@ impl<'a> Context<'a> {
     }
 
     /// The block of `[provide]`, `[helper]` or `[ephemeral]`.
-    pub(crate) fn main_block(&self) -> Result<Settings, String> {
+    pub(crate) fn main_block(&self) -> Result<Settings, Skip> {
         match self.subject.kind() {
             Kind::KeyProvider => self.provide_case().map(|(_, settings)| settings),
             Kind::CredentialsHelper => self.helper_case().map(|(_, settings)| settings),

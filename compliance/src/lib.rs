@@ -33,6 +33,7 @@ mod mutate;
 mod recorded;
 mod service;
 mod simulation;
+mod skip;
 mod suites;
 mod untrusted;
 

@@ -7,6 +7,7 @@ use std::sync::atomic::AtomicBool;
 use crate::finding::Finding;
 use crate::generator::Exploration;
 use crate::service::Traffic;
+use crate::skip::Skip;
 use crate::subject::{Ephemeral, Failure, Lease, Opened, Settings};
 
 /// The first check that needs a field fills it in. An error is the reason for skipping those checks.
@@ -14,9 +15,9 @@ use crate::subject::{Ephemeral, Failure, Lease, Opened, Settings};
 pub(crate) struct Recorded {
     pub(crate) exploration: OnceLock<Exploration>,
     pub(crate) changes: OnceLock<Changes>,
-    pub(crate) hostile_inputs: OnceLock<Result<Vec<HostileResult>, String>>,
+    pub(crate) hostile_inputs: OnceLock<Result<Vec<HostileResult>, Skip>>,
     /// The first are those of the main block.
-    pub(crate) leases: OnceLock<Result<Vec<Leases>, String>>,
+    pub(crate) leases: OnceLock<Result<Vec<Leases>, Skip>>,
     pub(crate) variations: OnceLock<Variations>,
     /// Whether `generated/effect` found a required attribute that no block uses.
     pub(crate) ignores_required_attribute: AtomicBool,

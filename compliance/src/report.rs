@@ -10,7 +10,7 @@ use std::fmt;
 
 use keyhost_secrets::message::shell_word;
 
-use crate::check::{Judgement, Note, Outcome};
+use crate::check::{Gap, Judgement, Note, Outcome};
 use crate::suites;
 
 /// The result of [`Harness::test`](crate::Harness::test). It displays as the text report.
@@ -142,7 +142,7 @@ impl Verdict {
     pub fn recipe(&self) -> Option<&str> {
         let judgement = self
             .judgements()
-            .find(|judgement| judgement.check.id == "provide/may-encrypt")?;
+            .find(|judgement| judgement.check.shows_recipe)?;
         match &judgement.outcome {
             Outcome::Passed(recipe) => Some(recipe),
             _ => None,
@@ -155,11 +155,11 @@ impl Verdict {
         for Judgement { check, outcome, .. } in self.result.iter_mut().flatten() {
             if let Outcome::Failed(findings) | Outcome::Warned(findings) = outcome
                 && let [missing] = &findings[..]
-                && suites::OPTIONAL_CASES.contains(&check.id)
+                && check.gap == Some(Gap::MissingCase)
             {
                 *outcome = Outcome::Skipped(format!("the case file lacks {}", missing.expected));
             } else if let Outcome::Failed(findings) = outcome
-                && matches!(check.id, "generated/effect" | "kms/attribute-use")
+                && check.gap == Some(Gap::UnshownEffect)
                 && !ignores_required_attribute
             {
                 *outcome = Outcome::Warned(std::mem::take(findings));
@@ -178,6 +178,7 @@ impl Verdict {
                 Outcome::Skipped(reason) if !outcome.is_not_applicable() => Some(Note {
                     check: check.id,
                     text: format!("not covered: {reason}"),
+                    repeats_selects_key: false,
                 }),
                 _ => None,
             })

@@ -4,8 +4,8 @@ use std::time::Instant;
 
 use keyhost_secrets::message::{Explain, Message, message};
 
-use crate::case::Cases;
-use crate::check::{Check, Finding, Judgement, MAXIMUM_FINDINGS, Note, Outcome};
+use crate::case::{Cases, Declaration};
+use crate::check::{Check, Finding, Judgement, MAXIMUM_FINDINGS, Note, Outcome, Requirement};
 use crate::context::Context;
 use crate::subject::Subject;
 use crate::suites;
@@ -111,14 +111,12 @@ fn applies(check: &Check, context: &Context<'_>) -> bool {
     {
         return false;
     }
-    if check.id == "generated/escaping" {
-        return context.uses_network();
-    }
 
-    match check.suite() {
-        "kms" => context.subject.kms().is_some(),
-        "upgrade" => context.previous.is_some(),
-        _ => true,
+    match check.requirement {
+        Some(Requirement::Network) => context.uses_network(),
+        Some(Requirement::Kms) => context.subject.kms().is_some(),
+        Some(Requirement::EarlierRelease) => context.previous.is_some(),
+        None => true,
     }
 }
 
@@ -139,7 +137,7 @@ fn outcome(check: &Check, context: &Context<'_>) -> Outcome {
         .descriptor
         .as_ref()
         .is_ok_and(|descriptor| descriptor.breach.is_none());
-    if !is_usable && check.suite() != "descriptor" {
+    if !is_usable && !check.tests_descriptor {
         return Outcome::Skipped("the component's descriptor is invalid".to_owned());
     }
 
@@ -151,7 +149,7 @@ fn outcome(check: &Check, context: &Context<'_>) -> Outcome {
     }
 
     match result {
-        Err(reason) => Outcome::Skipped(shown(&reason)),
+        Err(skip) => Outcome::skipped(&skip),
         Ok((findings, summary)) if findings.is_empty() => Outcome::Passed(shown(&summary)),
         Ok((findings, _)) if check.fails => Outcome::Failed(findings),
         Ok((findings, _)) => Outcome::Warned(findings),
@@ -160,17 +158,18 @@ fn outcome(check: &Check, context: &Context<'_>) -> Outcome {
 
 /// The notes of the check that has just run. Those beyond [`MAXIMUM_FINDINGS`] are only counted.
 fn take_notes(check: &Check, context: &Context<'_>) -> Vec<Note> {
-    let mut texts = context.take_notes();
-    if texts.len() > MAXIMUM_FINDINGS {
-        let omitted = texts.split_off(MAXIMUM_FINDINGS);
-        texts.push(format!("{} more notes", omitted.len()));
+    let mut notes = context.take_notes();
+    if notes.len() > MAXIMUM_FINDINGS {
+        let omitted = notes.split_off(MAXIMUM_FINDINGS);
+        notes.push((format!("{} more notes", omitted.len()), None));
     }
 
-    texts
+    notes
         .into_iter()
-        .map(|text| Note {
+        .map(|(text, declaration)| Note {
             check: check.id,
             text,
+            repeats_selects_key: matches!(declaration, Some(Declaration::SelectsKey)),
         })
         .collect()
 }

@@ -18,13 +18,15 @@ mod provide;
 mod secrecy;
 mod variations;
 
-pub(crate) use completeness::OPTIONAL_CASES;
-
-use crate::check::Check;
+use crate::check::{Check, Requirement};
 use crate::subject::Kind;
 
 /// Every check, in the order in which they run.
 pub fn checks() -> Vec<Check> {
+    let kms: Vec<_> = kms::CHECKS
+        .iter()
+        .map(|check| check.requires(Requirement::Kms))
+        .collect();
     let suites = [
         (None, descriptor::CHECKS),
         (None, parsing::CHECKS),
@@ -33,7 +35,7 @@ pub fn checks() -> Vec<Check> {
         (Some(Kind::KeyProvider), provide::CHECKS),
         (None, completeness::CHECKS),
         (Some(Kind::KeyProvider), hostile_metadata::CHECKS),
-        (Some(Kind::KeyProvider), kms::CHECKS),
+        (Some(Kind::KeyProvider), &kms[..]),
         (None, properties::CHECKS),
         (None, secrecy::CHECKS),
         (None, limits::CHECKS),

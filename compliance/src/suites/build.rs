@@ -2,6 +2,7 @@
 
 use crate::check::{Check, CheckResult, Finding, completed_cases};
 use crate::context::{Context, describe_result};
+use crate::skip::Skip;
 use crate::subject::{Failure, FailureKind, Settings, Syntax};
 
 pub(super) const CHECKS: &[Check] = &[
@@ -46,10 +47,7 @@ fn check(context: &Context<'_>, valid: bool) -> CheckResult {
 /// The name of a case, and its decoded block.
 type Configuration<'a> = (&'a str, Result<Settings, Failure>);
 
-fn configurations<'a>(
-    context: &Context<'a>,
-    valid: bool,
-) -> Result<Vec<Configuration<'a>>, String> {
+fn configurations<'a>(context: &Context<'a>, valid: bool) -> Result<Vec<Configuration<'a>>, Skip> {
     let cases = context.cases()?;
     let mut configurations = Vec::new();
 

@@ -1,8 +1,9 @@
 //! Checks that the case file has the cases that OpenTofu's suite requires.
 
 use crate::case::Cases;
-use crate::check::{Check, CheckResult, Finding, completed, not_applicable};
+use crate::check::{Check, CheckResult, Finding, Gap, completed, not_applicable};
 use crate::context::Context;
+use crate::skip::Skip;
 use crate::subject::Kind;
 
 pub(super) const CHECKS: &[Check] = &[
@@ -19,12 +20,14 @@ pub(super) const CHECKS: &[Check] = &[
                 cases.hcl.iter().any(|case| !case.valid)
             })
         },
-    ),
+    )
+    .finds_gap(Gap::MissingCase),
     Check::new(
         "completeness/invalid-build",
         "The case file has an HCL block that the host decodes but the component rejects, to show that values are validated.",
         invalid_build,
-    ),
+    )
+    .finds_gap(Gap::MissingCase),
     Check::new(
         "completeness/valid-hcl",
         "The case file has an HCL block that both the host and the component accept.",
@@ -34,7 +37,8 @@ pub(super) const CHECKS: &[Check] = &[
                 cases.hcl.iter().any(|case| case.valid && case.valid_build)
             })
         },
-    ),
+    )
+    .finds_gap(Gap::MissingCase),
     Check::new(
         "completeness/absent-metadata",
         "At least one metadata case has no metadata, as when a state is first encrypted.",
@@ -44,6 +48,7 @@ pub(super) const CHECKS: &[Check] = &[
             })
         },
     )
+    .finds_gap(Gap::MissingCase)
     .only(Kind::KeyProvider),
     Check::new(
         "completeness/provide",
@@ -56,6 +61,7 @@ pub(super) const CHECKS: &[Check] = &[
         "A provider that stores metadata has a case with invalid metadata.",
         |context| metadata(context, false),
     )
+    .finds_gap(Gap::MissingCase)
     .only(Kind::KeyProvider)
     .warns(),
     Check::new(
@@ -63,6 +69,7 @@ pub(super) const CHECKS: &[Check] = &[
         "A provider that stores metadata has a case with valid metadata.",
         |context| metadata(context, true),
     )
+    .finds_gap(Gap::MissingCase)
     .only(Kind::KeyProvider)
     .warns(),
     Check::new(
@@ -77,16 +84,6 @@ pub(super) const CHECKS: &[Check] = &[
         |context| decodes(context, "an ephemeral case", context.ephemeral_case()),
     )
     .only(Kind::EphemeralResource),
-];
-
-/// The checks that ask for a case without which the rest of the suite still runs.
-pub(crate) const OPTIONAL_CASES: [&str; 6] = [
-    "completeness/invalid-hcl",
-    "completeness/invalid-build",
-    "completeness/valid-hcl",
-    "completeness/absent-metadata",
-    "completeness/invalid-metadata",
-    "completeness/valid-metadata",
 ];
 
 fn case_file(context: &Context<'_>) -> CheckResult {
@@ -117,11 +114,11 @@ fn invalid_build(context: &Context<'_>) -> CheckResult {
 
 /// Reports a finding if `case` is missing or does not decode, because most other checks are then
 /// skipped.
-fn decodes<T>(context: &Context<'_>, expected: &str, case: Result<T, String>) -> CheckResult {
+fn decodes<T>(context: &Context<'_>, expected: &str, case: Result<T, Skip>) -> CheckResult {
     context.cases()?;
     let missing = case
         .err()
-        .map(|reason| Finding::new("the case file", expected, reason));
+        .map(|skip| Finding::new("the case file", expected, skip.reason()));
     completed(missing, expected)
 }
 

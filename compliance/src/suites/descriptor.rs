@@ -8,17 +8,20 @@ pub(super) const CHECKS: &[Check] = &[
         "descriptor/answers",
         "The component returns a descriptor.",
         answers,
-    ),
+    )
+    .tests_descriptor(),
     Check::new(
         "descriptor/contract",
         "The component's type name, and the names, types and defaults of its attributes, follow the rules in configuration.wit.",
         contract,
-    ),
+    )
+    .tests_descriptor(),
     Check::new(
         "descriptor/version",
         "The descriptor has a version, so that users can distinguish builds.",
         version,
-    ),
+    )
+    .tests_descriptor(),
 ];
 
 fn answers(context: &Context<'_>) -> CheckResult {

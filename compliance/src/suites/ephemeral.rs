@@ -15,6 +15,7 @@ use crate::context::{Context, describe_result};
 use crate::interruption::{self, Interruption, OUTAGES};
 use crate::recorded::{Cycle, Leases, Sequence};
 use crate::service::Variation;
+use crate::skip::Skip;
 use crate::subject::{Ephemeral, Failure, FailureKind, Opened, Settings};
 
 pub(super) const CHECKS: &[Check] = &[
@@ -198,15 +199,17 @@ fn closed_is_closed(context: &Context<'_>) -> CheckResult {
     })?;
 
     if is_unknown && findings.is_empty() {
-        return Err(format!("renewing a closed lease, {NEEDS_STATE}"));
+        return Err(Skip::Blocked(format!(
+            "renewing a closed lease, {NEEDS_STATE}"
+        )));
     }
     Ok((findings, summary))
 }
 
 /// Skips a check if the main block's lease cannot be closed at all.
-fn require_closing(context: &Context<'_>) -> Result<(), String> {
+fn require_closing(context: &Context<'_>) -> Result<(), Skip> {
     if first_cycle(context)?.closed.is_err() {
-        return Err(CLOSE_FAILED.to_owned());
+        return Err(Skip::blocked(CLOSE_FAILED));
     }
     Ok(())
 }
@@ -241,7 +244,7 @@ fn foreign_private(context: &Context<'_>) -> CheckResult {
 
 fn fresh(context: &Context<'_>) -> CheckResult {
     if is_simulated(context)? {
-        return Err(format!("two leases at once, {NEEDS_STATE}"));
+        return Err(Skip::Blocked(format!("two leases at once, {NEEDS_STATE}")));
     }
 
     let resource = &*main_resource(context)?;
@@ -320,10 +323,13 @@ fn separate_revocations(
     completed(finding, "2 openings")
 }
 
-fn second_lease(resource: &dyn Ephemeral) -> Result<Opened, String> {
-    resource
-        .open()
-        .map_err(|failure| format!("two leases cannot be open at once: {}", failure.message))
+fn second_lease(resource: &dyn Ephemeral) -> Result<Opened, Skip> {
+    resource.open().map_err(|failure| {
+        Skip::Blocked(format!(
+            "two leases cannot be open at once: {}",
+            failure.message
+        ))
+    })
 }
 
 fn revokes(context: &Context<'_>) -> CheckResult {
@@ -444,7 +450,7 @@ fn fails_in_outages(
 }
 
 /// Fails each later request of `open`. It is not sent, because nobody could close its lease.
-fn interrupted_openings(context: &Context<'_>) -> Result<Vec<Finding>, String> {
+fn interrupted_openings(context: &Context<'_>) -> Result<Vec<Finding>, Skip> {
     let requests = first_cycle(context)?.opening.requests;
 
     let mut findings = Vec::new();
@@ -505,7 +511,7 @@ fn each_cycle(
 }
 
 /// Whether the main block's leases come from the responses of examples.
-fn is_simulated(context: &Context<'_>) -> Result<bool, String> {
+fn is_simulated(context: &Context<'_>) -> Result<bool, Skip> {
     Ok(context.service.is_simulated() && first_cycle(context)?.is_remote)
 }
 
@@ -526,7 +532,7 @@ fn closing(cycle: &Cycle) -> &'static str {
 }
 
 /// Whether the main block's leases can normally be renewed and closed. If not, other checks say so.
-fn works(context: &Context<'_>) -> Result<bool, String> {
+fn works(context: &Context<'_>) -> Result<bool, Skip> {
     Ok(leases(context)?[0]
         .cycles
         .iter()
@@ -534,35 +540,38 @@ fn works(context: &Context<'_>) -> Result<bool, String> {
 }
 
 /// The first block is the main one.
-fn leases<'a>(context: &'a Context<'_>) -> Result<&'a [Leases], String> {
+fn leases<'a>(context: &'a Context<'_>) -> Result<&'a [Leases], Skip> {
     let all = context
         .recorded
         .leases
         .get_or_init(|| cycle::run_all(context));
-    Ok(all.as_ref()?)
+    all.as_deref().map_err(Clone::clone)
 }
 
-fn first_cycle<'a>(context: &'a Context<'_>) -> Result<&'a Cycle, String> {
-    Ok(leases(context)?[0].cycles.first().ok_or(OPEN_FAILED)?)
+fn first_cycle<'a>(context: &'a Context<'_>) -> Result<&'a Cycle, Skip> {
+    leases(context)?[0]
+        .cycles
+        .first()
+        .ok_or_else(|| Skip::blocked(OPEN_FAILED))
 }
 
 /// The recorded cycles run first, because a service may lend only one lease at a time.
-fn main_resource<'a>(context: &Context<'a>) -> Result<Box<dyn Ephemeral + 'a>, String> {
+fn main_resource<'a>(context: &Context<'a>) -> Result<Box<dyn Ephemeral + 'a>, Skip> {
     resource(context, &leases(context)?[0].settings)
 }
 
 fn resource<'a>(
     context: &Context<'a>,
     settings: &Settings,
-) -> Result<Box<dyn Ephemeral + 'a>, String> {
+) -> Result<Box<dyn Ephemeral + 'a>, Skip> {
     context
         .subject
         .ephemeral(settings, false)
-        .map_err(|failure| failure.to_string())
+        .map_err(|failure| Skip::Blocked(failure.to_string()))
 }
 
-fn opened(resource: &dyn Ephemeral) -> Result<Opened, &'static str> {
-    resource.open().map_err(|_| OPEN_FAILED)
+fn opened(resource: &dyn Ephemeral) -> Result<Opened, Skip> {
+    resource.open().map_err(|_| Skip::blocked(OPEN_FAILED))
 }
 
 /// Makes a call, and also returns whether it sent a request.

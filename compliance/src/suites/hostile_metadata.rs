@@ -10,6 +10,7 @@ use crate::check::{Check, CheckResult, Finding, completed, not_applicable};
 use crate::context::{Context, with_decryption};
 use crate::mutate::{Mutator, inner_variants, shape};
 use crate::recorded::HostileResult;
+use crate::skip::Skip;
 use crate::subject::{Failure, FailureKind, Settings};
 
 /// How many inputs are held in memory at once.
@@ -76,7 +77,7 @@ fn check(
 
 /// Tries every field of each format with every boundary value, and then random mutations of all
 /// valid metadata.
-fn run_inputs(context: &Context<'_>) -> Result<Vec<HostileResult>, String> {
+fn run_inputs(context: &Context<'_>) -> Result<Vec<HostileResult>, Skip> {
     context.first_response()?;
     let sources = sources(context);
     let mut results = try_formats(context, &sources);

@@ -7,10 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value, json};
 
 use crate::case::Declaration;
-use crate::check::{Check, CheckResult, Finding, completed, completed_cases, not_applicable};
+use crate::check::{Check, CheckResult, Finding, Gap, completed, completed_cases, not_applicable};
 use crate::context::Context;
 use crate::kms::{Exchange, Server};
 use crate::mutate::Mutator;
+use crate::skip::Skip;
 use crate::subject::{Failure, FailureKind, Kms, KmsFailure, Settings};
 
 /// The minimum number of malformed variants to try for each object in the wrap response.
@@ -22,9 +23,21 @@ const MAX_NESTED: usize = 4;
 /// A response size, in bytes, that is larger than a host accepts.
 const OVERSIZED: usize = 2 << 20;
 
+/// The rest of a rule's check, after a round trip has succeeded.
+type Conclusion = fn(&Context<'_>, &dyn Kms, &Settings) -> Result<Use, KmsFailure>;
+
+/// Whether a component uses the feature that a rule restricts.
+enum Use {
+    Used,
+    Unused(&'static str),
+}
+
 macro_rules! rule {
     ($id:literal, $demand:literal) => {
-        Check::new($id, $demand, |context| rule(context, $id))
+        rule!($id, $demand, |_, _, _| Ok(Use::Used))
+    };
+    ($id:literal, $demand:literal, $conclude:expr) => {
+        Check::new($id, $demand, |context| rule(context, $id, $conclude))
     };
 }
 
@@ -39,7 +52,8 @@ pub(super) const CHECKS: &[Check] = &[
     ),
     rule!(
         "kms/description",
-        "The service description and the unwrap request are JSON, and use only the documented properties and values."
+        "The service description and the unwrap request are JSON, and use only the documented properties and values.",
+        second_interface
     ),
     rule!(
         "kms/data-key",
@@ -47,7 +61,8 @@ pub(super) const CHECKS: &[Check] = &[
     ),
     rule!(
         "kms/key-field",
-        "The data key's field name and encoding are valid. The unwrap response returns the key in a field whose name does not appear in the unwrap request. As an exception, keyhost allows a few names that known services use in both the request and the response."
+        "The data key's field name and encoding are valid. The unwrap response returns the key in a field whose name does not appear in the unwrap request. As an exception, keyhost allows a few names that known services use in both the request and the response.",
+        key_field
     ),
     rule!(
         "kms/fields",
@@ -55,15 +70,18 @@ pub(super) const CHECKS: &[Check] = &[
     ),
     rule!(
         "kms/fixed-fields",
-        "Stored metadata chooses neither the key nor the algorithm of an unwrap request."
+        "Stored metadata chooses neither the key nor the algorithm of an unwrap request.",
+        key_is_named
     ),
     rule!(
         "kms/key-id",
-        "If the service description sets key_id, the unwrap response names that master key."
+        "If the service description sets key_id, the unwrap response names that master key.",
+        key_id
     ),
     rule!(
         "kms/signer",
-        "A component that uses a vendor's signature scheme describes only that vendor's encrypt and decrypt requests."
+        "A component that uses a vendor's signature scheme describes only that vendor's encrypt and decrypt requests.",
+        signer
     ),
     rule!(
         "kms/urls",
@@ -109,7 +127,8 @@ pub(super) const CHECKS: &[Check] = &[
         "kms/attribute-use",
         "Changing any attribute that the case file sets also changes a request, which shows that no key or region is hard-coded.",
         attribute_use,
-    ),
+    )
+    .finds_gap(Gap::UnshownEffect),
     Check::new(
         "kms/malformed-responses",
         "The component never traps on a malformed wrap response, and returns an error for an empty response.",
@@ -119,14 +138,15 @@ pub(super) const CHECKS: &[Check] = &[
         "kms/failing-responses",
         "If the KMS returns an error status, a redirect or an oversized response, the call fails without showing a key in the error or log.",
         failing_responses,
-    ),
+    )
+    .tests_host(),
 ];
 
-fn kms<'a>(context: &Context<'a>) -> Result<&'a dyn Kms, String> {
+fn kms<'a>(context: &Context<'a>) -> Result<&'a dyn Kms, Skip> {
     context
         .subject
         .kms()
-        .ok_or_else(|| "not a KMS component".to_owned())
+        .ok_or_else(|| Skip::blocked("not a KMS component"))
 }
 
 fn round_trip(kms: &dyn Kms, settings: &Settings, server: Server<'_>) -> Result<(), KmsFailure> {
@@ -135,11 +155,14 @@ fn round_trip(kms: &dyn Kms, settings: &Settings, server: Server<'_>) -> Result<
         .map(drop)
 }
 
-fn incomplete(error: &KmsFailure) -> String {
-    format!("the round trip stopped earlier: {}", error.failure.message)
+fn incomplete(error: &KmsFailure) -> Skip {
+    Skip::Blocked(format!(
+        "the round trip stopped earlier: {}",
+        error.failure.message
+    ))
 }
 
-fn rule(context: &Context<'_>, id: &str) -> CheckResult {
+fn rule(context: &Context<'_>, id: &str, conclude: Conclusion) -> CheckResult {
     let kms = kms(context)?;
     if let Err(error) = kms.validate() {
         return violation(id, error);
@@ -150,22 +173,10 @@ fn rule(context: &Context<'_>, id: &str) -> CheckResult {
         return violation(id, error);
     }
 
-    if id == "kms/fixed-fields"
-        && let Err(error) = kms.check_key_is_named(&settings)
-    {
-        return violation(id, error);
-    }
-    if id == "kms/key-field"
-        && let Some(name) = kms.unknown_key_field(&settings)
-    {
-        context.note(&format!(
-            "operators must confirm the key field with `keyhost pin --allow-key-field {name}`; say so in your README"
-        ));
-    }
-
-    match unused_feature(kms, &settings, id) {
-        Some(reason) => not_applicable(reason),
-        None => completed([], "1 round trip"),
+    match conclude(context, kms, &settings) {
+        Ok(Use::Used) => completed([], "1 round trip"),
+        Ok(Use::Unused(reason)) => not_applicable(reason),
+        Err(error) => violation(id, error),
     }
 }
 
@@ -179,21 +190,40 @@ fn violation(id: &str, error: KmsFailure) -> CheckResult {
     completed([finding], "")
 }
 
-/// Returns why the rule `id` does not apply to this component, or `None` if it applies.
-fn unused_feature(kms: &dyn Kms, settings: &Settings, id: &str) -> Option<&'static str> {
-    let description = kms.description(settings).unwrap_or_default();
-    let is_signed = matches!(
-        description["authentication"].as_str(),
-        Some("exoscale" | "oci")
-    );
+fn second_interface(_: &Context<'_>, kms: &dyn Kms, _: &Settings) -> Result<Use, KmsFailure> {
+    if kms.is_first_interface() {
+        return Ok(Use::Unused("the component implements the first interface"));
+    }
+    Ok(Use::Used)
+}
 
-    match id {
-        "kms/description" if kms.is_first_interface() => {
-            Some("the component implements the first interface")
-        }
-        "kms/key-id" if description["key_id"].is_null() => Some("the description has no key_id"),
-        "kms/signer" if !is_signed => Some("the requests are not signed"),
-        _ => None,
+fn key_field(context: &Context<'_>, kms: &dyn Kms, settings: &Settings) -> Result<Use, KmsFailure> {
+    if let Some(name) = kms.unknown_key_field(settings) {
+        context.note(&format!(
+            "operators must confirm the key field with `keyhost pin --allow-key-field {name}`; say so in your README"
+        ));
+    }
+    Ok(Use::Used)
+}
+
+fn key_is_named(_: &Context<'_>, kms: &dyn Kms, settings: &Settings) -> Result<Use, KmsFailure> {
+    kms.check_key_is_named(settings)?;
+    Ok(Use::Used)
+}
+
+fn key_id(_: &Context<'_>, kms: &dyn Kms, settings: &Settings) -> Result<Use, KmsFailure> {
+    let description = kms.description(settings).unwrap_or_default();
+    if description["key_id"].is_null() {
+        return Ok(Use::Unused("the description has no key_id"));
+    }
+    Ok(Use::Used)
+}
+
+fn signer(_: &Context<'_>, kms: &dyn Kms, settings: &Settings) -> Result<Use, KmsFailure> {
+    let description = kms.description(settings).unwrap_or_default();
+    match description["authentication"].as_str() {
+        Some("exoscale" | "oci") => Ok(Use::Used),
+        _ => Ok(Use::Unused("the requests are not signed")),
     }
 }
 
@@ -257,7 +287,7 @@ fn malformed_responses(context: &Context<'_>) -> CheckResult {
 }
 
 /// The example response to a block's wrap request.
-fn wrap_response(kms: &dyn Kms, settings: &Settings) -> Result<Value, String> {
+fn wrap_response(kms: &dyn Kms, settings: &Settings) -> Result<Value, Skip> {
     let example = RefCell::new(Value::Null);
     let record: Server<'_> = &|url, request| {
         let (status, body) = kms.replay().respond(url, request)?;
@@ -321,15 +351,15 @@ fn failing_responses(context: &Context<'_>) -> CheckResult {
 }
 
 /// The decoded blocks of all valid cases, each with its metadata if it has any.
-fn valid_cases(context: &Context<'_>) -> Result<Vec<(Settings, Option<String>)>, String> {
+fn valid_cases(context: &Context<'_>) -> Result<Vec<(Settings, Option<String>)>, Skip> {
     let (settings, first) = context.first_response()?;
     let first = (settings, first.decision.metadata);
     Ok([first].into_iter().chain(context.valid_cases()).collect())
 }
 
-fn description(kms: &dyn Kms, settings: &Settings) -> Result<Value, String> {
+fn description(kms: &dyn Kms, settings: &Settings) -> Result<Value, Skip> {
     kms.description(settings)
-        .ok_or_else(|| "the provide case has no valid description".to_owned())
+        .ok_or_else(|| Skip::blocked("the provide case has no valid description"))
 }
 
 fn exchanges(context: &Context<'_>) -> CheckResult {
@@ -355,7 +385,7 @@ struct ExchangeUsage {
 }
 
 impl ExchangeUsage {
-    fn record(context: &Context<'_>, kms: &dyn Kms) -> Result<Self, String> {
+    fn record(context: &Context<'_>, kms: &dyn Kms) -> Result<Self, Skip> {
         let all = &kms.replay().exchanges;
         let matched = RefCell::new(Vec::new());
         let last_url = RefCell::new(String::new());
@@ -466,7 +496,7 @@ fn stored_version(context: &Context<'_>) -> CheckResult {
     let metadata = first.decision.metadata.unwrap_or_default();
     let parts = kms
         .stored_parts(rotated.as_ref().unwrap_or(&settings), &metadata)
-        .ok_or("the host does not report the version")?;
+        .ok_or_else(|| Skip::blocked("the host does not report the version"))?;
     let actual = match parts.map(|parts| parts.version) {
         Ok(Some(version)) if current.is_none_or(|current| current == version) => {
             return completed([], format!("version {version}"));

@@ -9,7 +9,8 @@ pub(super) const CHECKS: &[Check] = &[
         "limits/imports",
         "The sandbox provides every import. A component that imports WASI gets a note about its restrictions.",
         imports,
-    ),
+    )
+    .tests_host(),
     Check::new(
         "limits/memory",
         "Each call stays within the suite's memory budget, 32 MiB by default, so that many instances can run in parallel.",

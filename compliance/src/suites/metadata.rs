@@ -5,6 +5,7 @@ use std::cell::Cell;
 use crate::case::MetadataCase;
 use crate::check::{Check, CheckResult, Finding, completed_cases};
 use crate::context::{Context, describe_result};
+use crate::skip::Skip;
 use crate::subject::{Failure, FailureKind, Provided};
 
 pub(super) const CHECKS: &[Check] = &[
@@ -83,7 +84,7 @@ fn known_keys(context: &Context<'_>) -> CheckResult {
     })?;
 
     if findings.is_empty() && !is_exercised.get() {
-        return Err("no case produced a key to compare".to_owned());
+        return Err(Skip::blocked("no case produced a key to compare"));
     }
     Ok((findings, detail))
 }

@@ -12,9 +12,10 @@ mod traps;
 use std::collections::BTreeSet;
 
 use crate::case::Declaration;
-use crate::check::{Check, CheckResult, Finding, not_applicable};
+use crate::check::{Check, CheckResult, Finding, Gap, Requirement, not_applicable};
 use crate::context::Context;
 use crate::generator::{Block, Budget, Exploration, Probe};
+use crate::skip::Skip;
 use crate::subject::Kind;
 
 pub(crate) use changed_block::attributes_that_select_the_key;
@@ -36,12 +37,14 @@ pub(super) const CHECKS: &[Check] = &[
         "generated/effect",
         "Each attribute has an effect in at least one generated block, so that no setting is silently ignored.",
         |context| with_blocks(context, effect::check),
-    ),
+    )
+    .finds_gap(Gap::UnshownEffect),
     Check::new(
         "generated/escaping",
         "A secret stays one value in a request's query, form or JSON body, whatever characters it has.",
         |context| with_blocks(context, escaping::check),
-    ),
+    )
+    .requires(Requirement::Network),
     Check::new(
         "generated/may-encrypt",
         "For every accepted block, the key has a new salt and depends on every secret.",
@@ -101,7 +104,7 @@ fn with_blocks(context: &Context<'_>, check: fn(&Generated<'_>) -> CheckResult) 
             context.note("no block was generated, because none works without a server");
             not_applicable("no block works without a server")
         }
-        None => Err("no block of the case file works".to_owned()),
+        None => Err(Skip::blocked("no block of the case file works")),
     }
 }
 
@@ -145,14 +148,14 @@ impl<'a> Generated<'a> {
     }
 
     /// Fails if another check has to report why no block can encrypt.
-    fn require_key(&self) -> Result<(), String> {
+    fn require_key(&self) -> Result<(), Skip> {
         let has_key = self
             .blocks
             .trials()
             .iter()
             .any(|trial| trial.written().is_some());
         if !has_key && !self.probe.uses_network() {
-            return Err("no block gives a key that may encrypt".to_owned());
+            return Err(Skip::blocked("no block gives a key that may encrypt"));
         }
         Ok(())
     }
@@ -245,7 +248,7 @@ impl<'a> Generated<'a> {
                 continue;
             }
             if self.context.declared().is_none() {
-                self.context.note(&finding.actual);
+                self.context.note_about(Some(declaration), &finding.actual);
                 continue;
             }
 

@@ -17,7 +17,8 @@ pub(super) const CHECKS: &[Check] = &[
         "provide/may-encrypt",
         "The host accepts the key for new data: it is either a key that the user configured, or is derived with a new salt and a sufficient cost.",
         may_encrypt,
-    ),
+    )
+    .shows_recipe(),
     Check::new(
         "provide/round-trip",
         "A new instance of the component derives the same key from the stored metadata.",

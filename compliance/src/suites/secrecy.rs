@@ -17,6 +17,7 @@ use crate::interruption::{Interruption, OUTAGES, REJECTIONS};
 use crate::leak::{self, Public};
 use crate::mutate::Mutator;
 use crate::service::Variation;
+use crate::skip::Skip;
 use crate::subject::{Ephemeral, Failure, Kind, Lease, Settings};
 
 pub(super) const CHECKS: &[Check] = &[
@@ -76,10 +77,12 @@ fn check(context: &Context<'_>, channel: Channel) -> CheckResult {
 
     if findings.is_empty() {
         if context.uses_network() && !has_response {
-            return Err("none of the component's HTTP requests succeeded".to_owned());
+            return Err(Skip::blocked(
+                "none of the component's HTTP requests succeeded",
+            ));
         }
         if !any_succeeded {
-            return Err("every call to the component failed".to_owned());
+            return Err(Skip::blocked("every call to the component failed"));
         }
     }
 
@@ -185,7 +188,7 @@ enum Call {
 }
 
 /// The calls for the component's kind, with their names for reports.
-fn list_calls(context: &Context<'_>, settings: &Settings) -> Result<Vec<(String, Call)>, String> {
+fn list_calls(context: &Context<'_>, settings: &Settings) -> Result<Vec<(String, Call)>, Skip> {
     Ok(match context.subject.kind() {
         Kind::CredentialsHelper => {
             let (case, _) = context.helper_case()?;

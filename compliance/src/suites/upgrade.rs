@@ -6,9 +6,10 @@ mod rollback;
 mod samples;
 
 use super::properties::{Generated, blocks_for_salts, example_exchange};
-use crate::check::{Check, CheckResult, Finding, completed, not_applicable};
+use crate::check::{Check, CheckResult, Finding, Requirement, completed, not_applicable};
 use crate::context::{Context, Previous};
 use crate::generator::{Block, Budget, KeySource, Probe, Salt, Written};
+use crate::skip::Skip;
 use crate::subject::Kind;
 use requests::Tolerance;
 
@@ -18,7 +19,8 @@ pub(crate) const OLD_KEYS: Check = Check::new(
     "upgrade/old-keys",
     "The component reproduces the keys made by the earlier release that --against names, so that existing data still decrypts.",
     check,
-);
+)
+.requires(Requirement::EarlierRelease);
 
 const EXPECTED: &str = "the key of the old release";
 
@@ -31,7 +33,7 @@ const BUDGET: u64 = 4_500;
 fn check(context: &Context<'_>) -> CheckResult {
     let previous = context
         .previous
-        .ok_or("there is no release to compare with")?;
+        .ok_or_else(|| Skip::blocked("there is no release to compare with"))?;
     let kind = context.subject.kind();
     if previous.context.subject.kind() != kind {
         let finding = Finding::new("the component", "the same kind of plugin", "another kind");
@@ -51,13 +53,15 @@ fn compare_keys(previous: &Previous<'_>, context: &Context<'_>) -> CheckResult {
     let samples = samples::compare_samples(old, context);
     if !context.is_hosted() {
         return match samples? {
-            (_, 0) => Err(NO_CASE.to_owned()),
+            (_, 0) => Err(Skip::blocked(NO_CASE)),
             (findings, count) => completed(findings, format!("{count} samples")),
         };
     }
 
-    let old_probe = old.probe().ok_or(NO_DESCRIPTOR)?;
-    let new_probe = context.probe().ok_or(NO_DESCRIPTOR)?;
+    let old_probe = old.probe().ok_or_else(|| Skip::blocked(NO_DESCRIPTOR))?;
+    let new_probe = context
+        .probe()
+        .ok_or_else(|| Skip::blocked(NO_DESCRIPTOR))?;
     let (mut findings, sample_count) = samples.clone().unwrap_or_default();
     let generated = Generated::of(old);
     let is_confirmed = sample_count > 0 && findings.is_empty();
@@ -82,10 +86,10 @@ fn compare_keys(previous: &Previous<'_>, context: &Context<'_>) -> CheckResult {
     }
     if findings.is_empty() {
         if let Some(reason) = configured.first_uncompared {
-            return Err(reason);
+            return Err(Skip::Blocked(reason));
         }
         if sample_count + count + own_count == 0 || old_probe.uses_network() && sample_count == 0 {
-            return Err(samples.err().unwrap_or(NO_CASE.to_owned()));
+            return Err(samples.err().unwrap_or_else(|| Skip::blocked(NO_CASE)));
         }
         rollback::note_if_one_way(previous, context, &releases);
     }

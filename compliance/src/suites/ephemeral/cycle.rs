@@ -7,13 +7,14 @@ use crate::check::is_refusal;
 use crate::context::Context;
 use crate::recorded::{Cycle, Leases, Sequence, Term};
 use crate::service::Variation;
+use crate::skip::Skip;
 use crate::subject::{Ephemeral, Failure, Lease, Settings};
 
 /// The maximum number of blocks whose leases are opened.
 const MAXIMUM_BLOCKS: usize = 16;
 
 /// Runs the main block, then each other valid block that names the mock.
-pub(super) fn run_all(context: &Context<'_>) -> Result<Vec<Leases>, String> {
+pub(super) fn run_all(context: &Context<'_>) -> Result<Vec<Leases>, Skip> {
     let (_, main) = context.ephemeral_case()?;
     let mut all = vec![run_block(context, main.clone(), String::new())?];
 
@@ -52,7 +53,7 @@ fn suffix(settings: &Settings, main: &Settings) -> String {
 }
 
 /// Runs each sequence that applies to the leases of one block.
-fn run_block(context: &Context<'_>, settings: Settings, suffix: String) -> Result<Leases, String> {
+fn run_block(context: &Context<'_>, settings: Settings, suffix: String) -> Result<Leases, Skip> {
     let mut cycles = Vec::new();
     let mut failure = None;
 

@@ -13,6 +13,7 @@ use crate::check::{CheckResult, Finding, completed, not_applicable};
 use crate::context::Context;
 use crate::recorded::Term;
 use crate::service::{Field, Variation};
+use crate::skip::Skip;
 
 /// The time zone of a shortened time, in seconds east of UTC. Ignoring it gives a later time.
 const ZONE: i32 = 19_800;
@@ -128,7 +129,7 @@ fn shorter_leases(context: &Context<'_>, duration: &GrantedDuration, zone: i32) 
         });
         let lease = match lease {
             Err(failure) if findings.is_empty() => {
-                return Err(format!("{call} failed: {}", failure.message));
+                return Err(Skip::Blocked(format!("{call} failed: {}", failure.message)));
             }
             Err(_) => break,
             Ok(lease) => lease,
@@ -182,9 +183,9 @@ fn shorter_leases(context: &Context<'_>, duration: &GrantedDuration, zone: i32) 
             format!("the value {}", values[0]),
         ));
     } else if !is_tested {
-        return Err(format!(
+        return Err(Skip::Blocked(format!(
             "a shorter lease, because `{field}` is not a plain duration in the declared unit"
-        ));
+        )));
     }
 
     completed(findings, "1 lease")

@@ -6,7 +6,7 @@ use keyhost_policy::descriptor::Attribute;
 
 use super::{Generated, Observation, listed};
 use crate::case::Declaration;
-use crate::check::{CheckResult, Finding, UNREADABLE, completed, not_applicable};
+use crate::check::{CheckResult, Finding, completed, not_applicable};
 use crate::context::Context;
 use crate::generator::{Block, Budget, KeySource, Probe, Refusal, Trial};
 use crate::mutate::shape;
@@ -20,6 +20,8 @@ const MAXIMUM_VALUES: usize = 8;
 
 /// The maximum number of formats of stored metadata that are read under other blocks.
 const MAXIMUM_FORMATS: usize = 4;
+
+const UNREADABLE: &str = "makes existing data unreadable";
 
 const EXPECTED: &str = "the key that encrypted the data";
 

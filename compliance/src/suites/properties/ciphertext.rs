@@ -10,6 +10,7 @@ use crate::generator::wrap_responses::{
     Returned, Variant, has_field, returned, separate_versions, variants,
 };
 use crate::generator::{Block, Budget, KeySource, Refusal, Request, unquoted};
+use crate::skip::Skip;
 
 const BUDGET: u64 = 1_000;
 
@@ -70,7 +71,8 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
         return not_applicable("the component does not use a KMS interface");
     }
 
-    let example = example_exchange(generated).ok_or("no example exchange gives a round trip")?;
+    let example = example_exchange(generated)
+        .ok_or_else(|| Skip::blocked("no example exchange gives a round trip"))?;
     if example.variants.is_empty() {
         context.note("not covered: other ciphertexts, because the unwrap request has no encoded value of the wrap response");
     }

@@ -5,6 +5,7 @@ use super::{BUDGET, NO_DESCRIPTOR};
 use crate::check::{CheckResult, Finding, completed, not_applicable};
 use crate::context::{Context, Previous};
 use crate::generator::{Block, Budget, Probe, Refusal};
+use crate::skip::Skip;
 use crate::suites::properties::Generated;
 
 const EXPECTED: &str = "the outputs of the old release";
@@ -13,8 +14,13 @@ const EXPECTED: &str = "the outputs of the old release";
 const OPENINGS: u64 = 32;
 
 pub(super) fn check(previous: &Previous<'_>, context: &Context<'_>) -> CheckResult {
-    let old = previous.context.probe().ok_or(NO_DESCRIPTOR)?;
-    let new = context.probe().ok_or(NO_DESCRIPTOR)?;
+    let old = previous
+        .context
+        .probe()
+        .ok_or_else(|| Skip::blocked(NO_DESCRIPTOR))?;
+    let new = context
+        .probe()
+        .ok_or_else(|| Skip::blocked(NO_DESCRIPTOR))?;
     if old.uses_network() {
         return not_applicable("the outputs depend on a service");
     }

@@ -9,6 +9,7 @@ use crate::check::{Finding, completed};
 use crate::context::{Context, with_decryption};
 use crate::generator::unquoted;
 use crate::kms::StoredParts;
+use crate::skip::Skip;
 use crate::subject::{FailureKind, Kms, Settings};
 
 /// Metadata that the old release can read, and the attributes of the block that it belongs to.
@@ -22,12 +23,13 @@ struct Sample<'a> {
 pub(super) fn compare_samples(
     old: &Context<'_>,
     new: &Context<'_>,
-) -> Result<(Vec<Finding>, usize), String> {
+) -> Result<(Vec<Finding>, usize), Skip> {
     if old.cases().is_err() && new.cases().is_err() {
-        return Err("neither release has a case file".to_owned());
+        return Err(Skip::blocked("neither release has a case file"));
     }
 
-    let samples = samples(old).map_err(|reason| format!("for the old release, {reason}"))?;
+    let samples = samples(old)
+        .map_err(|skip| Skip::Blocked(format!("for the old release, {}", skip.reason())))?;
     let results: Vec<_> = new
         .until_timeout(&samples)
         .filter_map(|sample| compare(old, new, sample))
@@ -54,7 +56,7 @@ pub(super) fn loss_on_rollback(old: &Context<'_>, new: &Context<'_>) -> Option<S
 
 /// Collects fresh metadata from the old release, and the valid metadata of its cases. Fails if
 /// there is no fresh response, because only that shows what the release actually writes.
-fn samples<'a>(old: &Context<'a>) -> Result<Vec<Sample<'a>>, String> {
+fn samples<'a>(old: &Context<'a>) -> Result<Vec<Sample<'a>>, Skip> {
     let (case, _) = old.provide_case()?;
     let (_, first) = old.first_response()?;
     let mut samples = vec![Sample {

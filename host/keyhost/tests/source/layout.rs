@@ -60,6 +60,7 @@ fn each_module_of_the_compliance_crate_uses_only_those_before_it() {
     let layers = [
         "untrusted",
         "finding",
+        "skip",
         "compare",
         "mutate",
         "mock",
