@@ -221,3 +221,6 @@ fn parse(pull: &Observed, may_be_encrypted: bool) -> Option<Snapshot> {
         may_be_encrypted,
     })
 }
+
+#[cfg(test)]
+mod tests;
