@@ -9,16 +9,19 @@ from pathlib import Path
 
 import go_provider
 import languages
+import rust_provider
 from context import REPOSITORY, Context
 from report import machine, with_section
 
 
-def run(context: Context, guests: Path, go_environment: dict[str, str]) -> str:
+def run(context: Context, guests: Path, go_environment: dict[str, str], own_environment: dict[str, str]) -> str:
     versions = context.versions(["keyhost --version", "tofu version", "go env GOVERSION", "openssl version"])
     setting = f"{machine()}- Programs: {', '.join(versions)}\n- Date: {time.strftime('%Y-%m-%d')}\n"
 
     project = go_provider.build(context, go_environment)
+    component = rust_provider.build(context, own_environment)
     languages.later_starts(context, guests)
+    rust_provider.compare(context, component)
     go_provider.compare(context, project)
     return "\n".join([setting, *context.report.sections])
 
@@ -35,6 +38,7 @@ def main() -> None:
         raise SystemExit(f"error: missing {programs}/keyhost\nhelp: run `make bench-install`, or set BENCH_PROGRAMS")
 
     # `Context` replaces the environment.
+    own_environment = dict(os.environ)
     go_environment = {
         "GOCACHE": subprocess.check_output(["go", "env", "GOCACHE"], text=True).strip(),
         "GOMODCACHE": f"{os.environ['TOOLS']}/go-modules",
@@ -43,7 +47,7 @@ def main() -> None:
     }
     with tempfile.TemporaryDirectory(prefix="keyhost-bench-") as home:
         context = Context(Path(home), programs, programs, arguments.smoke)
-        figures = run(context, arguments.guests.resolve(), go_environment)
+        figures = run(context, arguments.guests.resolve(), go_environment, own_environment)
 
     if not arguments.smoke:
         page = REPOSITORY / "docs/benchmarks.md"
