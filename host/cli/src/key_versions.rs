@@ -34,6 +34,7 @@ impl KeyVersions {
     pub(crate) fn note_unchecked(&self) {
         for ((file, subject), (version, advice)) in &self.versions {
             if let Some(reason) = &version.unchecked {
+                let reason = advice.complete(reason);
                 stderr::note(&format!(
                     "note: before you retire a version of its KMS key, renew the entry for {subject} in {file} with `{}`; it was not checked: {reason}",
                     advice.command("keyhost team rotate")

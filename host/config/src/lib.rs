@@ -28,6 +28,7 @@ pub use tofu_module::outline;
 pub use {
     blocks::states,
     edit::encryption_editor,
+    language::evaluate::OtherValue,
     language::origin,
     load::paths,
     load::secret_source::run_secret_command,

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::keys::key_provider::class::Class;
 use crate::keys::key_provider::provider::external;
 use crate::keys::key_provider::registry::{ProviderType, Registry, descriptor};
 use crate::keys::team;
@@ -20,7 +21,13 @@ impl Default for Registry {
             registry.0.insert(native.name.to_owned(), provider);
         }
 
-        registry.register(external::NAME, external::attributes(), external::configure);
+        let mut program = ProviderType::new(
+            descriptor(external::NAME, external::attributes()),
+            |settings, _| external::configure(settings),
+        );
+        program.class = Class::Program;
+        registry.0.insert(external::NAME.to_owned(), program);
+
         registry
             .0
             .insert(team::NAME.to_owned(), ProviderType::team());

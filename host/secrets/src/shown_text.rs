@@ -64,6 +64,14 @@ pub fn is_key_material(text: impl AsRef<Path>) -> bool {
     key_material::is_in(text.as_ref())
 }
 
+/// Whether `text` has all of `secret`, in a form that [`Redactions::occur_in`] recognizes.
+#[doc(hidden)]
+pub fn contains_whole(text: &str, secret: &Secret) -> bool {
+    // No encoding is shorter than its input.
+    secret.len() <= text.len()
+        && search::contains_regrouped(&unescaped(text.as_bytes()), secret.expose())
+}
+
 /// Secrets to keep out of messages and to detect in responses.
 #[derive(Clone, Default)]
 pub struct Redactions {

@@ -173,9 +173,7 @@ fn check_rotation(global: &Global, files: &StateFiles) -> anyhow::Result<()> {
     batch::check(files, Some(&config), "up to date", |path| {
         with_contents(path, "cannot be checked", |contents| {
             let (encryption, kind) = targets.of(&contents)?;
-            let stored = readers(&contents);
-            let opened = encryption.open(contents, kind)?;
-            Ok(!opened.by_fallback && !opened.is_altered && !encryption.changes_readers(stored)?)
+            Ok(!encryption.needs_rotation(contents, kind)?)
         })
     })
 }

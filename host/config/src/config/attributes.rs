@@ -16,6 +16,7 @@ use crate::blocks::components::ComponentConfig;
 use crate::blocks::decode::{Decoded, Decoder, KeySource};
 use crate::blocks::plugins::ComponentBlock;
 use crate::language::convert::convert;
+use crate::language::evaluate::{Evaluator, OtherValue};
 use crate::language::functions::files::expanded;
 use crate::load::tf_encryption::TF_ENCRYPTION;
 use crate::parse::document::Expression;
@@ -74,6 +75,21 @@ impl Config {
         }
 
         Ok(decoded)
+    }
+
+    /// Like [`Config::decode`], with the result of [`Config::read_again`] in place of the first value.
+    #[doc(hidden)]
+    pub fn decode_with(
+        &self,
+        other: &OtherValue,
+        address: &Address,
+        descriptor: &Descriptor,
+    ) -> Result<Decoded, ConfigError> {
+        let decoder = Decoder {
+            evaluator: Evaluator::new(&self.sources, &other.scope),
+            ..self.decoder(address.to_string(), &self.block(address)?.block)
+        };
+        decoder.decode(descriptor)
     }
 
     /// Evaluates every attribute of a block, to pass the block on to OpenTofu. No descriptor is

@@ -12,6 +12,7 @@ use serde_json::{Map, Value};
 
 use super::Config;
 use crate::blocks::decode::KeySource;
+use crate::language::evaluate::OtherValue;
 use crate::language::graph;
 use crate::language::origin::{self, Origin};
 use crate::load::secret_source::{KeySecret, SecretSource};
@@ -118,6 +119,15 @@ impl Config {
     /// # Errors
     /// [`ConfigError`] at the variable if the source fails or returns a different value.
     pub fn confirm(&self, secret: &KeySecret) -> Result<(), ConfigError> {
+        match self.read_again(secret)? {
+            Some(other) => Err(other.error),
+            None => Ok(()),
+        }
+    }
+
+    /// Like [`Config::confirm`], but returns a value that differs.
+    #[doc(hidden)]
+    pub fn read_again(&self, secret: &KeySecret) -> Result<Option<OtherValue>, ConfigError> {
         self.evaluator().read_again(secret)
     }
 

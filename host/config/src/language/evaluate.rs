@@ -81,6 +81,25 @@ impl Scope {
         }
     }
 
+    /// A copy in which the variable `name` has another value. Other secrets are not read again.
+    fn with_value(&self, name: &str, value: Value) -> Self {
+        let mut variables = self
+            .variables
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone();
+        variables.insert(name.to_owned(), value);
+
+        Self {
+            paths: self.paths.clone(),
+            workspace: self.workspace.clone(),
+            costs: Mutex::default(),
+            symbols: self.symbols.clone(),
+            locals: Mutex::default(),
+            variables: Mutex::new(variables),
+        }
+    }
+
     pub(crate) fn has_variable(&self, name: &str) -> bool {
         self.symbols.variables.contains_key(name)
     }
@@ -122,6 +141,13 @@ impl Scope {
             .filter(|(_, variable)| variable.is_sensitive && variable.source.is_none())
             .map(|(name, _)| name.as_str())
     }
+}
+
+/// A second value of a secret, which differs from the first.
+pub struct OtherValue {
+    /// The error to report if the secret may not change.
+    pub error: ConfigError,
+    pub(crate) scope: Scope,
 }
 
 /// Evaluates the expressions of a configuration.
@@ -326,30 +352,38 @@ impl<'a> Evaluator<'a> {
         Ok(secrets.collect())
     }
 
-    /// Reads a secret from its source again, and checks that the value is the same. If an input
+    /// Reads a secret from its source again, and returns the value if it differs. If an input
     /// overrode the source, a source that cannot be read is not an error.
-    pub(crate) fn read_again(self, secret: &KeySecret) -> Result<(), ConfigError> {
+    pub(crate) fn read_again(self, secret: &KeySecret) -> Result<Option<OtherValue>, ConfigError> {
         let name = &secret.variable;
         let variable = self.scope.symbols.variables.get(name);
         let Some((source, span)) = variable.and_then(|variable| variable.source.as_ref()) else {
-            return Ok(());
+            return Ok(None);
         };
 
-        let message = match (source.read(), secret.is_given) {
-            (Ok(text), _) if text.as_bytes() == secret.value.expose() => return Ok(()),
-            (Err(_), true) => return Ok(()),
-            (Err(cause), false) => return Err(self.no_value_error(name, span, &cause)),
-            (Ok(_), true) => message!(
+        let text = match source.read() {
+            Ok(text) if text.as_bytes() == secret.value.expose() => return Ok(None),
+            Ok(text) => text,
+            Err(_) if secret.is_given => return Ok(None),
+            Err(cause) => return Err(self.no_value_error(name, span, &cause)),
+        };
+
+        let message = if secret.is_given {
+            message!(
                 "the value given for the variable {name} differs from its `file` or `command`",
                 help = "unset {OWN_PREFIX}{name}, or update the source"
-            ),
-            (Ok(_), false) => message!(
+            )
+        } else {
+            message!(
                 "the variable {name} had a different value when it was read again",
                 help =
                     "if you typed it, try again; a command must print the same secret every time"
-            ),
+            )
         };
-        Err(self.error(span, message))
+        Ok(Some(OtherValue {
+            error: self.error(span, message),
+            scope: self.scope.with_value(name, Value::String(text.into())),
+        }))
     }
 
     /// The local values that an expression refers to. Fails if it uses an unknown name.

@@ -37,7 +37,7 @@ const RESTRICTED: &str = "neither functions nor loops are allowed here";
 const MAXIMUM_PARTS: usize = 64;
 
 /// The variables and local values that expressions can refer to.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Symbols {
     pub(crate) variables: BTreeMap<String, Variable>,
     /// The expressions of the local values, which are evaluated on first reference.

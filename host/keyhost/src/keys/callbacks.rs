@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
-use keyhost_config::KeySecret;
 use keyhost_config::source::ConfigError;
+use keyhost_config::{KeySecret, OtherValue};
 use keyhost_native::{Prompter, Reply};
+use keyhost_secrets::message::Message;
 use keyhost_secrets::secret::Secret;
 
 use super::cache::lock;
@@ -84,11 +85,14 @@ impl Prompter for Adapter {
     }
 }
 
+/// The result of reading a secret again, with the second value if that differs.
+pub(super) type SecondRead = Result<Option<Arc<OtherValue>>, ConfigError>;
+
 /// The user's callbacks, and the state that keeps confirmations and warnings from repeating.
 pub(crate) struct User {
     pub(crate) callbacks: Arc<dyn Callbacks>,
     /// For each variable, the result of confirming its secret against its `file` or `command`.
-    confirmations: Mutex<BTreeMap<String, Result<(), ConfigError>>>,
+    confirmations: Mutex<BTreeMap<String, SecondRead>>,
     /// Identifies the warnings that were already shown.
     warned: Mutex<BTreeSet<String>>,
 }
@@ -108,17 +112,25 @@ impl User {
         prompter(Arc::clone(&self.callbacks))
     }
 
-    /// Runs `confirm` once per variable and caches the result, so that a mismatch stays an error.
+    /// Runs `confirm` once per variable and caches the result, so that a mismatch is never forgotten.
     /// The lock is held while `confirm` runs, so that prompts do not overlap.
     pub(super) fn confirm_once(
         &self,
         secret: &KeySecret,
-        confirm: impl FnOnce() -> Result<(), ConfigError>,
-    ) -> Result<(), ConfigError> {
+        confirm: impl FnOnce() -> SecondRead,
+    ) -> SecondRead {
         lock(&self.confirmations)
             .entry(secret.variable.clone())
             .or_insert_with(confirm)
             .clone()
+    }
+
+    /// Shows a warning, unless it was shown before.
+    pub(crate) fn warn_once(&self, warning: &Message) {
+        let text = warning.to_string();
+        if self.is_new_warning(text.clone()) {
+            self.callbacks.warn(&text);
+        }
     }
 
     /// Records a warning, and returns whether it has yet to be shown.

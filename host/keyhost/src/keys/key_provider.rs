@@ -7,6 +7,8 @@ pub mod metadata;
 pub mod output;
 
 pub(crate) mod checks;
+pub(crate) mod class;
+pub(crate) mod costs;
 pub(crate) mod graph;
 pub(crate) mod key_version;
 pub(crate) mod prefetch;

@@ -24,6 +24,7 @@ use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::output::{DecryptionKey, Output};
 use crate::keys::method::{self, NewKey};
 use crate::keys::readers::{RECOVERY_KEY, Readers};
+use drift::Drift;
 
 /// The prefix that marks a plaintext as a store's key. A store may use the same method as states,
 /// so an attacker who can write a state could replace it with the store's encrypted key. The prefix
@@ -80,6 +81,7 @@ struct Source {
     /// The serial and lineage, if the plaintext has been parsed as a state.
     identity: Option<Identity>,
     wrapping: Wrapping,
+    metadata: StoredMetadata,
 }
 
 /// Encrypts and decrypts states or plans with the methods of one target. Threads can share it.
@@ -155,8 +157,25 @@ impl<'a> StateEncryption<'a> {
         let Some(address) = self.target.methods[0].method.key_provider() else {
             return Ok(false);
         };
-        let drift = drift::Drift::compare(self.providers, address, stored, &[])?;
-        Ok(drift.stored.differs_from(&drift.configured))
+        Ok(Drift::of_readers(self.providers, address, stored)?.is_outdated())
+    }
+
+    /// Whether [`StateEncryption::rotate`] would give a file another method, or other readers, costs
+    /// or context, or would repair its metadata.
+    ///
+    /// # Errors
+    /// As for [`StateEncryption::open`] and [`StateEncryption::changes_readers`].
+    #[doc(hidden)]
+    pub fn needs_rotation(&self, contents: Contents, kind: Kind) -> Result<bool> {
+        let (opened, source) = self.open_with_source(contents, kind)?;
+        if opened.by_fallback || opened.is_altered {
+            return Ok(true);
+        }
+
+        let Some(address) = self.target.methods[0].method.key_provider() else {
+            return Ok(false);
+        };
+        Ok(Drift::of(self.providers, address, &source.metadata)?.is_outdated())
     }
 
     fn open_with_source(&self, contents: Contents, kind: Kind) -> Result<(Opened, Source)> {
@@ -202,7 +221,12 @@ impl<'a> StateEncryption<'a> {
                         is_altered: wrapping.is_altered
                             || !self.agent_can_decrypt(address, method, &wrapping),
                     };
-                    return Ok((opened, Source { identity, wrapping }));
+                    let source = Source {
+                        identity,
+                        wrapping,
+                        metadata,
+                    };
+                    return Ok((opened, source));
                 }
             }
         }
@@ -290,7 +314,9 @@ impl<'a> StateEncryption<'a> {
         plaintext: Secret,
         kind: Kind,
         mut new_key: NewKey,
-        Source { identity, wrapping }: Source,
+        Source {
+            identity, wrapping, ..
+        }: Source,
     ) -> Result<Sealed> {
         let identity = match kind {
             Kind::State if identity.is_some() => identity,

@@ -97,6 +97,17 @@ pub(super) fn for_credentials(scheme: Scheme) -> Vec<Attribute> {
     attributes
 }
 
+/// The attributes that only authenticate requests, and so select no key.
+pub(super) fn credential_names(schemes: &[Scheme]) -> impl Iterator<Item = String> {
+    let of_connection = ["secret_headers", "tls_certificate_file", "tls_key_file"];
+    schemes
+        .iter()
+        .flat_map(|scheme| for_credentials(*scheme))
+        .map(|attribute| attribute.name)
+        .filter(|name| name != "endpoint_override")
+        .chain(of_connection.map(str::to_owned))
+}
+
 fn from_rows(rows: &[Row]) -> Vec<Attribute> {
     rows.iter()
         .map(|&(name, kind, description)| Attribute::optional(name, kind, description))

@@ -12,11 +12,13 @@ use keyhost_secrets::secret::Secret;
 use super::component::KmsComponent;
 use super::credentials::scheme::Scheme;
 use super::credentials::{Credentials, Source};
+use super::description::fixed::{keys_in_body, metadata_selects_key};
 use super::error::{Error, Rule};
 use super::grants::BlockGrants;
 use super::protocol::Protocol;
 use super::protocol::http::HttpTransport;
-use super::{attributes, http_kms, review};
+use super::{attributes, block, http_kms, review};
+use crate::keys::key_provider::class::Class;
 use crate::keys::key_provider::registry::ProviderType;
 use crate::keys::loaded::Loaded;
 
@@ -54,10 +56,37 @@ pub(crate) fn provider_type(
     let grants = &config.component(address)?.kms_grants;
     let grants = BlockGrants::new(config, address, &component, grants);
 
-    Ok(ProviderType::new(
-        component.descriptor(),
-        move |settings, _| configure(&component, &grants, &settings),
-    ))
+    let credentials = attributes::credential_names(&component.schemes)
+        .filter(|name| !component.sees(name))
+        .collect();
+
+    let mut provider = ProviderType::new(component.descriptor(), move |settings, _| {
+        configure(&component, &grants, &settings)
+    });
+    provider.class = Class::Kms;
+    provider.credentials = credentials;
+    Ok(provider)
+}
+
+/// Whether a block also decrypts with a master key that only one of its earlier grants names.
+pub(crate) fn accepts_earlier_keys(
+    config: &Config,
+    address: &Address,
+    loaded: &Loaded,
+) -> crate::Result<bool> {
+    let grants = &config.component(address)?.kms_grants;
+    if grants.len() < 2 {
+        return Ok(false);
+    }
+
+    let component = KmsComponent::new(&loaded.component, &loaded.descriptor)
+        .map_err(|error| block_error(address, error))?;
+    let protocol = block::configure(config, address, &component)?;
+    let current = keys_in_body(&protocol.service);
+    Ok(metadata_selects_key(&protocol.service)
+        && BlockGrants::new(config, address, &component, grants)
+            .earlier(&protocol)
+            .any(|grant| keys_in_body(grant) != current))
 }
 
 /// Builds the provider of a block. Sends no request.

@@ -36,7 +36,7 @@ use super::runner::error::TofuError;
 use super::runner::messages::NO_MATCH;
 use super::runner::module::Module;
 use super::server::checks::check_own_block;
-use super::server::same_key::{Run, check_rekey};
+use super::server::same_key::{NewKey, Run, check_rekey};
 use crate::error::{Error, Result, failure};
 use crate::keys::decision::{Circumstances, Key, decide};
 use crate::keys::key_provider::KeyProviders;
@@ -226,18 +226,22 @@ impl Module<'_> {
 
     /// Warns or fails if the new key may be the wrong one.
     fn check_key(&self, workspace: &str, goal: &Goal, snapshot: &Snapshot, run: Run) -> Result<()> {
-        let changes_key = match goal {
-            Goal::Key(new) => {
-                !snapshot.has_own_key
-                    || !access_changes(&snapshot.metadata, &new.metadata).is_empty()
+        let new_key = match goal {
+            Goal::Key(new)
+                if snapshot.has_own_key
+                    && access_changes(&snapshot.metadata, &new.metadata).is_empty() =>
+            {
+                NewKey::Same
             }
-            Goal::Other(_) => false,
+            Goal::Key(_) => NewKey::Other,
+            Goal::Other(OtherMethod::OpenTofu) => NewKey::Same,
+            Goal::Other(_) => NewKey::Unused,
         };
         check_rekey(
             self,
             self.session(workspace)?.providers(),
             workspace,
-            changes_key,
+            new_key,
             run,
         )
     }

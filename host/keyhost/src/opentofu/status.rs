@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
+use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text::sanitize;
 use serde::Serialize;
@@ -16,19 +17,21 @@ use super::agent::Session;
 use super::encryption::Access;
 use super::runner::module::Module;
 use super::runner::process::Observed;
-use super::server::same_key::{selecting_variable, warn_about_inputs};
+use super::server::same_key::review_inputs;
 use super::unit::passed_over::PassedOver;
 use crate::error::Result;
 use crate::keys::key_provider::KeyProviders;
+use crate::keys::key_provider::class::Class;
 use crate::keys::key_provider::key_version::KeyVersion;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::selection::before_rekey;
 use crate::keys::migration::Migration;
 use crate::keys::readers::{RECOVERY_KEY, Readers};
-use crate::keys::state::drift::{Drift, changed_context};
+use crate::keys::state::drift::Drift;
 use crate::keys::state::fallbacks;
 use crate::keys::team::versions::{MemberVersion, member_versions};
 use crate::keys::team::{Team, require_own_access};
+use crate::kms::accepts_earlier_keys;
 use added_fields::has_added_fields;
 
 /// The encryption of one state.
@@ -56,6 +59,10 @@ pub struct Status {
     #[doc(hidden)]
     #[serde(skip)]
     pub unrecorded_versions: Vec<String>,
+    /// The key providers whose block may name another master key than the state needs.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub uncompared_keys: Vec<String>,
     /// The team key, if the state was encrypted with a generation that the configured key file
     /// contains.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -113,11 +120,12 @@ impl Module<'_> {
         let providers = session.providers();
 
         let needs_other_key = status.needs_other_key();
-        warn_about_inputs(self, providers, !needs_other_key);
+        let variable = review_inputs(self, providers, workspace, !needs_other_key);
         if needs_other_key {
-            status.instead_of_rekey = PassedOver::find(providers, unit.site.source())
-                .advice()
-                .or_else(|| selecting_variable(self, providers, workspace).map(before_rekey));
+            status.instead_of_rekey = PassedOver::find(providers, unit.site.source()).advice();
+        }
+        if status.instead_of_rekey.is_none() {
+            status.instead_of_rekey = variable.map(before_rekey);
         }
 
         let address = providers.decide(&TargetName::State)?.team;
@@ -164,6 +172,8 @@ impl Module<'_> {
         if !status.exists {
             return Ok(status);
         }
+
+        status.add_key_versions(session.providers(), &read.stored);
         if self.runner.encryption.is_drill {
             if !status.encrypted {
                 status.problems.push("it has no recovery key".to_owned());
@@ -212,14 +222,12 @@ impl Module<'_> {
     ) -> Result<()> {
         let drift = Drift::of(providers, address, stored)?;
         status.problems.extend(drift.describe());
-        status.changes_access = drift.changes_readers();
+        status.changes_access = drift.changes_access();
 
         for block in providers.config.providers_behind(address) {
-            if let Some(attribute) = changed_context(providers, &block, stored) {
-                status.problems.push(format!(
-                    "the {attribute} of {block} is not the configured one"
-                ));
-                status.changes_access = true;
+            if may_use_other_key(providers, &block)? {
+                let name = providers.config.metadata_key(&block)?;
+                status.uncompared_keys.push(sanitize(name));
             }
         }
 
@@ -254,7 +262,7 @@ impl Module<'_> {
         }
 
         let providers = read.stored.keys().filter(|key| *key != RECOVERY_KEY);
-        let mut status = Status {
+        let status = Status {
             exists: true,
             encrypted: read.method.is_some() || read.failure.is_some(),
             method: read.method.clone().map(|(method, _)| method),
@@ -265,17 +273,17 @@ impl Module<'_> {
             has_other_key: matches!(read.method, Some((_, false))),
             ..Status::default()
         };
-
-        for (name, metadata) in &read.stored {
-            match KeyVersion::of(metadata) {
-                KeyVersion::Recorded(version) => {
-                    status.key_versions.insert(sanitize(name), version);
-                }
-                KeyVersion::Unrecorded => status.unrecorded_versions.push(sanitize(name)),
-                KeyVersion::Absent => {}
-            }
-        }
         Ok((status, read))
+    }
+}
+
+/// Whether a block can decrypt with another master key than the one that it names.
+fn may_use_other_key(providers: &KeyProviders<'_>, block: &Address) -> Result<bool> {
+    match providers.blocks.class(block) {
+        Some(Class::Kms) => {
+            accepts_earlier_keys(providers.config, block, &*providers.blocks.load(block)?)
+        }
+        class => Ok(class.is_some_and(Class::is_opaque)),
     }
 }
 
@@ -312,6 +320,20 @@ impl Status {
     fn needs_other_key(&self) -> bool {
         let has_own_key = self.is_retired() || self.method.is_some() && !self.has_other_key;
         self.exists && (!has_own_key || self.changes_access)
+    }
+
+    fn add_key_versions(&mut self, providers: &KeyProviders<'_>, stored: &StoredMetadata) {
+        let blocks = &providers.blocks;
+        for (name, metadata) in stored {
+            let block = blocks.owner(name, providers.config.addresses(PluginKind::KeyProvider));
+            match KeyVersion::of(metadata, block.and_then(|block| blocks.class(block))) {
+                KeyVersion::Recorded(version) => {
+                    self.key_versions.insert(sanitize(name), version);
+                }
+                KeyVersion::Unrecorded => self.unrecorded_versions.push(sanitize(name)),
+                KeyVersion::Absent => {}
+            }
+        }
     }
 
     fn add_team(&mut self, team: &Team) {

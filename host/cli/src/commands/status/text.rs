@@ -131,11 +131,15 @@ fn key_rows(status: &Status) -> String {
 
     for provider in &status.providers {
         let version = status.key_versions.get(provider);
-        if version.is_some() || status.unrecorded_versions.contains(provider) {
-            row("provider", &with_version(provider, version));
+        let mut value = if version.is_some() || status.unrecorded_versions.contains(provider) {
+            with_version(provider, version)
         } else {
-            row("provider", provider);
+            provider.clone()
+        };
+        if status.uncompared_keys.contains(provider) {
+            value += ", master key not compared";
         }
+        row("provider", &value);
     }
 
     if let Some(team) = &status.team {

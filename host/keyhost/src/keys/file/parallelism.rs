@@ -4,6 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use keyhost_config::Config;
+use keyhost_config::reference::Address;
 use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::crypto::pbkdf2;
 use keyhost_secrets::threads::cores;
@@ -18,13 +19,13 @@ const MAXIMUM_EXTRA_THREADS: usize = 48;
 
 /// The number of threads with which to encrypt or decrypt `files`.
 ///
-/// Normally this is one thread per core. With a `pbkdf2` key provider and small files there are
-/// more, because concurrent derivations share a core's SIMD lanes.
+/// Normally this is one thread per core. With small files and a key provider that may use PBKDF2
+/// there are more, because concurrent derivations share a core's SIMD lanes.
 pub fn parallelism(config: &Config, files: &[PathBuf]) -> usize {
     let cores = cores();
     if !config
         .addresses(PluginKind::KeyProvider)
-        .any(|address| address.kind() == "pbkdf2")
+        .any(|address| may_use_pbkdf2(config, address))
     {
         return cores;
     }
@@ -37,6 +38,16 @@ pub fn parallelism(config: &Config, files: &[PathBuf]) -> usize {
         .max()
         .unwrap_or(0);
     threads(cores, pbkdf2::lanes(), largest_file)
+}
+
+fn may_use_pbkdf2(config: &Config, address: &Address) -> bool {
+    let Ok(component) = config.component(address) else {
+        return false;
+    };
+    match component.official {
+        Some(_) => address.kind() == "pbkdf2",
+        None => component.grants.network.is_empty() && component.kms_grants.is_empty(),
+    }
 }
 
 fn threads(cores: usize, lanes: usize, largest_file: u64) -> usize {

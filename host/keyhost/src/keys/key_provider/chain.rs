@@ -45,7 +45,7 @@ impl Node<'_> {
         keys.is_empty() || !secrets.is_empty() || self.references().count() < keys.len()
     }
 
-    fn references(&self) -> impl Iterator<Item = &Address> {
+    pub(super) fn references(&self) -> impl Iterator<Item = &Address> {
         self.decoded
             .keys
             .iter()

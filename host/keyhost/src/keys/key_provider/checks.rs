@@ -2,5 +2,6 @@
 
 pub(crate) mod confirm;
 pub(super) mod disclosure;
+pub(super) mod exposure;
 pub(super) mod passphrase;
 pub(crate) mod round_trip;

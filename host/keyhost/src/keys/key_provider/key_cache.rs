@@ -24,6 +24,8 @@ pub(crate) struct KeyCache {
     /// determines the key.
     responses: Cache<Digest, Arc<Response>>,
     session_keys: Cache<Address, Output>,
+    /// The providers and variables for which a second value has recovered the key of the first.
+    pub(super) credentials: Cache<(Address, String), ()>,
     /// For each provider whose new keys this user cannot decrypt, the reason.
     encrypt_only: Mutex<BTreeMap<Address, String>>,
 }

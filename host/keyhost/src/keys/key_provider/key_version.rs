@@ -15,6 +15,7 @@ use keyhost_secrets::message::Explain;
 use serde_json::Value;
 
 use super::KeyProviders;
+use super::class::Class;
 use super::provider::native::NativeProvider;
 use crate::error::Error;
 use crate::keys::cache::Cache;
@@ -30,7 +31,7 @@ const DEADLINE: Duration = Duration::from_secs(5);
 pub(crate) enum KeyVersion {
     /// It needs this version, which is safe to show.
     Recorded(String),
-    /// It has a ciphertext, but no usable version.
+    /// It belongs to a KMS, but has no usable version.
     Unrecorded,
     /// It shows no sign of a KMS.
     Absent,
@@ -38,23 +39,34 @@ pub(crate) enum KeyVersion {
 
 impl KeyVersion {
     /// KMS components store the version in a field, and OpenBao and Vault in the ciphertext's prefix.
-    pub(crate) fn of(metadata: &str) -> Self {
+    /// `class` is that of the metadata's block, if the configuration has it.
+    pub(crate) fn of(metadata: &str, class: Option<Class>) -> Self {
         let entry: Value = serde_json::from_str(metadata).unwrap_or_default();
-        let version = match entry.get("key_version").or(entry.get("version")) {
-            Some(Value::String(version)) if !version.is_empty() => Some(version.clone()),
-            Some(Value::Number(version)) => Some(version.to_string()),
-            _ => entry["ciphertext"].as_str().and_then(transit_version),
+        let is_kms = match class {
+            Some(Class::Kms) => true,
+            Some(Class::Native) | None => {
+                entry["ciphertext"].is_string() || entry["ciphertext_blob"].is_string()
+            }
+            Some(_) => false,
         };
+
+        let field = |name: &str| match &entry[name] {
+            Value::String(version) if !version.is_empty() => Some(version.clone()),
+            Value::Number(version) => Some(version.to_string()),
+            _ => None,
+        };
+        let version = field("key_version")
+            .or_else(|| entry["ciphertext"].as_str().and_then(transit_version))
+            // Other providers use this name for the version of their metadata's format.
+            .or_else(|| field("version").filter(|_| is_kms));
 
         let is_showable = |text: &str| {
             (1..=MAXIMUM_LENGTH).contains(&text.len())
                 && text.bytes().all(|byte| byte.is_ascii_graphic())
         };
-        let has_ciphertext =
-            entry["ciphertext"].is_string() || entry["ciphertext_blob"].is_string();
         match version {
             Some(version) if is_showable(&version) => Self::Recorded(version),
-            None if !has_ciphertext => Self::Absent,
+            None if !is_kms => Self::Absent,
             _ => Self::Unrecorded,
         }
     }
@@ -85,6 +97,13 @@ pub(crate) enum Unchecked {
     Undeclared,
     #[error("the block now has another address or key")]
     Changed,
+    #[error("keyhost cannot compare this provider's master key")]
+    Opaque,
+    /// The address of the member.
+    #[error(
+        "its block has changed, which another login can cause too; if it names another master key, run `keyhost team add {0}` instead"
+    )]
+    OpaqueChanged(Address),
     #[error("its credentials come from a command, which may prompt")]
     MayPrompt,
     #[error("the KMS did not answer within {} seconds", DEADLINE.as_secs())]
@@ -171,7 +190,7 @@ fn version_of_new_key(provider: &NativeProvider) -> Result<String, Unchecked> {
         .inner
         .new_key()
         .map_err(|error| Unchecked::failed(&error))?;
-    KeyVersion::of(&new.metadata)
+    KeyVersion::of(&new.metadata, Some(Class::Kms))
         .recorded()
         .ok_or(Unchecked::Unnamed)
 }

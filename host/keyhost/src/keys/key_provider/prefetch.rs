@@ -7,9 +7,9 @@ use keyhost_config::source::ConfigError;
 
 use super::KeyProviders;
 use super::chain::{Chain, Strength};
+use super::class::Class;
 use super::metadata::StoredMetadata;
 use super::provider::Request;
-use super::resolve::Implementation;
 
 /// Derives and caches the key for `guess`, the metadata that a later request is expected to have.
 /// Does nothing unless the chain is free of side effects.
@@ -43,16 +43,12 @@ pub(crate) fn prefetchable(
     (!stored.is_empty()).then_some(stored)
 }
 
-/// The provider's chain, if it consists only of bundled derivation components. Any other provider
-/// may prompt or send a request, and a native one may do so as soon as it is configured.
+/// The provider's chain, if it consists only of components without grants. Any other provider may
+/// prompt or send a request, and a native one may do so as soon as it is configured.
 fn pure_chain<'a>(providers: &'a KeyProviders<'_>, address: &Address) -> Option<Chain<'a>> {
     Chain::new(providers.config, address, |address| {
-        match providers.blocks.provider_type(address)? {
-            Implementation::Component(_)
-                if providers.config.component(address)?.official.is_some() =>
-            {
-                providers.node(address)
-            }
+        match providers.blocks.class(address) {
+            Some(Class::Recipe) => providers.node(address),
             _ => Err(ConfigError::new(format!("{address} may have side effects")).into()),
         }
     })

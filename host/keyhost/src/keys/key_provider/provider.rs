@@ -16,6 +16,9 @@ use crate::error::Result;
 /// The size above which a recipe is not cached, in bytes.
 const MAXIMUM_CACHED_SIZE: usize = 16 << 10;
 
+/// The [`Provider::service`] of a component that cannot send a key anywhere.
+pub(crate) const NO_SERVICE: &str = "derivation";
+
 /// Which key is requested.
 #[derive(Clone, Copy)]
 pub(crate) enum Request<'a> {

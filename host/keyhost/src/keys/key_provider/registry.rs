@@ -7,6 +7,7 @@ use std::sync::Arc;
 use keyhost_native::{KeyProvider, Prompter, Result, Settings};
 use keyhost_policy::descriptor::{Attribute, Descriptor};
 
+use super::class::Class;
 use crate::keys::team;
 
 /// Native key provider types by name. The default holds the built-in ones.
@@ -59,6 +60,9 @@ pub(crate) struct ProviderType {
     /// The constructor. It is `None` for a team key, which needs the other providers of its
     /// configuration and is therefore built by `KeyProviders`.
     pub(super) configure: Option<Arc<Configure>>,
+    pub(crate) class: Class,
+    /// The attributes that the host adds to authenticate a KMS component's requests.
+    pub(crate) credentials: Arc<[String]>,
 }
 
 impl ProviderType {
@@ -72,6 +76,8 @@ impl ProviderType {
         Self {
             descriptor: Arc::new(descriptor),
             configure: Some(Arc::new(configure)),
+            class: Class::Native,
+            credentials: Arc::default(),
         }
     }
 
@@ -79,6 +85,8 @@ impl ProviderType {
         Self {
             descriptor: Arc::new(descriptor(team::NAME, team::attributes())),
             configure: None,
+            class: Class::Native,
+            credentials: Arc::default(),
         }
     }
 

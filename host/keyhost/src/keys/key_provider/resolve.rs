@@ -12,6 +12,7 @@ use keyhost_policy::kind::PluginKind;
 use serde_json::{Map, Value};
 
 use super::chain::Node;
+use super::class::Class;
 use super::provider::Provider;
 use super::provider::component::{CheckedBlocks, ComponentProvider};
 use super::provider::native::NativeProvider;
@@ -92,23 +93,47 @@ impl<'a> ProviderBlocks<'a> {
         address.kind() == "age" && self.registered(address).is_some()
     }
 
-    /// Whether a block derives its key locally, without any request.
-    pub(crate) fn is_offline(&self, address: &Address) -> bool {
-        self.derives_keys(address)
-            && self
-                .config
-                .component(address)
-                .is_ok_and(|component| component.grants.network.is_empty())
+    /// The class of a block, unless its component cannot be loaded.
+    pub(crate) fn class(&self, address: &Address) -> Option<Class> {
+        Some(match self.provider_type(address).ok()? {
+            Implementation::Native(native) => native.class,
+            Implementation::Component(loaded) => Class::of_component(loaded.component.grants()),
+        })
     }
 
-    /// Whether a block is a derivation component, whose secrets are inputs of its key. The secrets
-    /// of other providers are credentials, which may differ each time they are read, so a second
-    /// read cannot confirm them.
+    /// The [opaque](Class::is_opaque) blocks in the chains of these providers. The members of a team
+    /// key are not in its chain.
+    pub(crate) fn opaque_behind(&self, addresses: &[Address]) -> Vec<Address> {
+        addresses
+            .iter()
+            .flat_map(|address| self.config.providers_behind(address))
+            .filter(|block| self.class(block).is_some_and(Class::is_opaque))
+            .collect()
+    }
+
+    /// Whether a block derives its key locally, without any request.
+    pub(crate) fn is_offline(&self, address: &Address) -> bool {
+        matches!(self.class(address), Some(Class::Recipe | Class::Revealing))
+    }
+
+    /// Whether a block's secrets may be inputs of its key. The secrets of other providers are
+    /// credentials, which may differ each time they are read, so a second read cannot confirm them.
     pub(crate) fn derives_keys(&self, address: &Address) -> bool {
         matches!(
-            self.provider_type(address),
-            Ok(Implementation::Component(_))
+            self.class(address),
+            Some(Class::Recipe | Class::Revealing | Class::Network)
         )
+    }
+
+    /// The first of these blocks that stores its metadata under `name`.
+    pub(crate) fn owner<'b>(
+        &self,
+        name: &str,
+        blocks: impl IntoIterator<Item = &'b Address>,
+    ) -> Option<&'b Address> {
+        blocks
+            .into_iter()
+            .find(|block| self.config.metadata_key(block).is_ok_and(|key| key == name))
     }
 
     /// Whether a block is a team key, rather than a component or registered type of that name.
@@ -202,20 +227,38 @@ impl<'a> ProviderBlocks<'a> {
         let descriptor = Arc::new(loaded.descriptor.clone());
         let decoded = self.config.decode(address, &descriptor)?;
 
-        let provider = Arc::new(ComponentProvider {
-            address: address.clone(),
-            metadata_key: metadata_key.clone(),
-            loaded,
-            is_bundled: self.config.component(address)?.official.is_some(),
-            attributes: decoded.attributes.clone(),
-            checked_blocks: Arc::clone(&self.checked),
-        });
+        let provider = self.component_provider(address, loaded, decoded.attributes.clone())?;
         Ok(Node {
             address: address.clone(),
             metadata_key,
-            provider,
+            provider: Arc::new(provider),
             descriptor,
             decoded,
+        })
+    }
+
+    /// Configures a component that is not a KMS, without evaluating its secret attributes.
+    pub(crate) fn without_secrets(&self, address: &Address) -> Result<ComponentProvider> {
+        self.component_provider(
+            address,
+            self.load(address)?,
+            self.plain_attributes(address)?,
+        )
+    }
+
+    fn component_provider(
+        &self,
+        address: &Address,
+        loaded: Arc<Loaded>,
+        attributes: Map<String, Value>,
+    ) -> Result<ComponentProvider> {
+        Ok(ComponentProvider {
+            address: address.clone(),
+            metadata_key: self.config.metadata_key(address)?.to_owned(),
+            loaded,
+            is_bundled: self.config.component(address)?.official.is_some(),
+            attributes,
+            checked_blocks: Arc::clone(&self.checked),
         })
     }
 
@@ -261,6 +304,24 @@ impl<'a> ProviderBlocks<'a> {
     pub(crate) fn plain_attributes(&self, address: &Address) -> Result<Map<String, Value>> {
         let descriptor = self.descriptor(address)?;
         Ok(self.config.decode_plain(address, &descriptor)?)
+    }
+
+    /// The variables that a block's attributes depend on, apart from the secret attributes.
+    pub(crate) fn visible_variables(&self, address: &Address) -> Vec<&'a str> {
+        let Ok(descriptor) = self.descriptor(address) else {
+            return Vec::new();
+        };
+
+        let mut variables = self.config.variables_of(address, |_| true);
+        variables.retain(|variable| {
+            descriptor.attributes.iter().any(|attribute| {
+                !attribute.kind.is_hidden()
+                    && self
+                        .config
+                        .attribute_uses(address, &attribute.name, variable)
+            })
+        });
+        variables
     }
 
     /// Evaluates the block of a native provider.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::slice;
+use std::sync::Arc;
 
 use keyhost_config::Config;
 use keyhost_config::reference::Address;
@@ -10,7 +11,9 @@ use keyhost_secrets::message::{Message, message};
 use serde_json::Value;
 
 use super::KeyProviders;
+use super::class::Class;
 use super::metadata::Purpose;
+use super::resolve::Implementation;
 
 /// A server, namespace or account that a provider takes from the environment.
 pub(crate) struct Setting {
@@ -95,7 +98,14 @@ pub(crate) fn of<'a>(providers: &KeyProviders<'a>, addresses: &[Address]) -> Sel
             }
         }
 
-        let selects = |name: &str| attributes.is_empty() || attributes.contains(&name);
+        let credentials = match providers.blocks.provider_type(&address) {
+            Ok(Implementation::Native(native)) => native.credentials,
+            _ => Arc::default(),
+        };
+        let selects = |name: &str| {
+            (attributes.is_empty() || attributes.contains(&name))
+                && !credentials.iter().any(|credential| credential == name)
+        };
         selection
             .variables
             .extend(config.variables_of(&address, selects));
@@ -129,12 +139,12 @@ pub(crate) fn describe(providers: &KeyProviders<'_>, address: &Address) -> Strin
 }
 
 fn shown_service(providers: &KeyProviders<'_>, address: &Address) -> Option<String> {
-    if providers.blocks.derives_keys(address) {
+    if !matches!(providers.blocks.class(address)?, Class::Kms | Class::Native) {
         return None;
     }
 
     let service = providers.node(address).ok()?.provider.service();
-    (!service.is_empty() && address.kind() != "external").then_some(service)
+    (!service.is_empty()).then_some(service)
 }
 
 /// The attributes that name a block's key, as opposed to its credentials, and the settings that

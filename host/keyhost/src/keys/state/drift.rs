@@ -1,29 +1,18 @@
 //! How the key of stored data differs from one that the configuration would create now.
 
 use keyhost_config::reference::Address;
-use keyhost_secrets::shown_text::sanitize;
 use serde_json::{Value, json};
 
 use crate::error::Result;
-use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::{Purpose, StoredMetadata};
+use crate::keys::key_provider::{KeyProviders, costs};
 use crate::keys::readers::Readers;
 use crate::keys::recovery;
 use crate::keys::team::error::TeamError;
 use crate::keys::team::{self, Team};
 
-/// The key derivation settings to compare. Decryption takes them from the metadata, so it succeeds
-/// even if the configuration has changed them.
-const PARAMETERS: [&str; 5] = [
-    "hash_function",
-    "iterations",
-    "key_length",
-    "memory_kib",
-    "parallelism",
-];
-
 /// The key provider types that store an attribute on which a key service's policy can depend.
-/// Decryption takes it from the metadata too.
+/// Decryption takes it from the metadata, so it succeeds even if the configuration has changed it.
 pub(crate) const CONTEXTS: [(&str, &str); 2] = [
     ("aws_kms", "encryption_context"),
     ("openbao", "associated_data"),
@@ -33,11 +22,13 @@ pub(crate) const CONTEXTS: [(&str, &str); 2] = [
 #[derive(Clone, Debug)]
 pub(crate) struct Drift {
     /// The readers that the metadata lists.
-    pub(super) stored: Readers,
+    stored: Readers,
     /// The readers that a new key would have.
-    pub(super) configured: Readers,
+    configured: Readers,
     /// A description of each key derivation setting that differs.
-    parameters: Vec<String>,
+    costs: Vec<String>,
+    /// A description of each context that differs.
+    contexts: Vec<String>,
 }
 
 impl Drift {
@@ -51,33 +42,27 @@ impl Drift {
         address: &Address,
         metadata: &StoredMetadata,
     ) -> Result<Self> {
-        Self::compare(
-            providers,
-            address,
-            Readers::of(metadata),
-            &parameters(metadata),
-        )
+        let mut drift = Self::of_readers(providers, address, Readers::of(metadata))?;
+        drift.costs = costs::differences(providers, address, metadata)?;
+
+        for block in providers.config.providers_behind(address) {
+            if let Some(attribute) = changed_context(providers, &block, metadata) {
+                drift.contexts.push(format!(
+                    "the {attribute} of {block} is not the configured one"
+                ));
+            }
+        }
+        Ok(drift)
     }
 
-    pub(super) fn compare(
+    /// Compares only the readers.
+    pub(super) fn of_readers(
         providers: &KeyProviders<'_>,
         address: &Address,
         stored: Readers,
-        old: &[(String, Value)],
     ) -> Result<Self> {
         let team = providers.blocks.team_behind(address);
-
-        // Create a new key only if the stored metadata has settings or recipients to compare with
-        // the new key's. The metadata of a KMS key has neither, and this user might lack the
-        // permission to create such a key. A team's members come from its key file instead.
-        let is_team = team.as_ref() == Some(address);
-        let (_, outside_team) = stored.split_team();
-        let has_recipients = !is_team && !outside_team.recipients.is_empty();
-        let new = if !has_recipients && old.is_empty() {
-            StoredMetadata::new()
-        } else {
-            providers.provide(address, &Purpose::Encrypt)?.metadata
-        };
+        let new = new_recipients(providers, address, &stored)?;
 
         let configured = match team {
             Some(team) => {
@@ -97,26 +82,35 @@ impl Drift {
         Ok(Self {
             stored,
             configured,
-            parameters: changed_parameters(old, &new),
+            costs: Vec::new(),
+            contexts: Vec::new(),
         })
     }
 
-    /// Whether a write would change the readers, other than a team key's members.
-    pub(crate) fn changes_readers(&self) -> bool {
-        !self
-            .stored
-            .changes_outside_team(&self.configured)
-            .is_empty()
+    /// Whether a write would change the context, or readers other than a team key's members.
+    pub(crate) fn changes_access(&self) -> bool {
+        let readers = self.stored.changes_outside_team(&self.configured);
+        !readers.is_empty() || !self.contexts.is_empty()
+    }
+
+    /// Whether a new key is known to differ from the stored one.
+    pub(super) fn is_outdated(&self) -> bool {
+        self.stored.differs_from(&self.configured)
+            || !self.costs.is_empty()
+            || !self.contexts.is_empty()
     }
 
     /// Describes every difference.
     pub(crate) fn describe(&self) -> Vec<String> {
-        let mut lines = self.parameters.clone();
+        [&self.costs[..], &self.describe_readers(), &self.contexts].concat()
+    }
+
+    fn describe_readers(&self) -> Vec<String> {
         let Some((stored, current)) = self.stored.generation.zip(self.configured.generation) else {
-            lines.extend(describe_recipients(&self.stored, &self.configured));
-            return lines;
+            return describe_recipients(&self.stored, &self.configured);
         };
 
+        let mut lines = Vec::new();
         let (members, others) = self.stored.split_team();
         let (configured_members, configured_others) = self.configured.split_team();
         if stored == current {
@@ -138,6 +132,29 @@ impl Drift {
         lines.extend(describe_recipients(&others, &configured_others));
         lines
     }
+}
+
+/// The metadata of a new key from each block that lists recipients, if the stored key has any
+/// outside a team key. No other block is asked, because this user may lack the permission to create
+/// a KMS key.
+fn new_recipients(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+    stored: &Readers,
+) -> Result<StoredMetadata> {
+    let mut new = StoredMetadata::new();
+    let (_, outside_team) = stored.split_team();
+    if outside_team.recipients.is_empty() {
+        return Ok(new);
+    }
+
+    for block in providers.config.providers_behind(address) {
+        let name = providers.config.metadata_key(&block)?;
+        if providers.blocks.is_age(&block) || outside_team.providers.iter().any(|key| key == name) {
+            new.extend(providers.provide(&block, &Purpose::Encrypt)?.metadata);
+        }
+    }
+    Ok(new)
 }
 
 fn describe_recipients(stored: &Readers, configured: &Readers) -> Vec<String> {
@@ -172,33 +189,4 @@ pub(crate) fn changed_context(
 
     let is_set = |value: &&Value| ![json!(null), json!(""), json!({})].contains(value);
     (stored.get(field).filter(is_set) != block.get(*field).filter(is_set)).then_some(field)
-}
-
-/// Describes each of the `old` key derivation settings that has another value in `new`.
-fn changed_parameters(old: &[(String, Value)], new: &StoredMetadata) -> Vec<String> {
-    let mut lines = Vec::new();
-    for (name, expected) in parameters(new) {
-        let changed = old
-            .iter()
-            .find(|(other, found)| *other == name && *found != expected);
-        if let Some((_, found)) = changed {
-            lines.push(sanitize(&format!(
-                "{name} is {found}, but {expected} is configured"
-            )));
-        }
-    }
-    lines
-}
-
-fn parameters(metadata: &StoredMetadata) -> Vec<(String, Value)> {
-    let mut found = Vec::new();
-    for (key, text) in metadata {
-        let entry: Value = serde_json::from_str(text).unwrap_or_default();
-        for name in PARAMETERS {
-            if let Some(value) = entry.get(name) {
-                found.push((format!("{name} of {key}"), value.clone()));
-            }
-        }
-    }
-    found
 }

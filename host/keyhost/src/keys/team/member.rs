@@ -13,6 +13,7 @@ use super::secrets::Label;
 use crate::error::{Error, Result};
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::keys::key_provider::provider::Provider;
 use crate::keys::readers::RECOVERY_KEY;
 
 /// The maximum length, in bytes, of the description of where a member's key provider gets
@@ -66,6 +67,12 @@ pub(crate) struct ProviderKey {
 }
 
 impl ProviderKey {
+    pub(super) fn has_services(&self, services: &[String]) -> bool {
+        services
+            .iter()
+            .all(|service| self.services.contains(service))
+    }
+
     pub(crate) fn unwrap_secret(
         &self,
         providers: &KeyProviders<'_>,
@@ -90,21 +97,25 @@ pub(crate) fn describe_services(
     providers.blocks.refuse_team(address)?;
     let chain = providers.chain(address)?;
 
-    let mut services = Vec::new();
-    for node in chain.nodes() {
-        let text = node.provider.service();
-        let is_plain = (1..=MAXIMUM_SERVICE_LENGTH).contains(&text.len())
-            && text.chars().all(is_harmless)
-            && text.trim() == text;
-        services.push(if is_plain {
-            format!("{} {text}", node.address)
-        } else {
-            format!("{} sha256:{}", node.address, Digest::of(text.as_bytes()))
-        });
-    }
-
+    let mut services: Vec<_> = chain
+        .nodes()
+        .map(|node| describe_service(&node.address, node.provider.as_ref()))
+        .collect();
     services.sort();
     Ok(services)
+}
+
+/// One entry of [`ProviderKey::services`].
+pub(super) fn describe_service(address: &Address, provider: &dyn Provider) -> String {
+    let text = provider.service();
+    let is_plain = (1..=MAXIMUM_SERVICE_LENGTH).contains(&text.len())
+        && text.chars().all(is_harmless)
+        && text.trim() == text;
+    if is_plain {
+        format!("{address} {text}")
+    } else {
+        format!("{address} sha256:{}", Digest::of(text.as_bytes()))
+    }
 }
 
 #[derive(Clone)]

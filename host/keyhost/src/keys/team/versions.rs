@@ -8,12 +8,13 @@ use keyhost_secrets::threads;
 use serde::Serialize;
 
 use super::Team;
-use super::member::{ProviderKey, describe_services};
+use super::member::{ProviderKey, describe_service, describe_services};
 use crate::keys::key_provider::KeyProviders;
+use crate::keys::key_provider::class::Class;
 use crate::keys::key_provider::key_version::{
     CurrentVersions, KeyVersion, Unchecked, silent_provider,
 };
-use crate::keys::key_provider::resolve::Implementation;
+use crate::keys::key_provider::provider::NO_SERVICE;
 
 /// How many members are checked in parallel. Each may wait for a KMS that cannot be reached.
 const MAXIMUM_THREADS: usize = 8;
@@ -82,7 +83,7 @@ pub(crate) fn member_versions(
     versions.into_iter().flatten().collect()
 }
 
-/// Returns `None` if the metadata called `name` does not belong to a KMS.
+/// Returns `None` if the metadata called `name` does not belong to a key service.
 fn member_version(
     team: &Team,
     providers: &KeyProviders<'_>,
@@ -90,29 +91,26 @@ fn member_version(
     key: &ProviderKey,
     name: &str,
 ) -> Option<MemberVersion> {
-    let config = providers.config;
-    let blocks = &providers.blocks;
-    let block = config
-        .providers_behind(&key.address)
-        .into_iter()
-        .find(|block| config.metadata_key(block).is_ok_and(|other| other == name));
-    let stored = KeyVersion::of(&key.metadata[name]);
+    let chain = providers.config.providers_behind(&key.address);
+    let block = providers.blocks.owner(name, &chain);
+    let class = block.and_then(|block| providers.blocks.class(block));
+    let stored = KeyVersion::of(&key.metadata[name], class);
 
-    let is_kms = match block
-        .as_ref()
-        .map(|block| (block, blocks.provider_type(block)))
-    {
-        Some((_, Ok(Implementation::Component(_)))) => false,
-        // A KMS component, whatever it calls its fields.
-        Some((block, Ok(_))) if blocks.registered(block).is_none() => true,
-        _ => stored != KeyVersion::Absent,
+    let has_service = match class {
+        Some(Class::Recipe | Class::Revealing) => false,
+        Some(Class::Kms | Class::Network | Class::Program) => true,
+        Some(Class::Native) => stored != KeyVersion::Absent,
+        None => stored != KeyVersion::Absent || records_service(key, name),
     };
-    if !is_kms {
+    if !has_service {
         return None;
     }
 
     let version = stored.recorded();
-    let current = match (&version, &block) {
+    let current = match (&version, block) {
+        (_, Some(block)) if class.is_some_and(Class::is_opaque) => {
+            Err(opaque_reason(providers, key, block))
+        }
         // AWS rotates transparently, so there is no version to retire.
         (None, Some(block)) if block.kind() == "aws_kms" => Ok(None),
         (None, _) => Err(Unchecked::Unrecorded),
@@ -133,6 +131,39 @@ fn member_version(
     })
 }
 
+/// Whether the key file shows that the block at `address` uses a key service. This serves if the
+/// block or its component is missing here.
+fn records_service(key: &ProviderKey, address: &str) -> bool {
+    !address.starts_with("key_provider.age.")
+        && key
+            .services
+            .iter()
+            .filter_map(|service| service.split_once(' '))
+            .any(|(block, service)| block == address && service != NO_SERVICE)
+}
+
+/// Why the entry of an opaque block is not checked. This reads no secret, and runs no command.
+fn opaque_reason(providers: &KeyProviders<'_>, key: &ProviderKey, block: &Address) -> Unchecked {
+    let blocks = &providers.blocks;
+    let has_source = |name: &str| providers.config.variable_source(name).is_some();
+    if blocks.visible_variables(block).into_iter().any(has_source) {
+        return Unchecked::Opaque;
+    }
+
+    let services = match blocks.class(block) {
+        Some(Class::Network) => blocks
+            .without_secrets(block)
+            .map(|provider| vec![describe_service(block, &provider)]),
+        _ => describe_services(providers, block),
+    };
+    match services {
+        Ok(services) if !key.has_services(&services) => {
+            Unchecked::OpaqueChanged(key.address.clone())
+        }
+        _ => Unchecked::Opaque,
+    }
+}
+
 fn current_version(
     providers: &KeyProviders<'_>,
     answers: &CurrentVersions,
@@ -141,11 +172,7 @@ fn current_version(
 ) -> Result<String, Unchecked> {
     let provider = silent_provider(providers, block)?;
     // Another key's version would say nothing about the entry.
-    let services = describe_services(providers, block)?;
-    if !services
-        .iter()
-        .all(|service| key.services.contains(service))
-    {
+    if !key.has_services(&describe_services(providers, block)?) {
         return Err(Unchecked::Changed);
     }
     answers.get(provider)

@@ -289,6 +289,14 @@ pub(crate) fn selects_key(name: &str) -> bool {
     names_key(name) || normalize(name) == "key"
 }
 
+/// Whether stored metadata can choose among the approved keys, through a field or a JWE header.
+pub(crate) fn metadata_selects_key(service: &Service) -> bool {
+    service
+        .unwrap_field_names
+        .iter()
+        .any(|name| selects_key(name) || normalize(name) == "protected")
+}
+
 pub(crate) fn keys_in_body(service: &Service) -> Vec<Value> {
     service
         .wrap_values()

@@ -65,7 +65,7 @@ impl Tofu<'_> {
 /// A variable that selects the key, is not secret, and belongs to the module too.
 pub(crate) struct SharedVariable<'a> {
     tofu: Tofu<'a>,
-    name: &'a str,
+    pub(crate) name: &'a str,
     own: &'a Origin,
     is_from_var_files: bool,
     theirs: Origin,
@@ -136,8 +136,13 @@ impl SharedVariable<'_> {
 
     /// Rule 5: keyhost cannot check its default.
     pub(crate) fn unchecked_default(&self) -> Option<Message> {
+        self.unseen_default()
+            .filter(|_| self.tofu.command.stores_data())
+    }
+
+    fn unseen_default(&self) -> Option<Message> {
         let Self { tofu, name, .. } = self;
-        if *self.own != Origin::Default || self.is_known() || !tofu.command.stores_data() {
+        if *self.own != Origin::Default || self.is_known() {
             return None;
         }
 
@@ -192,6 +197,16 @@ impl<'a> Comparison<'a> {
                 })
             })
             .collect()
+    }
+
+    /// Why keyhost's value is likely to be wrong: `tofu` is known to have another, or it is a default
+    /// that cannot be checked. Rule 4 covers a value that was given to keyhost alone.
+    pub(crate) fn suspicion(&self, variable: &SharedVariable<'_>) -> Option<Message> {
+        if variable.is_known() {
+            self.variable(Some(variable.tofu), variable.name)
+        } else {
+            variable.unseen_default()
+        }
     }
 
     /// Rule 3: describes each input of these providers that differs. No value is shown, because a

@@ -26,6 +26,8 @@ use crate::opentofu::unit::backend::MAXIMUM_STATE_SIZE;
 use crate::opentofu::unit::command_line::CommandLine;
 use crate::opentofu::unit::passed_over::PassedOver;
 
+const OTHER_ENVIRONMENT: &str = "this command may give a state another environment's key";
+
 /// The reasons why keyhost's key may be the wrong one, each with advice.
 #[derive(Default)]
 pub(super) struct Doubts {
@@ -45,8 +47,51 @@ pub(super) struct Doubts {
     selecting_variable: Option<Message>,
     /// Rule 8: the given values that keyhost cannot check. They cause no warning.
     pub(super) unchecked_values: Vec<Message>,
+    /// Rule 2: the variables for which neither a state nor a plan can confirm the key.
+    pub(super) opaque: Vec<OpaqueVariable>,
     outdated_branch: Option<Message>,
     is_strict: bool,
+}
+
+/// A variable of both programs that may select the master key of an opaque block.
+pub(super) struct OpaqueVariable {
+    pub(super) name: String,
+    block: Address,
+    /// Why keyhost's value is likely to be wrong, if it is.
+    suspicion: Option<Message>,
+    /// Whether keyhost itself rewrites the state, and not a command of the user.
+    is_rewrite: bool,
+}
+
+impl OpaqueVariable {
+    fn strict_warning(&self, module: &Path) -> Option<Message> {
+        let Self { name, block, .. } = self;
+        let warning = different_keys(module, [self.suspicion.as_ref()?]).cause(&format!(
+            "the state cannot confirm the key, because {block} may decrypt it with any value"
+        ));
+
+        if !self.is_rewrite {
+            return Some(warning);
+        }
+        Some(warning.help(format!(
+            "if the command covers only one environment, add `--var {name}=VALUE`"
+        )))
+    }
+
+    /// An explicit value may still be another environment's. `strict` allows it, or such a state
+    /// could never be rekeyed.
+    fn rewrite_warning(&self) -> Option<Message> {
+        let Self { name, block, .. } = self;
+        (self.is_rewrite && self.suspicion.is_none()).then(|| {
+            message!(
+                "{OTHER_ENVIRONMENT}",
+                cause = format!(
+                    "var.{name} may select the master key of {block}, which keyhost cannot compare"
+                ),
+                help = "{SELECT_BY_STATE}"
+            )
+        })
+    }
 }
 
 impl Doubts {
@@ -72,14 +117,33 @@ impl Doubts {
         let mut doubts = Self::about_configuration(providers, source);
         doubts.add_differences(comparison, tofu, addresses);
         doubts.add_variables(comparison, tofu, addresses);
+        doubts.add_opaque(comparison, tofu, addresses);
         doubts.add_saved_plan(providers, tofu, source, addresses)?;
         doubts.add_aliases(comparison, tofu, addresses);
         doubts.overrides.extend(other_cwd(providers, source));
         Ok(doubts)
     }
 
+    /// The doubts about a state that keyhost rewrites, if `tofu`'s other inputs are compared later
+    /// or not at all.
+    pub(super) fn about_rewrite(
+        comparison: &Comparison<'_>,
+        [working, source]: [&Path; 2],
+        addresses: &[Address],
+    ) -> Self {
+        let tofu = Tofu {
+            module: working,
+            command: &comparison.usual_command("apply"),
+            is_typed: false,
+        };
+
+        let mut doubts = Self::about_configuration(comparison.providers, source);
+        doubts.add_opaque(comparison, tofu, addresses);
+        doubts
+    }
+
     /// Only the doubt whether the right configuration encrypts the module in `source`.
-    pub(super) fn about_configuration(providers: &KeyProviders<'_>, source: &Path) -> Self {
+    fn about_configuration(providers: &KeyProviders<'_>, source: &Path) -> Self {
         let passed_over = PassedOver::find(providers, source);
         Self {
             is_strict: passed_over.is_strict,
@@ -116,6 +180,25 @@ impl Doubts {
             self.defaults.extend(variable.unchecked_default());
             if self.is_strict {
                 self.unchecked_values.extend(variable.unchecked_value());
+            }
+        }
+    }
+
+    fn add_opaque(&mut self, comparison: &Comparison<'_>, tofu: Tofu<'_>, addresses: &[Address]) {
+        let blocks = &comparison.providers.blocks;
+        let opaque = blocks.opaque_behind(addresses);
+
+        for variable in comparison.shared_variables(tofu, &opaque) {
+            let user = opaque
+                .iter()
+                .find(|block| blocks.visible_variables(block).contains(&variable.name));
+            if let Some(block) = user {
+                self.opaque.push(OpaqueVariable {
+                    name: variable.name.to_owned(),
+                    block: block.clone(),
+                    suspicion: comparison.suspicion(&variable),
+                    is_rewrite: !tofu.is_typed,
+                });
             }
         }
     }
@@ -180,12 +263,21 @@ impl Doubts {
         }
     }
 
-    /// Rule 6: call this if keyhost itself gives a state a first or another key.
-    pub(super) fn add_selecting_variable(&mut self, name: Option<&str>) {
+    /// Rule 6: call this before keyhost itself rewrites a state. The `variables` select its new key,
+    /// and are not from its `var_files`.
+    pub(super) fn add_rewrite(&mut self, variables: &[&str], changes_key: bool) {
+        if !changes_key {
+            self.confirm();
+            self.opaque
+                .retain(|opaque| variables.contains(&opaque.name.as_str()));
+            return;
+        }
+
         self.forget_variables();
-        self.selecting_variable = name.map(|name| {
+        self.opaque.clear();
+        self.selecting_variable = variables.first().map(|name| {
             message!(
-                "this command may give a state another environment's key",
+                "{OTHER_ENVIRONMENT}",
                 cause = format!(
                     "var.{name} selects the new key, and is not from that state's `var_files`"
                 ),
@@ -232,15 +324,33 @@ impl Doubts {
         }
     }
 
-    /// A warning of three lines for each doubt.
+    /// A warning for each doubt.
     pub(super) fn warnings(&self, module: &Path) -> Vec<Message> {
-        let differences = self.differences.iter().map(|cause| {
-            let help = cause.advice().first().cloned().unwrap_or_default();
-            different_keys(module, [cause])
-                .without_help()
-                .help(help + "; if that changes the state's key, add the old one as a fallback")
-        });
-        differences.chain(self.strict_warnings(module)).collect()
+        let differences = self
+            .differences
+            .iter()
+            .filter(|cause| !self.is_suspicion(cause))
+            .map(|cause| {
+                let help = cause.advice().first().cloned().unwrap_or_default();
+                different_keys(module, [cause])
+                    .without_help()
+                    .help(help + "; if that changes the state's key, add the old one as a fallback")
+            });
+        let rewrites = self
+            .opaque
+            .iter()
+            .filter_map(OpaqueVariable::rewrite_warning);
+        differences
+            .chain(self.strict_warnings(module))
+            .chain(rewrites)
+            .collect()
+    }
+
+    /// Whether the warning about an opaque block has this cause, which then needs no other.
+    fn is_suspicion(&self, cause: &Message) -> bool {
+        self.opaque
+            .iter()
+            .any(|variable| variable.suspicion.as_ref() == Some(cause))
     }
 
     /// The warnings that `strict` turns into errors.
@@ -253,11 +363,18 @@ impl Doubts {
         ]
         .into_iter()
         .flatten()
+        .filter(|cause| !self.is_suspicion(cause))
         .map(move |cause| different_keys(module, [cause]));
+        let opaque = self
+            .opaque
+            .iter()
+            .filter_map(move |variable| variable.strict_warning(module));
+
         self.passed_over
             .iter()
             .cloned()
             .chain(self.selecting_variable.clone())
+            .chain(opaque)
             .chain(inputs)
             .chain(self.outdated_branch.clone())
     }
@@ -318,3 +435,6 @@ fn different_keys<'a>(module: &Path, causes: impl IntoIterator<Item = &'a Messag
         causes = causes
     )
 }
+
+#[cfg(test)]
+pub(super) mod tests;

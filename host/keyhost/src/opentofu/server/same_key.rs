@@ -4,7 +4,7 @@
 //! or warns. The numbered rules are in `docs/reference/key-decisions.md`.
 
 use std::path::Path;
-use std::slice;
+use std::{mem, slice};
 
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
@@ -42,6 +42,17 @@ type Rotation<'a> = Option<(&'a StoredMetadata, &'a StoredMetadata)>;
 pub(crate) enum Run {
     Real,
     Preview,
+}
+
+/// How the configured key relates to the state that a rekey rewrites.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum NewKey {
+    /// It decrypts the state, and keeps its readers and context.
+    Same,
+    /// It is the state's first key, or another one.
+    Other,
+    /// The state moves to a method that does not use it.
+    Unused,
 }
 
 /// Checks a call that `tofu` makes when it starts, before it has changed anything.
@@ -109,6 +120,7 @@ pub(super) fn check_inputs(
     if is_own {
         // `rekey` and `status` apply rule 6 instead.
         doubts.forget_variables();
+        doubts.opaque.clear();
     } else if shows_warnings(unit, command) {
         doubts.add_branch(providers, addresses);
     }
@@ -146,6 +158,8 @@ fn judge(
 
     if writes(unit, command) {
         doubts.check_strict(module)?;
+    } else {
+        doubts.opaque.clear();
     }
     if warns {
         warn(agent, module, &doubts);
@@ -245,22 +259,20 @@ fn log_selection(agent: &Agent, unit: &Unit, providers: &KeyProviders<'_>, addre
     }
 }
 
-/// Rule 6: the variable that gives a state the key of this command, rather than one of its own.
-pub(crate) fn selecting_variable<'a>(
+/// Rule 6: the variables that give a state the key of this command, rather than one of its own.
+fn selecting_variables<'a>(
     module: &Module<'_>,
     providers: &KeyProviders<'a>,
     workspace: &str,
-) -> Option<&'a str> {
+) -> Vec<&'a str> {
     let listed = &module.location.workspaces;
     if listed.is_empty() || listed.iter().any(|name| name == workspace) {
-        return selection::command_variable(providers);
+        return selection::command_variables(providers).collect();
     }
 
     // The `var_files` were declared for other workspaces.
     let address = writer(providers, &TargetName::State);
     selection::plain_variables(providers, address.as_slice())
-        .into_iter()
-        .next()
 }
 
 /// Rule 6: call this before `rekey` writes. The real rewrite compares `tofu`'s inputs itself, so only
@@ -269,33 +281,34 @@ pub(crate) fn check_rekey(
     module: &Module<'_>,
     providers: &KeyProviders<'_>,
     workspace: &str,
-    changes_key: bool,
+    new_key: NewKey,
     run: Run,
 ) -> Result<()> {
-    let source = module.location.site.source();
-    let mut doubts = match run {
-        Run::Real => Doubts::about_configuration(providers, source),
-        Run::Preview => usual_doubts(module, providers),
+    let variables = match new_key {
+        NewKey::Same | NewKey::Other => selecting_variables(module, providers, workspace),
+        NewKey::Unused => Vec::new(),
     };
-    if changes_key {
-        doubts.add_selecting_variable(selecting_variable(module, providers, workspace));
-    } else {
-        doubts.confirm();
-    }
+
+    let mut doubts = usual_doubts(module, providers, run);
+    doubts.add_rewrite(&variables, new_key == NewKey::Other);
     doubts.add_branch(providers, writer(providers, &TargetName::State).as_slice());
 
+    let source = module.location.site.source();
     doubts.check_strict(source)?;
     warn(module.runner.agent(), source, &doubts);
     Ok(())
 }
 
-/// For `status`: warns if the user's own commands in this module would select another key.
-pub(crate) fn warn_about_inputs(
+/// For `status`: warns if the user's own commands in this module would select another key. Returns
+/// a variable through which a rekey could give the state another environment's key.
+pub(crate) fn review_inputs<'a>(
     module: &Module<'_>,
-    providers: &KeyProviders<'_>,
+    providers: &KeyProviders<'a>,
+    workspace: &str,
     is_confirmed: bool,
-) {
-    let mut doubts = usual_doubts(module, providers);
+) -> Option<&'a str> {
+    let mut doubts = usual_doubts(module, providers, Run::Preview);
+    let opaque = mem::take(&mut doubts.opaque);
     doubts.aliases.clear();
     if is_confirmed {
         doubts.confirm();
@@ -305,9 +318,13 @@ pub(crate) fn warn_about_inputs(
         module.location.site.source(),
         &doubts,
     );
+
+    selecting_variables(module, providers, workspace)
+        .into_iter()
+        .find(|name| !is_confirmed || opaque.iter().any(|variable| variable.name == *name))
 }
 
-fn usual_doubts(module: &Module<'_>, providers: &KeyProviders<'_>) -> Doubts {
+fn usual_doubts(module: &Module<'_>, providers: &KeyProviders<'_>, run: Run) -> Doubts {
     let site = &module.location.site;
     let launch = &module.launch;
 
@@ -316,13 +333,14 @@ fn usual_doubts(module: &Module<'_>, providers: &KeyProviders<'_>) -> Doubts {
     let comparison = module.runner.agent().comparison(providers, &environment);
 
     let address = writer(providers, &TargetName::State);
-    let mut doubts = Doubts::collect(
-        &comparison,
-        [&site.working, site.source()],
-        None,
-        address.as_slice(),
-    )
-    .unwrap_or_default();
+    let addresses = address.as_slice();
+    let directories = [&site.working, site.source()];
+    let mut doubts = match run {
+        Run::Real => Doubts::about_rewrite(&comparison, directories, addresses),
+        Run::Preview => {
+            Doubts::collect(&comparison, directories, None, addresses).unwrap_or_default()
+        }
+    };
     // `rekey` and `status` apply rule 6 instead.
     doubts.forget_variables();
     doubts
@@ -342,12 +360,12 @@ impl KeyProviders<'_> {
     /// `metadata` is that of the old envelope and of the new one.
     #[doc(hidden)]
     pub fn check_rotation_in(&self, module: &Path, metadata: Rotation<'_>) -> Result<()> {
-        let variable = selection::command_variable(self);
-        self.check_file(module, self.doubts_in(module)?, variable, metadata)
+        let variables: Vec<_> = selection::command_variables(self).collect();
+        self.check_file(module, self.doubts_in(module, false)?, &variables, metadata)
     }
 
     /// Like [`Self::check_rotation_in`], for a file that may be one of `states`. If the user has
-    /// named the configuration, `tofu`'s inputs are not compared.
+    /// named the configuration, only the variables of opaque blocks are compared with `tofu`'s.
     #[doc(hidden)]
     pub fn check_state_file(
         &self,
@@ -359,21 +377,25 @@ impl KeyProviders<'_> {
         let Some(module) = states.module_of(file) else {
             return Ok(());
         };
-        let doubts = if is_named {
-            Doubts::about_configuration(self, module)
-        } else {
-            self.doubts_in(module)?
-        };
+        let doubts = self.doubts_in(module, is_named)?;
 
-        let variable = selection::command_variables(self)
-            .find(|name| !states.declares_value(file, self.config, name));
-        self.check_file(module, doubts, variable, metadata)
+        let variables: Vec<_> = selection::command_variables(self)
+            .filter(|name| !states.declares_value(file, self.config, name))
+            .collect();
+        self.check_file(module, doubts, &variables, metadata)
     }
 
-    fn doubts_in(&self, module: &Path) -> Result<Doubts> {
+    fn doubts_in(&self, module: &Path, is_named: bool) -> Result<Doubts> {
         let address = writer(self, &TargetName::State);
         let environment = Environment::current();
         let comparison = Comparison::within(self, &environment);
+        if is_named {
+            return Ok(Doubts::about_rewrite(
+                &comparison,
+                [module; 2],
+                address.as_slice(),
+            ));
+        }
         Doubts::collect(&comparison, [module; 2], None, address.as_slice())
     }
 
@@ -381,26 +403,23 @@ impl KeyProviders<'_> {
         &self,
         module: &Path,
         mut doubts: Doubts,
-        selecting_variable: Option<&str>,
+        selecting_variables: &[&str],
         metadata: Rotation<'_>,
     ) -> Result<()> {
         let own = |metadata: &StoredMetadata| {
             let (stored, _) = unwrap(metadata.clone());
             stored
         };
-        if metadata.is_some_and(|(old, new)| access_changes(&own(old), &own(new)).is_empty()) {
-            doubts.confirm();
-        } else if doubts.differences.is_empty() {
-            doubts.add_selecting_variable(selecting_variable);
-        } else {
+        let changes_key =
+            metadata.is_none_or(|(old, new)| !access_changes(&own(old), &own(new)).is_empty());
+        if changes_key && !doubts.differences.is_empty() {
             return Err(refusal(module, &doubts.differences, None));
         }
+        doubts.add_rewrite(selecting_variables, changes_key);
 
         doubts.check_strict(module)?;
-        for warning in doubts.warnings(module).iter().map(Message::to_string) {
-            if self.user.is_new_warning(warning.clone()) {
-                self.user.callbacks.warn(&warning);
-            }
+        for warning in doubts.warnings(module) {
+            self.user.warn_once(&warning);
         }
         Ok(())
     }
@@ -423,7 +442,9 @@ impl KeyProviders<'_> {
         let module = caller.directory();
         let mut doubts =
             Doubts::collect(&comparison, [module; 2], Some(&caller.command), addresses)?;
-        if !caller.command.only_prints_state() {
+        if caller.command.only_prints_state() {
+            doubts.opaque.clear();
+        } else {
             doubts.add_branch(self, addresses);
         }
         if doubts.warnings(module).is_empty() && !doubts.has_guesses() {
@@ -457,3 +478,6 @@ fn lost_namespace(
             })
         })
 }
+
+#[cfg(test)]
+mod tests;

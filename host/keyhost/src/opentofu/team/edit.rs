@@ -12,6 +12,7 @@ use super::changes::{self, Outcome};
 use super::draft::Draft;
 use super::new_member::{Candidate, NewMember, refuse_shared_names};
 use crate::error::Result;
+use crate::keys::key_provider::costs;
 use crate::keys::state::drift::changed_context;
 use crate::keys::team::contents::Contents;
 use crate::keys::team::error::refused;
@@ -66,7 +67,8 @@ impl TeamKey<'_> {
         self.edit(|draft| {
             refuse_removed_keys(&draft.contents, members)?;
             refuse_shared_names(&draft.contents, members)?;
-            self.add_members(draft, members)
+            self.add_members(draft, members)?;
+            self.warn_about_costs(&draft.contents, members)
         })
     }
 
@@ -159,6 +161,26 @@ impl TeamKey<'_> {
             .collect();
         departure.start_generation(draft, removed)?;
         self.warn_about_other_blocks(&replaced);
+        Ok(())
+    }
+
+    /// An entry with other costs is not renewed, because that would mark its passphrase as replaced.
+    fn warn_about_costs(&self, contents: &Contents, members: &[NewMember]) -> Result<()> {
+        for key in contents.providers() {
+            let address = &key.address;
+            if members.iter().all(|new| new.id() != address.to_string()) {
+                continue;
+            }
+
+            let differences = costs::differences(self.providers, address, &key.metadata)?;
+            if !differences.is_empty() {
+                self.providers.user.warn_once(&message!(
+                    "the entry for {address} does not have the block's settings",
+                    causes = differences,
+                    help = "run `keyhost team rotate` to renew it"
+                ));
+            }
+        }
         Ok(())
     }
 

@@ -4,22 +4,33 @@
 //! A command may prompt, so it is not run again if the secret matches the verifier of the last
 //! confirmed secret. Nor is it run if the secret came from the environment or the command line and
 //! prompting is impossible.
+//!
+//! A network component's secret may instead be a token that differs each time. It is accepted if
+//! the second value recovers a key that was created with the first.
 
 use std::collections::BTreeSet;
-use std::path;
+use std::sync::Arc;
+use std::{mem, path};
 
 use keyhost_config::reference::Address;
+use keyhost_config::source::ConfigError;
 use keyhost_config::target::TargetName;
-use keyhost_config::{Config, KeySecret};
+use keyhost_config::{Config, KeySecret, OtherValue};
+use keyhost_policy::kind::PluginKind;
+use keyhost_secrets::message::{Explain, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::sha256::Digest;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
-use crate::error::Result;
+use crate::error::{Error, Result};
+use crate::keys::callbacks::SecondRead;
 use crate::keys::key_provider::KeyProviders;
-use crate::keys::key_provider::chain::Chain;
+use crate::keys::key_provider::chain::{Chain, Strength};
+use crate::keys::key_provider::class::Class;
 use crate::keys::key_provider::metadata::{Purpose, StoredMetadata};
+use crate::keys::key_provider::output::Output;
+use crate::keys::key_provider::provider::Request;
 
 /// Implements [`KeyProviders::confirm`].
 pub(crate) fn confirm_all(providers: &KeyProviders<'_>) -> Result<()> {
@@ -44,15 +55,44 @@ pub(crate) fn confirm_all(providers: &KeyProviders<'_>) -> Result<()> {
             if position > 0 || matches!(target.name, TargetName::Remote(_)) {
                 decrypt_only.insert(address.clone());
             } else if let Ok(chain) = providers.chain(address) {
-                confirm_chain(providers, address, &chain)?;
+                confirm_ahead(providers, address, &chain)?;
+            }
+        }
+    }
+
+    // A credentials helper or an ephemeral resource may use its key in another process.
+    for user in providers.config.providers_in_use().unwrap_or_default() {
+        if user.plugin() == PluginKind::KeyProvider {
+            continue;
+        }
+        for address in providers.config.providers_behind(&user) {
+            if address != user
+                && is_network(providers, &address)
+                && let Ok(chain) = providers.chain(&address)
+            {
+                confirm_ahead(providers, &address, &chain)?;
             }
         }
     }
 
     let others = providers.config.key_secrets_of(|address| {
-        !decrypt_only.contains(address) && providers.blocks.derives_keys(address)
+        !decrypt_only.contains(address) && providers.blocks.is_offline(address)
     })?;
-    confirm_secrets(providers, &others, None)
+    require_same(providers, &others)?;
+    require_same(providers, &providers.config.method_secrets()?)
+}
+
+/// Confirms the secrets of a key that may never be needed. A user who cannot create it can still
+/// decrypt, and a request for it repeats the check.
+fn confirm_ahead(providers: &KeyProviders<'_>, address: &Address, chain: &Chain<'_>) -> Result<()> {
+    match confirm_chain(providers, address, chain) {
+        Err(error @ Error::Config(_)) => Err(error),
+        _ => Ok(()),
+    }
+}
+
+fn is_network(providers: &KeyProviders<'_>, address: &Address) -> bool {
+    providers.blocks.class(address) == Some(Class::Network)
 }
 
 /// The secrets of a provider's chain whose value came from the environment or the command line
@@ -96,51 +136,118 @@ pub(crate) fn confirm_chain(
         .nodes()
         .all(|node| providers.blocks.is_offline(&node.address))
         .then_some(address);
-    confirm_secrets(providers, &secrets, verifier)
-}
-
-fn confirm_secrets(
-    providers: &KeyProviders<'_>,
-    secrets: &[KeySecret],
-    provider: Option<&Address>,
-) -> Result<()> {
-    for secret in secrets {
-        confirm_secret(providers, secret, provider)?;
+    for secret in &secrets {
+        if let Some(other) = read_again(providers, secret, verifier)? {
+            require_credential(providers, address, secret, &other)?;
+        }
     }
 
     // A method's own secrets, such as its `aad`, are not inputs of the provider's key, so no
     // verifier can recognize them.
-    for secret in &providers.config.method_secrets()? {
-        confirm_secret(providers, secret, None)?;
+    require_same(providers, &providers.config.method_secrets()?)
+}
+
+fn require_same(providers: &KeyProviders<'_>, secrets: &[KeySecret]) -> Result<()> {
+    for secret in secrets {
+        if let Some(other) = read_again(providers, secret, None)? {
+            return Err(other.error.clone().into());
+        }
     }
     Ok(())
+}
+
+/// Accepts a secret's two values only if a network component gets the same key with both.
+fn require_credential(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+    secret: &KeySecret,
+    other: &OtherValue,
+) -> Result<()> {
+    let blocks = providers.config.providers_behind(address);
+    let is_sent = providers
+        .config
+        .key_secrets_of(|block| blocks.contains(block) && is_network(providers, block))?
+        .iter()
+        .any(|sent| sent.variable == secret.variable);
+    if !is_sent {
+        return Err(other.error.clone().into());
+    }
+
+    let id = (address.clone(), secret.variable.clone());
+    providers.keys.credentials.get_or_try_insert(&id, || {
+        let new = providers.session_key(address)?;
+        let cause = match recovers(providers, address, other, &new) {
+            Ok(true) => return Ok(()),
+            Ok(false) => None,
+            Err(error) => Some(error.explain().without_help()),
+        };
+
+        let cause = message!(
+            "the second value does not recover a key that {address} created with the first",
+            causes = cause
+        );
+        Err(ConfigError::from(other.error.explain().cause(&cause)).into())
+    })
+}
+
+/// Whether the chain gets the `new` key from its metadata with the `other` value of a secret.
+fn recovers(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+    other: &OtherValue,
+    new: &Output,
+) -> Result<bool> {
+    let mut chain = providers.chain(address)?;
+    for node in chain.levels.iter_mut().flatten() {
+        if !providers.blocks.derives_keys(&node.address) {
+            continue;
+        }
+
+        let decoded = providers
+            .config
+            .decode_with(other, &node.address, &node.descriptor)?;
+        let references: Vec<_> = node.references().cloned().collect();
+        let first = mem::replace(&mut node.decoded, decoded);
+        // Only secrets may differ. A plain attribute could name another master key.
+        if first.attributes != node.decoded.attributes || !node.references().eq(&references) {
+            return Ok(false);
+        }
+    }
+
+    // The cached responses were obtained with the first value.
+    let request = Request::Stored(&new.metadata);
+    let stored = chain.evaluate(request, Strength::Any, |node, inputs, graph| {
+        node.provider.provide(request, inputs, graph).map(Arc::new)
+    })?;
+    Ok(stored.compute(&providers.keys.derived)? == new.keys.encryption_key)
 }
 
 /// Reads a secret's `file` or `command` again and compares the values, at most once per variable.
 /// A command is not run again if the secret matches its verifier, a cached check value that is
 /// computed from a key of `provider`. If `provider` is `None`, no verifier is used.
-fn confirm_secret(
+fn read_again(
     providers: &KeyProviders<'_>,
     secret: &KeySecret,
     provider: Option<&Address>,
-) -> Result<()> {
-    Ok(providers.user.confirm_once(secret, || {
+) -> SecondRead {
+    let read = || Ok(providers.config.read_again(secret)?.map(Arc::new));
+    providers.user.confirm_once(secret, || {
         if !secret.is_asked {
-            return providers.config.confirm(secret);
+            return read();
         }
 
         let verifier = Verifier::read(providers, secret, provider);
         let is_unattended = secret.is_given && !providers.user.callbacks.can_prompt();
         if is_unattended || verifier.is_some_and(|verifier| verifier.matches(providers)) {
-            return Ok(());
+            return Ok(None);
         }
 
-        providers.config.confirm(secret)?;
-        if let Some(provider) = provider {
+        let other = read()?;
+        if let (None, Some(provider)) = (&other, provider) {
             Verifier::write(providers, secret, provider);
         }
-        Ok(())
-    })?)
+        Ok(other)
+    })
 }
 
 /// Recognizes the secret that was last confirmed by a 16-bit check value, stored in the cache.

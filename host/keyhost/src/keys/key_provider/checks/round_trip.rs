@@ -5,6 +5,9 @@ use std::sync::{Arc, Mutex};
 use keyhost_config::decode::KeySource;
 use keyhost_config::reference::Address;
 use keyhost_native::Error::{AccessDenied, Failed};
+use keyhost_policy::limits::Limit;
+use keyhost_sandbox::fault::Fault;
+use keyhost_sandbox::plugins::error::{CallError, ErrorKind};
 use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::secret::Secret;
 
@@ -12,6 +15,7 @@ use crate::error::{Error, Result};
 use crate::keys::cache::lock;
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::chain::{Chain, Evaluation, Strength};
+use crate::keys::key_provider::class::Class;
 use crate::keys::key_provider::graph::weakness::KeyError;
 use crate::keys::key_provider::provider::{ProvidedKey, Request};
 
@@ -103,6 +107,9 @@ fn replay(
                 *lock(&denied) = Some(error);
                 Ok(Arc::clone(original))
             }
+            Err(error) if is_service_failure(providers, &node.address, &error) => {
+                Err(Error::Unrecoverable(Box::new(error)))
+            }
             Ok(response) if differ(&response.key, &original.key) => Err(Error::Native {
                 address: node.address.clone(),
                 cause: Failed(DIFFERENT_KEY.to_owned()),
@@ -125,6 +132,20 @@ fn is_access_denied(error: &Error) -> bool {
     )
 }
 
+/// Whether a network component's service may have refused the request, or not answered.
+fn is_service_failure(providers: &KeyProviders<'_>, address: &Address, error: &Error) -> bool {
+    let Error::Call { cause, .. } = error else {
+        return false;
+    };
+
+    let may_be_remote = match cause {
+        CallError::Guest { kind, .. } => *kind == ErrorKind::Failure,
+        CallError::Fault(Fault::Limit(exceeded)) => exceeded.limit == Limit::Deadline,
+        _ => false,
+    };
+    may_be_remote && providers.blocks.class(address) == Some(Class::Network)
+}
+
 /// Whether both keys are given as bytes, and differ. Keys that are given as derivation steps are
 /// not compared, because that would require deriving them.
 fn differ(a: &ProvidedKey, b: &ProvidedKey) -> bool {
@@ -132,10 +153,11 @@ fn differ(a: &ProvidedKey, b: &ProvidedKey) -> bool {
     matches!((a, b), (Bytes { key: a, .. }, Bytes { key: b, .. }) if a != b)
 }
 
-/// A native provider depends on a service, which may fail. Any other failure breaks the contract.
+/// A provider's service may fail. Any other failure breaks the contract.
 fn not_recovered(address: &Address, cause: Error) -> Error {
     match cause {
         Error::Native { .. } => Error::Unrecoverable(Box::new(cause)),
+        Error::Unrecoverable(_) => cause,
         _ => breach(address, cause.explain()),
     }
 }

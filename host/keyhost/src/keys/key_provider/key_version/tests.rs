@@ -1,7 +1,7 @@
 use serde_json::json;
 
 use super::KeyVersion::{self, Absent, Recorded, Unrecorded};
-use super::MAXIMUM_LENGTH;
+use super::{Class, MAXIMUM_LENGTH};
 
 #[test]
 fn each_providers_metadata_is_recognized() {
@@ -18,7 +18,30 @@ fn each_providers_metadata_is_recognized() {
         ("[1]", Absent),
         ("not JSON", Absent),
     ] {
-        assert_eq!(KeyVersion::of(metadata), expected, "{metadata}");
+        assert_eq!(KeyVersion::of(metadata, None), expected, "{metadata}");
+    }
+}
+
+#[test]
+fn only_a_kms_has_its_key_version_in_a_field_named_version() {
+    let recorded = |version: &str| Recorded(version.to_owned());
+    #[rustfmt::skip]
+    let table = [
+        (Class::Kms, r#"{"sealed":"AA==","version":2}"#, recorded("2")),
+        (Class::Kms, r#"{"ciphertext":"vault:v3:AA==","version":1}"#, recorded("3")),
+        (Class::Kms, r#"{"sealed":"AA=="}"#, Unrecorded),
+        (Class::Recipe, r#"{"salt":"AA==","version":1}"#, Absent),
+        (Class::Network, r#"{"ciphertext":"AA==","version":1}"#, Absent),
+        (Class::Network, r#"{"key_version":4,"version":1}"#, recorded("4")),
+        (Class::Program, r#"{"version":1}"#, Absent),
+    ];
+
+    for (class, metadata, expected) in table {
+        assert_eq!(
+            KeyVersion::of(metadata, Some(class)),
+            expected,
+            "{metadata}"
+        );
     }
 }
 
@@ -38,7 +61,7 @@ fn a_version_that_is_long_or_could_imitate_other_output_is_not_shown() {
             json!({ "key_version": version }),
             json!({ "ciphertext": format!("vault:v{version}:AA==") }),
         ] {
-            let shown = KeyVersion::of(&metadata.to_string()).recorded();
+            let shown = KeyVersion::of(&metadata.to_string(), None).recorded();
             assert_eq!(shown.is_some(), version == longest, "{metadata}");
         }
     }

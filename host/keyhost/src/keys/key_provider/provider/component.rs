@@ -8,9 +8,10 @@ use keyhost_sandbox::plugins::error::CallError;
 use keyhost_secrets::sha256::Digest;
 use serde_json::{Map, Value};
 
-use super::{ProvidedKey, Provider, Request, Response, Trust};
+use super::{NO_SERVICE, ProvidedKey, Provider, Request, Response, Trust};
 use crate::error::{Error, Result};
 use crate::keys::cache::Cache;
+use crate::keys::key_provider::checks::exposure::{KEY_IN_METADATA, is_exposed};
 use crate::keys::key_provider::graph::block::{Block, SecretUse};
 use crate::keys::key_provider::graph::{DerivationGraph, Input};
 use crate::keys::key_provider::metadata::{self, MetadataError};
@@ -54,6 +55,16 @@ impl Provider for ComponentProvider {
             .metadata
             .map(|returned| self.metadata_to_keep(request, returned))
             .transpose()?;
+        if is_new
+            && let Some(metadata) = &metadata
+            && is_exposed(&response.recipe, response.key, metadata)
+        {
+            return Err(Error::Contract {
+                address: self.address.clone(),
+                breach: KEY_IN_METADATA.to_owned(),
+            });
+        }
+
         let key = ProvidedKey::Recipe {
             recipe: response.recipe,
             key: response.key,
@@ -62,11 +73,10 @@ impl Provider for ComponentProvider {
     }
 
     /// Returns a digest of the block's attributes, which identifies the service that new keys come
-    /// from. Returns the string `derivation` for a component without network access, which cannot
-    /// send a key anywhere.
+    /// from.
     fn service(&self) -> String {
         if self.loaded.component.grants().network.is_empty() {
-            return "derivation".to_owned();
+            return NO_SERVICE.to_owned();
         }
 
         let mut attributes = Value::Object(self.attributes.clone());

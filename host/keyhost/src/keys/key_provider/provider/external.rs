@@ -19,6 +19,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use zeroize::Zeroizing;
 
+use crate::keys::key_provider::checks::exposure::KEY_IN_METADATA;
 use crate::keys::program::{ProgramError, Protocol, TIMEOUT};
 
 pub(crate) const NAME: &str = "external";
@@ -89,10 +90,19 @@ struct External {
 impl KeyProvider for External {
     fn new_key(&self) -> Result<NewKey> {
         let response = self.request("null", |response| response.encryption_key.is_some())?;
+        let key = response
+            .encryption_key
+            .ok_or_else(|| self.missing("encryption_key"))?;
+        if shown_text::contains_whole(&response.external_data, &key) {
+            let message = message!(
+                "{KEY_IN_METADATA}",
+                help = "change the program so that it leaves the key out of `external_data`"
+            );
+            return Err(Error::Failed(message.to_string()));
+        }
+
         Ok(NewKey {
-            key: response
-                .encryption_key
-                .ok_or_else(|| self.missing("encryption_key"))?,
+            key,
             metadata: response.external_data,
         })
     }

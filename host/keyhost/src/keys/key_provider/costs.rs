@@ -1,0 +1,246 @@
+//! Compares the algorithms, costs and lengths of a stored key with those of a new one. Decryption
+//! takes them from the metadata, so it succeeds even if the configuration has changed them.
+
+use keyhost_config::reference::Address;
+use keyhost_policy::descriptor::AttributeType;
+use keyhost_secrets::crypto::HashFunction;
+use keyhost_secrets::crypto::kdf::{Algorithm, Kdf};
+use keyhost_secrets::message::message;
+use keyhost_secrets::secret::Secret;
+use keyhost_secrets::shown_text::sanitize;
+use serde_json::Value;
+
+use super::KeyProviders;
+use super::class::Class;
+use super::graph::DerivationGraph;
+use super::metadata::{Purpose, StoredMetadata};
+use super::provider::{Provider, Request, Trust};
+use crate::error::Result;
+
+/// The fields of the metadata that are compared if a block has no complete recipe.
+const PARAMETERS: [&str; 5] = [
+    "hash_function",
+    "iterations",
+    "key_length",
+    "memory_kib",
+    "parallelism",
+];
+
+/// How many new recipes must show a difference. A component may choose a cost at random, and no
+/// rekey would remove that difference.
+const SAMPLES: usize = 16;
+
+/// Describes each setting of the `stored` key that a new key of the provider would not have.
+///
+/// # Errors
+/// If a component accepts the stored metadata, but returns no recipe for a new key.
+pub(crate) fn differences(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+    stored: &StoredMetadata,
+) -> Result<Vec<String>> {
+    let mut lines = Vec::new();
+    for block in providers.config.providers_behind(address) {
+        let name = providers.config.metadata_key(&block)?;
+        let Some(entry) = stored.get(name) else {
+            continue;
+        };
+
+        lines.extend(match providers.blocks.class(&block) {
+            Some(Class::Recipe) => of_recipe(providers, &block, name, stored)?,
+            _ => of_fields(providers, &block, name, entry),
+        });
+    }
+    Ok(lines)
+}
+
+fn of_recipe(
+    providers: &KeyProviders<'_>,
+    block: &Address,
+    name: &str,
+    stored: &StoredMetadata,
+) -> Result<Vec<String>> {
+    // If the block cannot use this metadata, decryption reports that.
+    let Ok(old) = steps(providers, block, Request::Stored(stored)) else {
+        return Ok(Vec::new());
+    };
+
+    lasting_differences(name, &old, || steps(providers, block, Request::New))
+}
+
+/// The differences that each of several new recipes has.
+fn lasting_differences(
+    name: &str,
+    old: &[Step],
+    mut new: impl FnMut() -> Result<Vec<Step>>,
+) -> Result<Vec<String>> {
+    let mut lines = compare_steps(name, old, &new()?);
+    for _ in 1..SAMPLES {
+        if lines.is_empty() {
+            break;
+        }
+        let again = compare_steps(name, old, &new()?);
+        lines.retain(|line| again.contains(line));
+    }
+    Ok(lines)
+}
+
+/// The derivations in a block's own recipe. The component sees only handles, so placeholders
+/// replace its secrets and the keys of other blocks.
+fn steps(providers: &KeyProviders<'_>, block: &Address, request: Request<'_>) -> Result<Vec<Step>> {
+    let provider = providers.blocks.without_secrets(block)?;
+
+    let mut graph = DerivationGraph::default();
+    let placeholder = graph.add_key(Secret::new(Vec::new()), String::new());
+    let mut hidden: Vec<_> = provider
+        .loaded
+        .descriptor
+        .attributes
+        .iter()
+        .filter(|attribute| attribute.kind.is_hidden())
+        .filter(|attribute| providers.config.has_attribute(block, &attribute.name))
+        .collect();
+    // As in a real call, the keys of other blocks come last.
+    hidden.sort_by_key(|attribute| attribute.kind == AttributeType::KeyProvider);
+    let inputs: Vec<_> = hidden
+        .iter()
+        .map(|attribute| (attribute.name.clone(), placeholder))
+        .collect();
+
+    let response = provider.provide(request, &inputs, &graph)?;
+    let key = response.key.add_to(&mut graph, &inputs, Trust::None);
+    Ok(graph.derivations(key).into_iter().map(Step::of).collect())
+}
+
+/// The values of some of the [`PARAMETERS`], as JSON.
+type Settings = Vec<(&'static str, String)>;
+
+/// One derivation, without its salt and `info`, which may differ for each key.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Step {
+    function: &'static str,
+    settings: Settings,
+}
+
+impl Step {
+    fn of(kdf: &Kdf) -> Self {
+        let quoted = |hash: HashFunction| format!("{:?}", hash.name().to_lowercase());
+        let (function, mut settings) = match kdf.algorithm {
+            Algorithm::Pbkdf2 { iterations, hash } => (
+                "PBKDF2",
+                vec![
+                    ("hash_function", quoted(hash)),
+                    ("iterations", iterations.to_string()),
+                ],
+            ),
+            Algorithm::Argon2id {
+                memory_kib,
+                iterations,
+                parallelism,
+            } => (
+                "Argon2id",
+                vec![
+                    ("iterations", iterations.to_string()),
+                    ("memory_kib", memory_kib.to_string()),
+                    ("parallelism", parallelism.to_string()),
+                ],
+            ),
+            Algorithm::Hkdf { hash, .. } => ("HKDF", vec![("hash_function", quoted(hash))]),
+            _ => unreachable!("the secrets crate is pinned to this version"),
+        };
+
+        settings.push(("key_length", kdf.length.to_string()));
+        settings.sort();
+        Self { function, settings }
+    }
+}
+
+/// The order of the steps does not count, because that of an XOR's operands does not change a key.
+fn compare_steps(name: &str, old: &[Step], new: &[Step]) -> Vec<String> {
+    let found = functions(old);
+    let expected = functions(new);
+    if found != expected {
+        return vec![describe("the derivation", name, &found, &expected)];
+    }
+
+    without(old, new)
+        .iter()
+        .zip(without(new, old))
+        .flat_map(|(old, new)| compare_settings(name, &old.settings, &new.settings))
+        .collect()
+}
+
+fn functions(steps: &[Step]) -> String {
+    if steps.is_empty() {
+        return "none".to_owned();
+    }
+
+    let mut names: Vec<_> = steps.iter().map(|step| step.function).collect();
+    names.sort_unstable();
+    names.join(" with ")
+}
+
+/// The sorted steps that remain after each of `others` has cancelled an equal one.
+fn without(steps: &[Step], others: &[Step]) -> Vec<Step> {
+    let mut remaining = steps.to_vec();
+    remaining.sort();
+    for other in others {
+        if let Ok(position) = remaining.binary_search(other) {
+            remaining.remove(position);
+        }
+    }
+    remaining
+}
+
+/// This needs a new key, which a role that may only decrypt cannot create. That causes a warning.
+fn of_fields(
+    providers: &KeyProviders<'_>,
+    block: &Address,
+    name: &str,
+    entry: &str,
+) -> Vec<String> {
+    let old = fields(entry);
+    if old.is_empty() {
+        return Vec::new();
+    }
+
+    match providers.provide(block, &Purpose::Encrypt) {
+        Ok(new) => {
+            let new = new.metadata.get(name).map(|entry| fields(entry));
+            compare_settings(name, &old, &new.unwrap_or_default())
+        }
+        Err(error) => {
+            providers.user.warn_once(&message!(
+                "the costs of {block} were not compared, because that needs a new key",
+                cause = error
+            ));
+            Vec::new()
+        }
+    }
+}
+
+fn fields(entry: &str) -> Settings {
+    let entry: Value = serde_json::from_str(entry).unwrap_or_default();
+    PARAMETERS
+        .into_iter()
+        .filter_map(|name| Some((name, entry.get(name)?.to_string())))
+        .collect()
+}
+
+fn compare_settings(name: &str, old: &Settings, new: &Settings) -> Vec<String> {
+    new.iter()
+        .filter_map(|(setting, expected)| {
+            let (_, found) = old.iter().find(|(other, _)| other == setting)?;
+            (found != expected).then(|| describe(setting, name, found, expected))
+        })
+        .collect()
+}
+
+fn describe(setting: &str, name: &str, found: &str, expected: &str) -> String {
+    sanitize(&format!(
+        "{setting} of {name} is {found}, but {expected} is configured"
+    ))
+}
+
+#[cfg(test)]
+mod tests;
