@@ -33,8 +33,16 @@ impl KeyVersions {
     /// Prints a note for each entry that may need an earlier version.
     pub(crate) fn note_unchecked(&self) {
         for ((file, subject), (version, advice)) in &self.versions {
-            if let Some(reason) = &version.unchecked {
-                let reason = advice.complete(reason);
+            let Some(reason) = &version.unchecked else {
+                continue;
+            };
+
+            if version.has_changed_block {
+                stderr::note(&format!(
+                    "note: the entry for {subject} in {file} was not checked: {reason}; if you edited the block, run `{}` before you disable the old master key",
+                    advice.command(&format!("keyhost team add {}", version.member))
+                ));
+            } else {
                 stderr::note(&format!(
                     "note: before you retire a version of its KMS key, renew the entry for {subject} in {file} with `{}`; it was not checked: {reason}",
                     advice.command("keyhost team rotate")

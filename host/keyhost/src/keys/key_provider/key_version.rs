@@ -99,11 +99,8 @@ pub(crate) enum Unchecked {
     Changed,
     #[error("keyhost cannot compare this provider's master key")]
     Opaque,
-    /// The address of the member.
-    #[error(
-        "its block has changed, which another login can cause too; if it names another master key, run `keyhost team add {0}` instead"
-    )]
-    OpaqueChanged(Address),
+    #[error("its block has changed, which another login can cause too")]
+    OpaqueChanged,
     #[error("its credentials come from a command, which may prompt")]
     MayPrompt,
     #[error("the KMS did not answer within {} seconds", DEADLINE.as_secs())]

@@ -36,6 +36,10 @@ pub struct MemberVersion {
     pub current: Option<String>,
     /// Why the two were not compared. `None` if they were, or if the KMS keeps all its versions.
     pub unchecked: Option<String>,
+    /// Whether the block of an opaque provider has changed, so that `team rotate` would refuse it.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub has_changed_block: bool,
 }
 
 impl MemberVersion {
@@ -127,6 +131,7 @@ fn member_version(
             .as_ref()
             .err()
             .map(|reason| sanitize(&reason.to_string())),
+        has_changed_block: matches!(current, Err(Unchecked::OpaqueChanged)),
         current: current.ok().flatten(),
     })
 }
@@ -157,9 +162,7 @@ fn opaque_reason(providers: &KeyProviders<'_>, key: &ProviderKey, block: &Addres
         _ => describe_services(providers, block),
     };
     match services {
-        Ok(services) if !key.has_services(&services) => {
-            Unchecked::OpaqueChanged(key.address.clone())
-        }
+        Ok(services) if !key.has_services(&services) => Unchecked::OpaqueChanged,
         _ => Unchecked::Opaque,
     }
 }

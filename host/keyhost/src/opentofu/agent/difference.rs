@@ -67,7 +67,7 @@ pub(crate) struct SharedVariable<'a> {
     tofu: Tofu<'a>,
     pub(crate) name: &'a str,
     own: &'a Origin,
-    is_from_var_files: bool,
+    pub(crate) is_from_var_files: bool,
     theirs: Origin,
     differs: bool,
 }

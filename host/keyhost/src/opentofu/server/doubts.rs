@@ -61,6 +61,7 @@ pub(super) struct OpaqueVariable {
     suspicion: Option<Message>,
     /// Whether keyhost itself rewrites the state, and not a command of the user.
     is_rewrite: bool,
+    is_from_var_files: bool,
 }
 
 impl OpaqueVariable {
@@ -74,7 +75,7 @@ impl OpaqueVariable {
             return Some(warning);
         }
         Some(warning.help(format!(
-            "if the command covers only one environment, add `--var {name}=VALUE`"
+            "if every workspace and module that the command covers has the same value, add `--var {name}=VALUE`"
         )))
     }
 
@@ -198,6 +199,7 @@ impl Doubts {
                     block: block.clone(),
                     suspicion: comparison.suspicion(&variable),
                     is_rewrite: !tofu.is_typed,
+                    is_from_var_files: variable.is_from_var_files,
                 });
             }
         }
@@ -266,10 +268,12 @@ impl Doubts {
     /// Rule 6: call this before keyhost itself rewrites a state. The `variables` select its new key,
     /// and are not from its `var_files`.
     pub(super) fn add_rewrite(&mut self, variables: &[&str], changes_key: bool) {
-        if !changes_key {
+        self.opaque
+            .retain(|opaque| variables.contains(&opaque.name.as_str()));
+        // Any `var_files` that remain are another state's, and the user has not chosen that value.
+        let is_borrowed = self.opaque.iter().any(|opaque| opaque.is_from_var_files);
+        if !changes_key && !is_borrowed {
             self.confirm();
-            self.opaque
-                .retain(|opaque| variables.contains(&opaque.name.as_str()));
             return;
         }
 
