@@ -11,7 +11,7 @@ cd "$(mktemp -d)"
 . "$here/../../transcripts/acme-support.sh"
 
 start derivation var.env
-TF_VAR_env=prod apply
+TF_VAR_env=prod brief keyhost exec -- tofu apply
 TF_VAR_env=prod brief keyhost exec -- tofu plan -var secret=planned-secret -out=saved.tfplan
 cp keyhost.hcl variables.tf terraform.tfstate saved.tfplan "$fixtures/strict"
 
@@ -32,12 +32,12 @@ start derivation
 export KEYHOST_VAR_phrase=the-team KEYHOST_VAR_token=made-up-token
 keyhost pin
 keyhost team init key_provider.derivation.main key_provider.network.main
-apply
+brief keyhost exec -- tofu apply
 cp keyhost.hcl keyhost.team terraform.tfstate "$fixtures/team"
 cp derivation.wasm network.wasm "$fixtures/components"
 
 # This release encrypted with a key that its own metadata contains.
 start network
 edit '^tenant' 'stores_key = true\ntenant'
-apply
+brief keyhost exec -- tofu apply
 cp keyhost.hcl terraform.tfstate "$fixtures/exposed"
