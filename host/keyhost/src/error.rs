@@ -415,12 +415,7 @@ pub(crate) fn plain_failure(error: impl std::error::Error) -> Error {
 }
 
 fn explain_attempts(attempts: &[(String, Error)], keys: &[String]) -> Message {
-    let causes = attempts
-        .iter()
-        .map(|(method, error)| message!("{method}: ", then = error));
-    let message = message!("no configured method can decrypt the data", causes = causes);
-
-    let lists_keys = attempts.iter().any(|(_, error)| {
+    let is_missing = |error: &Error| {
         matches!(
             error,
             Error::Metadata {
@@ -428,7 +423,23 @@ fn explain_attempts(attempts: &[(String, Error)], keys: &[String]) -> Message {
                 ..
             }
         )
+    };
+
+    // If the data has the configured team key, it is no fault that it lacks a fallback's metadata.
+    let has_team = attempts
+        .iter()
+        .any(|(_, error)| matches!(error, Error::Team(_)));
+    let causes = attempts.iter().map(|(method, error)| {
+        let cause = message!("{method}: ", then = error);
+        if has_team && is_missing(error) {
+            cause.without_help()
+        } else {
+            cause
+        }
     });
+    let message = message!("no configured method can decrypt the data", causes = causes);
+
+    let lists_keys = attempts.iter().any(|(_, error)| is_missing(error));
     if lists_keys || keys.is_empty() {
         message
     } else {

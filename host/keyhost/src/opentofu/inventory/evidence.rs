@@ -260,10 +260,16 @@ impl Evidence<'_> {
         } else {
             !is_initialized
         };
+        // A `local` backend with another `path` keeps its other workspaces in the same directory.
+        let is_found = |name: &str| {
+            locations
+                .iter()
+                .any(|location| location.site.backend.state_path(name) == local.state_path(name))
+        };
         let has_state = local
             .local_workspaces()
             .iter()
-            .any(|name| local.has_local_state(name));
+            .any(|name| local.has_local_state(name) && !is_found(name));
         if !is_live || !has_state || has_state_path(locations, &local) {
             return Ok(None);
         }
