@@ -128,7 +128,7 @@ NEEDS_ALL_TOOLS = $(filter-out $(shell grep '[.]md$$' host/cli/tests/transcripts
 MENTIONING = $(shell grep -lwE '$(1)' /dev/null $(wildcard $(TRANSCRIPTS)))
 # A transcript that builds a project uses the toolchain and the downloads of that language's guests.
 NEEDED_GUESTS = bundled-guests \
-	$(if $(call MENTIONING,faulty|guest-providers|make guests),rust-guests) \
+	$(if $(call MENTIONING,faulty|acme-support|guest-providers|make guests),rust-guests) \
 	$(if $(call MENTIONING,pbkdf2-(c|go|javascript|python)),guests)
 
 # Runs the transcripts against the installed program, and builds only the guests that they mention.

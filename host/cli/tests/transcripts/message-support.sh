@@ -5,8 +5,8 @@
 TOP=$PWD
 MESSAGE=$SERVERS/message
 
-# stable: removes fingerprints, ports and the transcript's directory from its input.
-stable() { sed -E "s/ \((ssh-ed25519|age1)[^)]*\)//; s/127.0.0.1:[0-9]+/HOST/; s,$TOP/,TOP/,g"; }
+# without_details: removes fingerprints, ports and the transcript's directory from its input.
+without_details() { sed -E "s/ \((ssh-ed25519|age1)[^)]*\)//; s/127.0.0.1:[0-9]+/HOST/; s,$TOP/,TOP/,g"; }
 
 # keep_output COMMAND...: the command writes to a pipe, as in a CI job, because keyhost can reopen
 # tofu's standard error to print a warning.
@@ -19,24 +19,24 @@ keep_output() {
 showing() {
     local status=0
     keep_output "${@:2}" || status=$?
-    grep -E -- "$1" "$MESSAGE" | stable
+    grep -E -- "$1" "$MESSAGE" | without_details
     return $status
 }
 
-# masked COMMAND...: prints every line that is not empty.
-masked() { showing . "$@"; }
+# in_full COMMAND...: prints every line that is not empty.
+in_full() { showing . "$@"; }
 
 # through FILTER COMMAND...: prints what the function FILTER makes of the output.
 through() {
     local status=0
     keep_output "${@:2}" || status=$?
-    "$1" <"$MESSAGE" | stable
+    "$1" <"$MESSAGE" | without_details
     return $status
 }
 
 # explained COMMAND...: prints keyhost's first error, with its causes and advice. If tofu quotes and
 # wraps the error, use `refused_key` instead.
-explained() { through first_error "$@"; }
+explained() { through first_own_error "$@"; }
 
 # reason COMMAND...: like `explained`, without the advice.
 reason() { through first_reason "$@"; }
@@ -68,8 +68,8 @@ phrase() {
 inside() { (cd "$1" && "${@:2}"); }
 
 first_tofu_error() { grep -m 1 -E '^(Error|Failed)'; }
-first_error() { own_error | first_message; }
-first_reason() { first_error | sed '/^help: /,$d'; }
+first_own_error() { own_error | first_message; }
+first_reason() { first_own_error | sed '/^help: /,$d'; }
 first_warning() { sed -n '/^warning: /,$p' | first_message; }
 first_lines() { sed -nE '/message below/d; /^(warning|error): /p'; }
 

@@ -12,7 +12,7 @@ END
 
 # with_fault skip|truncate COMMAND...: runs a command with the `tofu` beside this file.
 with_fault() {
-    FAULT=$1 REAL_TOFU=$(command -v tofu) PATH=$TRANSCRIPT_DATA/faulty-tofu:$PATH "${@:2}"
+    FAULT=$1 REAL_TOFU=$(command -v tofu) PATH=$TRANSCRIPT_DATA/broken-tofu:$PATH "${@:2}"
 }
 
 # while_locked FILE COMMAND...: runs a command while a file has the lock that `tofu` takes.
