@@ -416,6 +416,7 @@ impl Agent {
             own: self.environment(),
             theirs,
             hidden: secret_variables(self),
+            location: None,
         }
     }
 }

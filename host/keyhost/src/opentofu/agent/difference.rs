@@ -36,6 +36,8 @@ pub(crate) struct Comparison<'a> {
     pub(crate) theirs: &'a Environment,
     /// The variables whose `TF_VAR_` value keyhost removes from its commands' environment.
     pub(crate) hidden: Vec<String>,
+    /// Describes the backend location that the client works on, if that is known.
+    pub(crate) location: Option<String>,
 }
 
 /// A `tofu` whose inputs are compared.
@@ -68,6 +70,7 @@ pub(crate) struct SharedVariable<'a> {
     pub(crate) name: &'a str,
     own: &'a Origin,
     pub(crate) is_from_var_files: bool,
+    location: Option<&'a str>,
     theirs: Origin,
     differs: bool,
 }
@@ -103,14 +106,33 @@ impl SharedVariable<'_> {
             return None;
         }
 
-        let help = if self.is_from_var_files {
-            "give tofu that file too; `var_files` apply to every workspace, so if those differ, select the key by `terraform.workspace`".to_owned()
-        } else {
-            format!("drop keyhost's value, and {}", tofu.advice(name))
+        let message = message!(
+            "keyhost uses var.{name} from {own}, but tofu has another value from {theirs}"
+        );
+        if self.is_from_var_files {
+            return Some(self.about_location(message));
+        }
+        Some(message.help(format!(
+            "drop keyhost's value, and {}; {RENAME}",
+            tofu.advice(name)
+        )))
+    }
+
+    /// Adds the advice for a value that contradicts the location's `var_files`. The location may be
+    /// the mistake, and correcting the value would then run the command on the wrong state.
+    fn about_location(&self, message: Message) -> Message {
+        let message = match self.location {
+            Some(location) if self.tofu.is_typed => message
+                .cause(&format!("the module is initialized for the state in {location}"))
+                .help("if you meant another state, first run `keyhost exec -- tofu init -reconfigure` with its backend settings")
+                .help("only if you meant to change this state, pass its own variables file to tofu instead"),
+            _ => message.help(format!(
+                "remove tofu's value, because the `var_files` set var.{} for each location",
+                self.name
+            )),
         };
-        Some(message!(
-            "keyhost uses var.{name} from {own}, but tofu has another value from {theirs}",
-            help = "{help}; {RENAME}"
+        message.help(format!(
+            "if workspaces have different values, select the key by `terraform.workspace`; {RENAME}"
         ))
     }
 
@@ -162,6 +184,7 @@ impl<'a> Comparison<'a> {
             own: environment,
             theirs: environment,
             hidden: Vec::new(),
+            location: None,
         }
     }
 
@@ -192,6 +215,7 @@ impl<'a> Comparison<'a> {
                     name,
                     own: config.variable_origin(name)?,
                     is_from_var_files: config.is_set_by_location(name),
+                    location: self.location.as_deref(),
                     theirs,
                     differs,
                 })

@@ -110,7 +110,10 @@ pub(super) fn check_inputs(
     let site = &unit.site;
     let command = &caller.command;
     let typed = (!is_own).then_some(command);
-    let comparison = agent.comparison(providers, theirs);
+    let comparison = Comparison {
+        location: Some(backend.describe(&unit.workspace, theirs)),
+        ..agent.comparison(providers, theirs)
+    };
     let mut doubts = Doubts::collect(
         &comparison,
         [&site.working, site.source()],
