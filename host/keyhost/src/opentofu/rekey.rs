@@ -226,7 +226,16 @@ impl Module<'_> {
 
     /// Warns or fails if the new key may be the wrong one.
     fn check_key(&self, workspace: &str, goal: &Goal, snapshot: &Snapshot, run: Run) -> Result<()> {
+        let session = self.session(workspace)?;
+        let providers = session.providers();
+
         let new_key = match goal {
+            // A recovery key may decrypt the states of every environment.
+            Goal::Key(_) | Goal::Other(OtherMethod::OpenTofu)
+                if providers.has_recovery_identity() =>
+            {
+                NewKey::Other
+            }
             Goal::Key(new)
                 if snapshot.has_own_key
                     && access_changes(&snapshot.metadata, &new.metadata).is_empty() =>
@@ -237,13 +246,7 @@ impl Module<'_> {
             Goal::Other(OtherMethod::OpenTofu) => NewKey::Same,
             Goal::Other(_) => NewKey::Unused,
         };
-        check_rekey(
-            self,
-            self.session(workspace)?.providers(),
-            workspace,
-            new_key,
-            run,
-        )
+        check_rekey(self, providers, workspace, new_key, run)
     }
 
     /// Fails if the backend is known not to lock. Call it before [`Module::rekey`], which

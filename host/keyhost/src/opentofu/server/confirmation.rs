@@ -1,5 +1,6 @@
 //! Decides whether a state *confirms* keyhost's key: it is not empty, that key decrypts it, and a
-//! write would keep its readers and context.
+//! write would keep its readers and context. A recovery key may decrypt the states of every
+//! environment, so with one, no state confirms the key for a write.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -39,7 +40,7 @@ struct Contents {
 
 /// Why a state does not confirm the key.
 pub(super) enum Obstacle {
-    /// keyhost's key decrypts it, but a write would change its readers or context.
+    /// keyhost's key decrypts it, but a write may change its readers or context.
     Changes(Message),
     Unconfirmed(Message),
 }
@@ -63,6 +64,12 @@ pub(super) fn obstacle(
     if let Some(address) = writer(session.providers(), &TargetName::State)
         && command.stores_data()
     {
+        if session.providers().has_recovery_identity() {
+            return Ok(Some(Obstacle::Changes(message!(
+                "with --recovery-identity, keyhost cannot tell which key the state of the workspace {workspace} has"
+            ))));
+        }
+
         let changes = access_changes(&stored, &agent.encryption_key(&session, &address)?.metadata);
         if !changes.is_empty() {
             let cause = message!(

@@ -218,7 +218,9 @@ impl Doubts {
             return Ok(());
         };
         if changes.is_empty() {
-            self.forget_variables();
+            if !providers.has_recovery_identity() {
+                self.forget_variables();
+            }
             return Ok(());
         }
         if !self.defaults.is_empty() {

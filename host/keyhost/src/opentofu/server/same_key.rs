@@ -413,8 +413,8 @@ impl KeyProviders<'_> {
             let (stored, _) = unwrap(metadata.clone());
             stored
         };
-        let changes_key =
-            metadata.is_none_or(|(old, new)| !access_changes(&own(old), &own(new)).is_empty());
+        let changes_key = self.has_recovery_identity()
+            || metadata.is_none_or(|(old, new)| !access_changes(&own(old), &own(new)).is_empty());
         if changes_key && !doubts.differences.is_empty() {
             return Err(refusal(module, &doubts.differences, None));
         }
