@@ -104,7 +104,10 @@ impl<'a> Module<'a> {
         if let Some(backend) = module.location.with_saved.take()
             && !module.runs_in_place()
         {
-            let Err(error) = module.confirm_saved_backend() else {
+            // A given value, such as a new token, makes the saved settings outdated.
+            let confirmed =
+                Variables::of(&module).and_then(|given| module.open_saved_backend(&given));
+            let Err(error) = confirmed else {
                 let mut location = module.location.clone();
                 location.site.backend = backend;
                 return Self::at(module.runner.clone(), location, module.launch.clone());
