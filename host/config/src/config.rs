@@ -46,7 +46,8 @@ pub struct Config {
     directory: PathBuf,
     file: Option<PathBuf>,
     is_strict: bool,
-    is_overridden: bool,
+    /// The settings that `TF_ENCRYPTION` replaced.
+    overridden: Vec<String>,
     depends_on_workspace: bool,
     uses_cwd: bool,
     without_override: Option<Box<Self>>,
@@ -69,7 +70,7 @@ impl Config {
     pub fn load_in(context: &Context, path: &Path, inputs: &Inputs) -> Result<Self, ConfigError> {
         let mut config = Self::read(context, path, inputs)?;
 
-        if config.is_overridden && config.has_target(&TargetName::Storage) {
+        if config.is_overridden() {
             let inputs = Inputs {
                 encryption: None,
                 ..inputs.clone()
@@ -126,7 +127,7 @@ impl Config {
         variables_files: &[PathBuf],
         inputs: &Inputs,
     ) -> Result<Self, ConfigError> {
-        let is_overridden = assemble::environment(&mut sources, &mut body, inputs)?;
+        let overridden = assemble::environment(&mut sources, &mut body, inputs)?;
         if inputs.is_foreign {
             only_plugins(&sources, &body)?;
         }
@@ -167,7 +168,7 @@ impl Config {
             scope,
             sources,
             directory: directory.to_owned(),
-            is_overridden,
+            overridden,
             depends_on_workspace: uses.iter().any(|uses| uses.workspace),
             uses_cwd: uses.iter().any(|uses| uses.cwd),
             without_override: None,
@@ -198,13 +199,24 @@ impl Config {
 
     /// Whether `TF_ENCRYPTION` replaced a setting in the keyhost configuration file.
     pub fn is_overridden(&self) -> bool {
-        self.is_overridden
+        !self.overridden.is_empty()
     }
 
-    /// The same configuration loaded without `TF_ENCRYPTION`. That variable is meant for a
-    /// module's states, and should not change the key of keyhost's store. `None` unless the
-    /// variable replaced a setting, the `storage` block has a method, and the configuration
-    /// loads without the variable.
+    /// The setting through which `TF_ENCRYPTION` replaced a target's key: its `method`, or that
+    /// method's `keys`.
+    #[doc(hidden)]
+    pub fn overridden_key(&self, name: &TargetName) -> Option<String> {
+        let (block, _) = self.target_block(name)?;
+        let (method, _) = self
+            .method_block(&block.body.attribute("method")?.value)
+            .ok()?;
+        [format!("{name}.method"), format!("{method}.keys")]
+            .into_iter()
+            .find(|setting| self.overridden.contains(setting))
+    }
+
+    /// The same configuration loaded without `TF_ENCRYPTION`. `None` unless the variable replaced
+    /// a setting, and the configuration loads without it.
     #[doc(hidden)]
     pub fn without_override(&self) -> Option<&Self> {
         self.without_override.as_deref()

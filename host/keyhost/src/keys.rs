@@ -26,4 +26,5 @@ pub(crate) mod key_provider;
 pub(crate) mod loaded;
 pub(crate) mod method;
 pub(crate) mod migration;
+pub(crate) mod overridden;
 pub(crate) mod services;

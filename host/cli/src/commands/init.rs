@@ -9,12 +9,12 @@ use anyhow::{Context, ensure};
 use keyhost::tofu::{self, Form};
 use keyhost::{defaults, unit};
 use keyhost_config::inputs::Inputs;
-use keyhost_config::lookup;
 use keyhost_config::outline::Outline;
 use keyhost_config::syntax::Syntax;
 use keyhost_config::target::TargetName;
 use keyhost_config::template::quote;
-use keyhost_secrets::message::message;
+use keyhost_config::{Config, lookup};
+use keyhost_secrets::message::{message, shell_word};
 
 use crate::advice::{self, Advice};
 use crate::cli::{Global, Init, InitPrint, Kdf, Search};
@@ -72,7 +72,11 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
     if command.recipients.is_some() {
         report += "\nTo check your access:\n  keyhost doctor\n";
     }
-    report += &next_steps(&config);
+    report += &next_steps(
+        global,
+        &config,
+        if shares_key { &inherited } else { &config },
+    )?;
     files::print(advice.complete(&report))
 }
 
@@ -180,8 +184,37 @@ fn recipients_path(file: &str, directory: &Path) -> anyhow::Result<String> {
     Ok(path)
 }
 
-/// The instructions for encrypting the module beside `config`.
-pub(super) fn next_steps(config: &Path) -> String {
+/// The instructions for encrypting the module beside `config` with the configuration `used`.
+pub(super) fn next_steps(global: &Global, config: &Path, used: &Path) -> anyhow::Result<String> {
+    let inputs = global.inputs()?;
+    let is_overridden = inputs.encryption.is_some()
+        && Config::load(used, &inputs).is_ok_and(|loaded| loaded.is_overridden());
+    let outline = Outline::read(files::parent(config), &inputs);
+    let Some(method) = outline.state.first().filter(|_| is_overridden) else {
+        return Ok(usual_steps(config));
+    };
+
+    let last = match guard::own_method(config) {
+        Some(_) => {
+            "Delete the module's own `encryption` block, and make tofu fail without `keyhost exec`:\n  keyhost init"
+        }
+        None => {
+            "From now on, run each of your tofu or Terragrunt commands here as:\n  keyhost exec -- COMMAND"
+        }
+    };
+    Ok(format!(
+        "
+TF_ENCRYPTION is set, and overrides this key. To move the states that it encrypts to keyhost, run once:
+  keyhost rekey --migrate-from {}
+Then remove the variable from each shell and CI job that runs keyhost:
+  unset TF_ENCRYPTION
+{last}
+",
+        shell_word(method)
+    ))
+}
+
+fn usual_steps(config: &Path) -> String {
     let is_module = |directory| Outline::read(directory, &Inputs::default()).is_module;
     match guard::own_method(config) {
         Some(method) => format!(

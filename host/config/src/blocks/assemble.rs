@@ -16,6 +16,7 @@ use crate::load::tf_encryption;
 use crate::parse::document::{Attribute, Block, Body};
 use crate::parse::layout::{FILE, Layout, MODULE_FILE, is_module_file};
 use crate::parse::merge::{join, normalise, override_with};
+use crate::parse::reference;
 use crate::parse::syntax::Syntax;
 use crate::source::{ConfigError, Source, Span};
 
@@ -64,19 +65,19 @@ pub(crate) fn module(sources: &mut Sources, files: &ModuleFiles) -> Result<Body,
     Ok(base)
 }
 
-/// Merges `TF_ENCRYPTION` over `base`. Returns whether the variable replaced a setting in the
-/// keyhost configuration file. Replacing a setting in a module file does not count.
+/// Merges `TF_ENCRYPTION` over `base`. Returns the settings that the variable replaced in the
+/// keyhost configuration file, such as `state.method`. Those of a module file do not count.
 pub(crate) fn environment(
     sources: &mut Sources,
     base: &mut Body,
     inputs: &Inputs,
-) -> Result<bool, ConfigError> {
+) -> Result<Vec<String>, ConfigError> {
     let Some(source) = tf_encryption::source(inputs.encryption.as_ref()) else {
-        return Ok(false);
+        return Ok(Vec::new());
     };
     let mut over = tf_encryption::parse(sources.add(source))?;
     if tf_encryption::delegates_to_keyhost(&over) {
-        return Ok(false);
+        return Ok(Vec::new());
     }
 
     check(sources, base)?;
@@ -95,7 +96,7 @@ pub(crate) fn environment(
     }
 
     override_with(base, over);
-    Ok(!replaced.is_empty())
+    Ok(replaced)
 }
 
 fn parse(sources: &mut Sources, path: &Path, layout: &Layout) -> Result<Body, ConfigError> {
@@ -214,14 +215,12 @@ fn drop_aliases(sources: &mut Sources, base: &Body, over: &mut Body) {
 /// The settings in the keyhost configuration file to which `over` gives another value, such as
 /// `state.method`.
 fn replaced(sources: &Sources, base: &Body, over: &Body) -> Vec<String> {
-    let value = |attribute: &Attribute| hcl::Expression::from(attribute.value.expression.clone());
-
     let mut names = Vec::new();
     for new in &over.attributes {
         if let Some(old) = base.attribute(&new.name)
             && old.name != "enforced"
             && !is_in_module(sources, &old.span)
-            && value(old) != value(new)
+            && !has_same_value(old, new)
         {
             names.push(new.name.clone());
         }
@@ -251,6 +250,18 @@ fn replaced(sources: &Sources, base: &Body, over: &Body) -> Vec<String> {
     }
 
     names
+}
+
+fn has_same_value(old: &Attribute, new: &Attribute) -> bool {
+    // JSON writes a reference as a string.
+    if matches!(old.name.as_str(), "method" | "keys")
+        && let Some(path) = reference::path(&old.value)
+    {
+        return reference::path(&new.value) == Some(path);
+    }
+
+    let value = |attribute: &Attribute| hcl::Expression::from(attribute.value.expression.clone());
+    value(old) == value(new)
 }
 
 fn counterpart<'a>(base: &'a Body, block: &Block) -> Option<&'a Block> {

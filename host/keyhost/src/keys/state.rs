@@ -299,6 +299,9 @@ impl<'a> StateEncryption<'a> {
     /// Obtains the key with which the primary method encrypts one file.
     fn new_key(&self) -> Result<NewKey> {
         let NamedMethod { address, method } = &self.target.methods[0];
+        if self.target.name != TargetName::Storage {
+            super::overridden::check(self.providers)?;
+        }
         if let Some(provider) = method.key_provider() {
             super::team::branch::check(self.providers, provider)?;
         }

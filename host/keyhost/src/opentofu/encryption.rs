@@ -31,6 +31,7 @@ use crate::error::{Result, failure};
 use crate::keys::external_key_provider::names::{self, COMMON_KEY};
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::migration::{Migration, OtherMethod};
+use crate::keys::overridden;
 use blocks::Blocks;
 use targets::{Target, other_sources, plaintext, targets};
 use writer::{Writer, probe};
@@ -129,12 +130,17 @@ impl Encryption {
     /// The value of `TF_ENCRYPTION` for a command. Only [`OtherMethod::OpenTofu`] adds secrets.
     ///
     /// # Errors
-    /// If the configuration has no target, or a method that `tofu` cannot be given, or if the
-    /// migration would leave an enforced target unencrypted.
+    /// If the configuration has no target, or a method that `tofu` cannot be given, if the
+    /// migration would leave an enforced target unencrypted, or if `TF_ENCRYPTION` replaces a team
+    /// key or the key of a `strict` configuration for a command that writes.
     pub fn render(&self, agent: &Agent, invocation: &Invocation) -> Result<Zeroizing<String>> {
         let unit = invocation.unit(agent)?;
-        let mut survey = Survey::of_module(&invocation.directory, agent.environment());
+        // With an unencrypted method, `tofu` would never call the agent.
+        if invocation.mode == Mode::ReadWrite && invocation.stores_data() {
+            overridden::check(agent.session(&unit.loaded).providers())?;
+        }
 
+        let mut survey = Survey::of_module(&invocation.directory, agent.environment());
         if invocation.mode == Mode::Wrapper {
             survey.is_incomplete = true;
             // Load all configurations now, to capture their contents before the command can change

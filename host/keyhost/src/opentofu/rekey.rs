@@ -43,6 +43,7 @@ use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::output::Output;
 use crate::keys::migration::{Migration, OtherMethod};
+use crate::keys::overridden;
 use crate::keys::readers::Readers;
 use crate::keys::state::fallbacks;
 use crate::keys::team::copies::KeptCopy;
@@ -114,6 +115,8 @@ impl Module<'_> {
     /// this user could not decrypt the result. The state is then still readable, except after
     /// [`RekeyError::Unconfirmed`].
     pub fn rekey(&self, workspace: &str, lock_timeout: Duration) -> Result<Option<Rekeyed>> {
+        overridden::check(self.session(workspace)?.providers())?;
+
         // A missing state needs no key, so an error here counts only once a state is found.
         let goal = self.goal(workspace);
         match self.location.site.backend.state_path(workspace) {
@@ -214,6 +217,7 @@ impl Module<'_> {
     /// If the state cannot be decrypted, `tofu` would drop one of its fields, or the new key cannot
     /// be created.
     pub fn preview_rekey(&self, workspace: &str) -> Result<Option<Rekeyed>> {
+        overridden::check(self.session(workspace)?.providers())?;
         let Some(snapshot) = take_snapshot(self, workspace, self.lock_timeout)? else {
             return Ok(None);
         };

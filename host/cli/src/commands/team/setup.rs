@@ -65,9 +65,10 @@ pub(super) fn init(global: &Global, team: &Team, command: &TeamInit) -> anyhow::
         }
     }
 
-    let mut report = match &config {
-        Some(config) if own.exists() => extend_config(global, &own, config, &keys)?,
-        _ => write_config(global, &own, &keys)?,
+    let mut report = if own.exists() {
+        extend_config(global, &own, &keys)?
+    } else {
+        write_config(global, &own, &keys)?
     };
     if nearest != own && nearest.is_file() {
         report += &format!(
@@ -77,7 +78,7 @@ pub(super) fn init(global: &Global, team: &Team, command: &TeamInit) -> anyhow::
     }
 
     report += &guard::install_chosen(&own, &command.guards)?;
-    report += &next_steps(&own);
+    report += &next_steps(global, &own, &own)?;
     files::print(advice::current().beside(&own).complete(&report))
 }
 
@@ -102,12 +103,9 @@ fn create_configured(
 }
 
 /// Adds a team key to a configuration that does not encrypt states yet.
-fn extend_config(
-    global: &Global,
-    path: &Path,
-    config: &Config,
-    keys: &Keys,
-) -> anyhow::Result<String> {
+fn extend_config(global: &Global, path: &Path, keys: &Keys) -> anyhow::Result<String> {
+    let file = Editable::read(path)?;
+    let config = parse(global, path, &file.text)?;
     let name = files::shown(path);
     ensure!(
         !config.has_target(&TargetName::State),
@@ -117,8 +115,7 @@ fn extend_config(
         )
     );
 
-    let file = Editable::read(path)?;
-    let text = Setup::new(&providers(global, config), &file.text, &key_file(path))?.text;
+    let text = Setup::new(&providers(global, &config), &file.text, &key_file(path))?.text;
     let report = create_for(global, path, &text, keys)?;
     file.replace(&text)?;
     Ok(report + &format!("added the team key to {name}: commit it\n"))
@@ -232,8 +229,8 @@ fn key_file(config: &Path) -> String {
     quote(&format!("{stem}.team"))
 }
 
-/// Creates the key file for a configuration that is about to be written to `path`.
-fn create_for(global: &Global, path: &Path, text: &str, keys: &Keys) -> anyhow::Result<String> {
+/// Parses the text of the configuration at `path`, without `TF_ENCRYPTION`.
+fn parse(global: &Global, path: &Path, text: &str) -> anyhow::Result<Config> {
     let text = text.trim_start_matches('\u{feff}').to_owned();
     let inputs = Inputs {
         encryption: None,
@@ -241,8 +238,12 @@ fn create_for(global: &Global, path: &Path, text: &str, keys: &Keys) -> anyhow::
     };
     let source = Source::new(files::shown(path), text);
     let directory = path.parent().unwrap_or(path);
-    let config = Config::parse(source, Syntax::Hcl, directory, &inputs)?;
+    Ok(Config::parse(source, Syntax::Hcl, directory, &inputs)?)
+}
 
+/// Creates the key file for a configuration that is about to be written to `path`.
+fn create_for(global: &Global, path: &Path, text: &str, keys: &Keys) -> anyhow::Result<String> {
+    let config = parse(global, path, text)?;
     let providers = providers(global, &config);
     let key = TeamKey::find(&providers, None)?;
     let report = create(&key, keys)?;

@@ -19,14 +19,14 @@ use zeroize::Zeroizing;
 use super::checks::{check_dependency, check_plaintext};
 use super::decrypt::decrypt;
 use super::provide::provide;
-use super::same_key::{check_first_call, check_inputs};
+use super::same_key::{check_first_call, check_inputs, writes};
 use crate::error::{Error, Result, failure, plain_failure};
 use crate::keys::cache::lock;
 use crate::keys::credentials::action::CredentialsAction;
 use crate::keys::credentials::{Credentials, helper_address};
 use crate::keys::key_provider::checks::round_trip::Recovery;
 use crate::keys::key_provider::metadata::StoredMetadata;
-use crate::keys::storage;
+use crate::keys::{overridden, storage};
 use crate::opentofu::agent::journal::Overridden;
 use crate::opentofu::agent::protocol::{Call, HexKey, Operation, Payload, Request, Response, Role};
 use crate::opentofu::agent::secrets::{check_hidden, enclosing};
@@ -457,6 +457,14 @@ fn respond_to_tofu(
     let Resolved { call, unit, .. } = resolved;
     for warning in unit.loaded.config.warnings() {
         agent.warn_once(warning);
+    }
+
+    let may_write = matches!(
+        call.role,
+        Role::Write { .. } | Role::Export(_) | Role::Probe
+    );
+    if may_write && writes(unit, &resolved.caller.command) {
+        overridden::check(agent.session(&unit.loaded).providers())?;
     }
 
     let has_own_block = || {

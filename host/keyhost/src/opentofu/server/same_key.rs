@@ -170,7 +170,7 @@ fn judge(
     Ok(())
 }
 
-fn writes(unit: &Unit, command: &CommandLine) -> bool {
+pub(super) fn writes(unit: &Unit, command: &CommandLine) -> bool {
     let is_dry_run = command.flag("dry-run") == Some(true);
     (command.stores_data() && !is_dry_run) || copies_local_state(unit, command)
 }
