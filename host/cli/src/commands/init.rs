@@ -2,6 +2,7 @@
 
 pub(super) mod guard;
 pub(super) mod passphrase;
+pub(super) mod strict;
 
 use std::path::{self, Path, PathBuf};
 
@@ -21,6 +22,7 @@ use crate::cli::{Global, Init, InitPrint, Kdf, Search};
 use crate::error::UsageError;
 use crate::files;
 use crate::global::utf8;
+use strict::InheritedStrict;
 
 /// Writes the files that a module needs, and reports them. Existing ones are kept.
 pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
@@ -59,13 +61,15 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
         report += &keep_config(global, &config)?;
     } else {
         check_new_config(global, &config)?;
-        report += &write_config(command, &config, &advice)?;
+        let strict = InheritedStrict::of(&inherited, &config);
+        report += &write_config(command, &config, &advice, strict)?;
         if inherits {
             report += &format!(
                 "it overrides {} in this directory\n",
                 files::shown(&inherited)
             );
         }
+        report += strict.report();
     }
 
     report += &guard::install_chosen(&config, &command.guards)?;
@@ -142,7 +146,12 @@ fn check_new_config(global: &Global, config: &Path) -> anyhow::Result<()> {
 }
 
 /// Writes a configuration, and its passphrase if it needs a new one. Returns a report.
-fn write_config(command: &Init, config: &Path, advice: &Advice) -> anyhow::Result<String> {
+fn write_config(
+    command: &Init,
+    config: &Path,
+    advice: &Advice,
+    strict: InheritedStrict,
+) -> anyhow::Result<String> {
     let mut report = format!("wrote {}\n", files::shown(config));
     let source = if let Some(file) = &command.recipients {
         quote(&recipients_path(file, files::parent(config))?)
@@ -166,7 +175,7 @@ fn write_config(command: &Init, config: &Path, advice: &Advice) -> anyhow::Resul
     };
     let text = template.replace("KDF", kdf).replace("SOURCE", &source);
 
-    files::create(config, text.as_bytes(), 0o644)?;
+    files::create(config, strict.add_to(text).as_bytes(), 0o644)?;
     Ok(report)
 }
 

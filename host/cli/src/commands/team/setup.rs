@@ -21,6 +21,7 @@ use super::editable::Editable;
 use super::{changes, members, providers};
 use crate::cli::team::{Team, TeamInit};
 use crate::cli::{Global, Search};
+use crate::commands::init::strict::InheritedStrict;
 use crate::commands::init::{guard, next_steps, own_config};
 use crate::{advice, files};
 
@@ -65,10 +66,11 @@ pub(super) fn init(global: &Global, team: &Team, command: &TeamInit) -> anyhow::
         }
     }
 
+    let strict = InheritedStrict::of(&nearest, &own);
     let mut report = if own.exists() {
-        extend_config(global, &own, &keys)?
+        extend_config(global, &own, &keys, strict)?
     } else {
-        write_config(global, &own, &keys)?
+        write_config(global, &own, &keys, strict)?
     };
     if nearest != own && nearest.is_file() {
         report += &format!(
@@ -76,6 +78,7 @@ pub(super) fn init(global: &Global, team: &Team, command: &TeamInit) -> anyhow::
             files::shown(&nearest)
         );
     }
+    report += strict.report();
 
     report += &guard::install_chosen(&own, &command.guards)?;
     report += &next_steps(global, &own, &own)?;
@@ -103,7 +106,12 @@ fn create_configured(
 }
 
 /// Adds a team key to a configuration that does not encrypt states yet.
-fn extend_config(global: &Global, path: &Path, keys: &Keys) -> anyhow::Result<String> {
+fn extend_config(
+    global: &Global,
+    path: &Path,
+    keys: &Keys,
+    strict: InheritedStrict,
+) -> anyhow::Result<String> {
     let file = Editable::read(path)?;
     let config = parse(global, path, &file.text)?;
     let name = files::shown(path);
@@ -115,13 +123,19 @@ fn extend_config(global: &Global, path: &Path, keys: &Keys) -> anyhow::Result<St
         )
     );
 
-    let text = Setup::new(&providers(global, &config), &file.text, &key_file(path))?.text;
+    let setup = Setup::new(&providers(global, &config), &file.text, &key_file(path))?;
+    let text = strict.add_to(setup.text);
     let report = create_for(global, path, &text, keys)?;
     file.replace(&text)?;
     Ok(report + &format!("added the team key to {name}: commit it\n"))
 }
 
-fn write_config(global: &Global, path: &Path, keys: &Keys) -> anyhow::Result<String> {
+fn write_config(
+    global: &Global,
+    path: &Path,
+    keys: &Keys,
+    strict: InheritedStrict,
+) -> anyhow::Result<String> {
     Editable::check(path)?;
     ensure!(
         global.named_config().is_some() || !path.with_extension("json").exists(),
@@ -131,7 +145,7 @@ fn write_config(global: &Global, path: &Path, keys: &Keys) -> anyhow::Result<Str
         )
     );
 
-    let text = TEMPLATE.replace("FILE", &key_file(path));
+    let text = strict.add_to(TEMPLATE.replace("FILE", &key_file(path)));
     let report = create_for(global, path, &text, keys)?;
     files::create(path, text.as_bytes(), 0o644)?;
     Ok(report + &format!("wrote {}: commit it\n", files::shown(path)))
