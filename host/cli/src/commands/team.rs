@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 
 use keyhost::KeyProviders;
 use keyhost::team::{
-    Cleanup, KeySummary, MAXIMUM_SIZE, NewMember, Outcome, Retirement, Summary, TeamKey, Who,
+    Access, Cleanup, KeySummary, MAXIMUM_SIZE, NewMember, Outcome, Retirement, Summary, TeamKey,
+    Who,
 };
 use keyhost::tofu::Migration;
 use keyhost_config::Config;
@@ -189,12 +190,14 @@ fn suggest_check(global: &Global, names: &[String]) -> anyhow::Result<()> {
     for name in names {
         check += &format!(" --without {}", shell_word(name));
     }
-    let top = Retirement::repository(&global.config_path(), true);
-    if global.named_config().is_none() && top != Path::new(".") {
-        check += &format!(" {}", files::in_shell(&top));
+
+    let mut advice = advice::current();
+    if global.named_config().is_none() {
+        let top = Retirement::repository(&global.config_path(), true);
+        advice = advice.searching(&Access::directories(&top));
     }
 
-    let check = advice::current().command(&check);
+    let check = advice.command(&check);
     files::print(format!(
         "Finally, check that no access is left:\n  {check}\n"
     ))
@@ -390,6 +393,7 @@ fn retire(global: &Global, key: &TeamKey<'_>, command: &TeamRetire) -> anyhow::R
         }
         modules::check_interrupt()?;
     }
+    retirement.examine_files(&inventory, &directories);
 
     let states = modules::count(retirement.check()?);
     let empty = modules::and_empty(retirement.empty_locations());

@@ -15,9 +15,11 @@ use serde::Serialize;
 
 use super::agent::Session;
 use super::encryption::Access;
+use super::paths::module_name;
 use super::runner::module::Module;
 use super::runner::process::Observed;
 use super::server::same_key::review_inputs;
+use super::unit::neighbour::{has_keyhost_files, is_neighbour};
 use super::unit::passed_over::PassedOver;
 use crate::error::Result;
 use crate::keys::key_provider::KeyProviders;
@@ -75,6 +77,9 @@ pub struct Status {
     /// Whether a fallback or another configuration decrypted the state.
     #[serde(skip)]
     pub(crate) has_other_key: bool,
+    /// Whether the state is a [neighbour's](super::unit::neighbour), and has no sign of keyhost's key.
+    #[serde(skip)]
+    pub(crate) is_foreign: bool,
     /// Whether a write would change the state's readers or context.
     #[serde(skip)]
     changes_access: bool,
@@ -124,6 +129,12 @@ impl Module<'_> {
         if needs_other_key {
             status.instead_of_rekey = PassedOver::find(providers, unit.site.source()).advice();
         }
+        if status.is_foreign {
+            status.instead_of_rekey = Some(format!(
+                "{} has no keyhost.hcl; to encrypt it with keyhost, first create one in or above it, and otherwise name only the directories that use keyhost",
+                module_name(unit.site.source())
+            ));
+        }
         if status.instead_of_rekey.is_none() {
             status.instead_of_rekey = variable.map(before_rekey);
         }
@@ -172,6 +183,12 @@ impl Module<'_> {
         if !status.exists {
             return Ok(status);
         }
+
+        let site = &self.location.site;
+        status.is_foreign = status.method.is_none()
+            && status.readers.generation.is_none()
+            && is_neighbour(&self.runner.agent().resolver.lookup, site.source())
+            && !has_keyhost_files(&site.working);
 
         status.add_key_versions(session.providers(), &read.stored);
         if self.runner.encryption.is_drill {

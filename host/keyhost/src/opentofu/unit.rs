@@ -14,6 +14,7 @@ pub(super) mod error;
 pub(super) mod gap;
 pub(super) mod loader;
 pub(super) mod lookup;
+pub(super) mod neighbour;
 pub(super) mod passed_over;
 pub(super) mod resolver;
 pub(super) mod site;

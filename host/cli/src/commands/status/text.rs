@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use keyhost::TeamError;
-use keyhost::team::{AccessReport, Retirement, Selector, Step};
+use keyhost::team::{Access, AccessReport, Retirement, Selector, Step};
 use keyhost::tofu::Status;
 use keyhost_config::lookup::relative;
 use keyhost_secrets::message::{Explain, help_line, shell_word};
@@ -235,11 +235,14 @@ fn line(global: &Global, command: &cli::Status, step: &Step) -> String {
 
     // `rekey` has to cover what `retire` examines.
     let named = named_directories(global, command);
-    let top = [Retirement::repository(
-        &global.config_path(),
-        global.named_config().is_none(),
-    )];
-    let advice = advice::current().searching(named.unwrap_or(&top));
+    let is_found = global.named_config().is_none();
+    let top = Retirement::repository(&global.config_path(), is_found);
+    let all = if is_found {
+        Access::directories(&top)
+    } else {
+        vec![top]
+    };
+    let advice = advice::current().searching(named.unwrap_or(&all));
     let retired = paths(named.unwrap_or_default());
 
     match step {

@@ -27,12 +27,15 @@ use crate::keys::recovery;
 use crate::keys::state::fallbacks;
 use crate::opentofu::agent::relatives::relatives_among;
 use crate::opentofu::agent::{Agent, Session};
-use crate::opentofu::inventory::root_modules::find_unused_modules;
+use crate::opentofu::inventory::root_modules::{find_root_modules, find_unused_modules};
 use crate::opentofu::inventory::{Gap, Inventory};
 use crate::opentofu::paths::{canonical, directory_of, identity, repository, shown};
 use crate::opentofu::runner::module::Module;
 use crate::opentofu::status::Status;
+use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::gap::Sign;
+use crate::opentofu::unit::lookup::Lookup;
+use crate::opentofu::unit::neighbour::is_neighbour;
 use crate::opentofu::unit::site::StateVariables;
 
 pub use person::Who;
@@ -132,6 +135,31 @@ impl Module<'_> {
 }
 
 impl Access {
+    /// The directories that a check of the repository at `top` should cover: `top` itself, unless
+    /// some of its modules do not use keyhost.
+    pub fn directories(top: &Path) -> Vec<PathBuf> {
+        let lookup = Lookup::new(Environment::current(), None, true);
+        let source = canonical(top);
+        let (neighbours, mut covered): (Vec<_>, Vec<_>) = find_root_modules(&source)
+            .unwrap_or_default()
+            .into_iter()
+            .partition(|module| is_neighbour(&lookup, module));
+        if neighbours.is_empty() {
+            return vec![top.to_owned()];
+        }
+
+        let configs = key_files::search(&lookup, top).configs;
+        covered.extend(configs.iter().map(|config| directory_of(config)));
+        covered.sort();
+        covered.dedup_by(|inner, outer| inner.starts_with(outer));
+
+        let operand = |directory: &PathBuf| match relative(directory) {
+            here if here.as_os_str().is_empty() => ".".into(),
+            there => there,
+        };
+        covered.iter().map(operand).collect()
+    }
+
     /// Adds the result of [`Module::access`] for the state with this name and directory.
     pub fn add(&mut self, name: &str, directory: &Path, other: Self) {
         for state in other.states {

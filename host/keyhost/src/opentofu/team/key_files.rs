@@ -1,6 +1,6 @@
-//! Finds the key files in a directory tree.
+//! Finds the key files in a directory tree, and the configurations and state files beside them.
 //!
-//! They are recognized by their contents, because a variable can give one any name.
+//! Key files are recognized by their contents, because a variable can give one any name.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -26,6 +26,8 @@ const HEAD_LENGTH: u64 = 64;
 pub(super) struct Found {
     pub(super) key_files: Vec<PathBuf>,
     pub(super) configs: Vec<PathBuf>,
+    /// Every `*.tfstate`, whether or not a backend names it.
+    pub(super) state_files: Vec<PathBuf>,
     /// Why there may be others.
     pub(super) errors: Vec<Message>,
 }
@@ -61,6 +63,9 @@ pub(super) fn search(lookup: &Lookup, top: &Path) -> Found {
             match has_header(&path) {
                 _ if path.ends_with(FILE_NAME) && is_included(&path) => found.configs.push(path),
                 Ok(true) if is_included(&path) => found.key_files.push(canonical(&path)),
+                _ if path.extension() == Some("tfstate".as_ref()) && is_included(&path) => {
+                    found.state_files.push(path);
+                }
                 Err(error) if path.extension() == Some("team".as_ref()) => {
                     found.errors.extend(unreadable(&path, error));
                 }

@@ -2,30 +2,33 @@
 
 use std::path::{Path, PathBuf};
 
-use keyhost_config::lookup::relative;
+use keyhost_config::lookup::{FILE_NAME, relative};
 use keyhost_config::target::TargetName;
 use keyhost_config::workspace;
-use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::message::{Explain, Message, message, shell_word};
 use keyhost_secrets::shown_text::sanitize;
 
 use super::changes::Outcome;
 use super::draft::{Draft, Lock};
-use super::{TeamKey, history, recovery_advice};
+use super::{TeamKey, history, key_files, recovery_advice};
 use crate::error::Result;
 use crate::keys::state::fallbacks;
 use crate::keys::team::TeamBlock;
 use crate::keys::team::error::refused;
 use crate::keys::team::file::KeyFile;
+use crate::keys::team::metadata::GenerationRef;
 use crate::opentofu::agent::Session;
 use crate::opentofu::git;
 use crate::opentofu::inventory::users::{SelectedFile, Use};
 use crate::opentofu::inventory::{Entry, Gap, Inventory, Location, Verdict};
-use crate::opentofu::paths::{canonical, identity, module_name, repository, shown};
+use crate::opentofu::paths::{canonical, directory_of, identity, module_name, repository, shown};
 use crate::opentofu::runner::module::Module;
 use crate::opentofu::status::{Status, own_block};
 use crate::opentofu::unit::environment::Environment;
-use crate::opentofu::unit::gap::Sign;
+use crate::opentofu::unit::gap::{Sign, Suggestion};
 use crate::opentofu::unit::lookup::Lookup;
+use crate::opentofu::unit::neighbour::is_neighbour;
+use crate::opentofu::unit::resolver::file_metadata;
 
 /// A retirement in progress. It holds the key file's write lock.
 pub struct Retirement<'a> {
@@ -110,7 +113,7 @@ impl Retirement<'_> {
         let mut failure = None;
         match entry.verdict {
             _ if usage == Use::None => return None,
-            _ if usage == Use::Unseen => gaps = vec![Gap::new(source, Sign::Overridden)],
+            _ if usage == Use::Unseen => gaps = vec![Gap::new(&source, Sign::Overridden)],
             Verdict::Skipped(_) => {}
             Verdict::Covered(location) => {
                 match self.examine_location(inventory, &location, &name) {
@@ -132,12 +135,37 @@ impl Retirement<'_> {
             ));
         }
 
-        self.blockers.extend(gaps.iter().map(Gap::explain));
+        let mut blockers: Vec<_> = gaps.iter().map(Gap::explain).collect();
         if let Some(error) = failure {
-            self.blockers
-                .push(message!("{name}: ", then = error).or_help(error.help()));
+            blockers.push(message!("{name}: ", then = error).or_help(error.help()));
+        }
+        for mut blocker in blockers {
+            if usage != Use::Unseen && is_neighbour(&inventory.lookup(&entry.directory), &source) {
+                blocker = blocker.without_help().help(self.neighbour_advice());
+            }
+            self.blockers.push(blocker);
         }
         None
+    }
+
+    /// Blocks the retirement with each state file in the `directories` that needs an earlier generation, such
+    /// as one that `tofu apply -state=FILE` wrote. Call this after [`Retirement::examine`].
+    pub fn examine_files(&mut self, inventory: &Inventory<'_>, directories: &[PathBuf]) {
+        // The files may still include modules' states, for which `rekey` is the remedy.
+        if !self.blockers.is_empty() {
+            return;
+        }
+
+        for top in directories {
+            let lookup = inventory.lookup(top);
+            for path in key_files::search(&lookup, top).state_files {
+                let generation = file_metadata(&path).and_then(|stored| GenerationRef::of(&stored));
+                if let Some(generation) = generation.filter(|own| self.retires(own)) {
+                    self.blockers
+                        .push(loose_file(&lookup, &path, generation.number));
+                }
+            }
+        }
     }
 
     /// Returns the number of states on the current generation.
@@ -194,6 +222,23 @@ impl Retirement<'_> {
             path: self.key.path(),
             edited: self.edited.as_deref(),
         }
+    }
+
+    fn retires(&self, reference: &GenerationRef) -> bool {
+        let mut accepted = self.draft.contents.accepted();
+        accepted.any(|generation| generation.reference == *reference)
+    }
+
+    /// How to leave out a neighbour that keyhost cannot examine.
+    fn neighbour_advice(&self) -> String {
+        let config = self.key.providers.config;
+        let directory = canonical(config.directory());
+        format!(
+            "if only the modules in {} use this key, run the command again with `--config {} {}`",
+            module_name(&directory),
+            shell_word(&shown(&directory.join(FILE_NAME))),
+            shell_word(&shown(&directory))
+        )
     }
 
     fn refusal(&self, summary: &str, causes: &[Message]) -> crate::Error {
@@ -262,6 +307,14 @@ impl Retirement<'_> {
 
         let session = agent.session(&unit.loaded);
         let status = module.compare(workspace, &session)?;
+        if status.is_foreign {
+            if status.encrypted && self.edited.is_some() {
+                let blocker = message!("{name}: its state may need a fallback");
+                self.blockers.push(blocker.help(self.neighbour_advice()));
+            }
+            return Ok(Some(true));
+        }
+
         let providers = session.providers();
         let team = providers
             .decide(&TargetName::State)?
@@ -318,11 +371,10 @@ impl Retirement<'_> {
     /// For a module that is configured with another key: whether its state is still encrypted with
     /// an earlier generation of this team key, or possibly with a fallback that is being removed.
     fn needs_retiring_key(&self, status: &Status, session: &Session) -> Result<bool> {
-        if self
-            .draft
-            .contents
-            .accepted()
-            .any(|generation| Some(generation.reference) == status.readers.generation)
+        if status
+            .readers
+            .generation
+            .is_some_and(|own| self.retires(&own))
         {
             return Ok(true);
         }
@@ -380,6 +432,19 @@ impl Retirement<'_> {
             self.fallbacks.push(problem);
         }
     }
+}
+
+/// The blocker for a state file that belongs to no backend.
+fn loose_file(lookup: &Lookup, path: &Path, generation: u32) -> Message {
+    let directory = directory_of(path);
+    let declared = lookup.declared(&directory).unwrap_or_default();
+    let name = shown(path);
+    message!(
+        "{name} uses generation {generation}, and `rekey` does not cover that file",
+        help = "run `keyhost state rotate {}`; if the file is only a backup, {}",
+        shell_word(&name),
+        Suggestion::new(&declared, &directory).exclude_file(path)
+    )
 }
 
 /// Why a directory may lack some of its modules, if it may.

@@ -236,11 +236,7 @@ impl Backend {
 
     /// The metadata of a workspace's state as `tofu` stored it, if it is local and encrypted.
     pub(crate) fn local_metadata(&self, workspace: &str) -> Option<StoredMetadata> {
-        let bytes = file::read(&self.state_path(workspace)?, MAXIMUM_STATE_SIZE).ok()?;
-        match Contents::of(bytes).ok()? {
-            Contents::Encrypted(envelope) => Some(envelope.metadata),
-            Contents::Plain(..) => None,
-        }
+        envelope_metadata(&self.state_path(workspace)?)
     }
 
     /// Copies a workspace's local state to its backup file. `tofu` does that only if the contents
@@ -504,6 +500,19 @@ fn make_files_absolute(value: &mut Value, module: &Path) {
 /// Whether a file is encrypted, or `None` if it is not a readable state or plan.
 pub(crate) fn is_file_encrypted(path: &Path) -> Option<bool> {
     is_encrypted(file::read(path, MAXIMUM_STATE_SIZE).ok()?).ok()
+}
+
+/// The metadata in a file's envelope, if it has one.
+pub(crate) fn envelope_metadata(path: &Path) -> Option<StoredMetadata> {
+    // A pipe can be read only once, and opening one may block.
+    if !path.is_file() {
+        return None;
+    }
+
+    match Contents::of(file::read(path, MAXIMUM_STATE_SIZE).ok()?).ok()? {
+        Contents::Encrypted(envelope) => Some(envelope.metadata),
+        Contents::Plain(..) => None,
+    }
 }
 
 fn file_names(directory: &Path) -> Vec<String> {

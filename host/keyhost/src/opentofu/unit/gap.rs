@@ -264,6 +264,10 @@ impl Suggestion {
     }
 
     pub(crate) fn declare(&self) -> String {
+        if is_outside(&self.directory) {
+            return "if it uses keyhost, declare each location in the `states` block of a keyhost.hcl in or above it".to_owned();
+        }
+
         let config = shown(&self.config);
         let declaration = self.declaration();
         let settings = match &self.block {
@@ -295,15 +299,24 @@ impl Suggestion {
     }
 
     /// `file` is absolute.
-    fn exclude_file(&self, file: &Path) -> String {
+    pub(crate) fn exclude_file(&self, file: &Path) -> String {
         self.exclusion(&relative_to(&directory_of(&self.config), file).to_string_lossy())
     }
 
     fn exclusion(&self, path: &str) -> String {
+        if is_outside(path) {
+            return "move it out of the directories that the command searches".to_owned();
+        }
+
         let pattern = escape(&Pattern::escape(path));
         let config = shown(&self.config);
         format!("add `states {{ exclude = [\"{pattern}\"] }}` to {config}")
     }
+}
+
+/// A `states` block cannot name a path outside its own directory.
+fn is_outside(path: &str) -> bool {
+    Path::new(path).starts_with("..") || Path::new(path).is_absolute()
 }
 
 /// A pattern for all `files` if they differ in only one part of their paths, or else the first.

@@ -8,6 +8,7 @@ use keyhost_config::lookup::relative;
 use keyhost_config::workspace;
 use keyhost_secrets::file;
 
+use super::backend::envelope_metadata;
 use super::caller::Caller;
 use super::command_check::check_command;
 use super::fallback;
@@ -220,7 +221,12 @@ fn shared_data(worktree: &Path) -> PathBuf {
 
 /// The key providers' metadata in a unit's state, if it is local and encrypted.
 pub(crate) fn local_metadata(unit: &Unit) -> Option<StoredMetadata> {
-    let (metadata, _) = unwrap(unit.site.backend.local_metadata(&unit.workspace)?);
+    file_metadata(&unit.site.backend.state_path(&unit.workspace)?)
+}
+
+/// The key providers' metadata in a file, if it is encrypted.
+pub(crate) fn file_metadata(path: &Path) -> Option<StoredMetadata> {
+    let (metadata, _) = unwrap(envelope_metadata(path)?);
     Some(metadata)
 }
 

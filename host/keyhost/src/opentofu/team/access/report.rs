@@ -504,6 +504,11 @@ impl Check<'_> {
                 "Encrypt the state of {name}, or exclude its module."
             ));
             None
+        } else if status.is_foreign {
+            self.advise(format!(
+                "Set up keyhost for {name}, or repeat this check with only the directories that use keyhost."
+            ));
+            None
         } else if !status.encrypted {
             Some(&["--migrate-from", "unencrypted"])
         } else if status.is_retired() {
