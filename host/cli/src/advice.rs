@@ -132,7 +132,7 @@ pub(crate) fn add_config(config: &Config, options: &[String]) {
 
     for (key, value) in env::vars_os() {
         if let Some((key, value)) = key.to_str().zip(value.to_str())
-            && let Some(name) = key.strip_prefix(OWN_PREFIX).or(key.strip_prefix("TF_VAR_"))
+            && let Some(name) = variable_of(key)
         {
             if config.is_public(name, value) {
                 advice.environment.insert(key.into(), value.into());
@@ -151,6 +151,12 @@ pub(crate) fn add_config(config: &Config, options: &[String]) {
             .collect();
         advice.declared.insert(canonical(config.directory()), names);
     }
+}
+
+/// Drops the values from the environment that are `taken` by no state, because its `var_files` set them.
+/// `tofu` would inherit such a value in every other environment too, where `strict` refuses it.
+pub(crate) fn keep_exported(taken: &BTreeSet<String>) {
+    lock().retain_exported(|name| taken.contains(name));
 }
 
 /// Lets the keyhost processes below a command repeat this one's options.
@@ -194,6 +200,7 @@ impl Advice {
         // A location's files override `--var`, but would not do so as `--var-file`.
         self.variables
             .retain(|name, _| !key.overridden.contains(name));
+        self.retain_exported(|name| key.overridden.iter().all(|other| other != name));
         for file in &key.var_files {
             self.var_files
                 .push(Some(relative_to(&self.base, &canonical(file))));
@@ -298,6 +305,19 @@ impl Advice {
             return format!("{summary}\n{}", help_line(&advice));
         }
         text
+    }
+
+    /// The variables that commands get from the environment.
+    pub(crate) fn exported(&self) -> impl Iterator<Item = &str> {
+        let keys = self.environment.keys().chain(&self.required);
+        keys.filter_map(|key| variable_of(key))
+    }
+
+    fn retain_exported(&mut self, keeps: impl Fn(&str) -> bool) {
+        self.environment
+            .retain(|key, _| variable_of(key).is_none_or(&keeps));
+        self.required
+            .retain(|key| variable_of(key).is_none_or(&keeps));
     }
 
     fn plain() -> Self {
@@ -721,6 +741,11 @@ fn lock() -> MutexGuard<'static, Advice> {
 
 fn inherited() -> Option<Advice> {
     serde_json::from_str(&env::var(VARIABLE).ok()?).ok()
+}
+
+/// The variable that an environment variable sets.
+fn variable_of(key: &str) -> Option<&str> {
+    key.strip_prefix(OWN_PREFIX).or(key.strip_prefix("TF_VAR_"))
 }
 
 fn config_of(directory: &Path) -> Option<PathBuf> {

@@ -44,6 +44,9 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
         },
     )?;
     report.errors.extend(gaps.errors);
+    if report.errors.is_empty() && !report.entries.is_empty() {
+        advice::keep_exported(&report.taken);
+    }
 
     match command.format {
         Format::Json => files::print_json(&report.entries)?,
@@ -81,6 +84,8 @@ struct Examined {
     /// The advice for the state's key file.
     advice: Advice,
     access: Access,
+    /// The variables whose values it takes from the environment.
+    taken: Vec<String>,
 }
 
 fn examine(
@@ -100,9 +105,15 @@ fn examine(
     if is_cancelled {
         return Ok(None);
     }
+
+    let advice = advice::current();
+    let taken = advice
+        .exported()
+        .filter(|name| module.takes_value(workspace, name));
     Ok(Some(Examined {
         status,
-        advice: advice::current().for_state(module, workspace),
+        taken: taken.map(str::to_owned).collect(),
+        advice: advice.for_state(module, workspace),
         access,
     }))
 }
@@ -114,6 +125,7 @@ struct Report {
     entries: Vec<Value>,
     keys: Keys,
     access: Access,
+    taken: BTreeSet<String>,
     findings: Findings,
     /// These have been printed.
     errors: Vec<anyhow::Error>,
@@ -144,6 +156,7 @@ impl Report {
         };
         self.access
             .add(&place.name(), place.directory, state.access);
+        self.taken.extend(state.taken);
 
         // `--check` ends with better advice, which names the module.
         if command.check {

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use keyhost_config::module_values::declares;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_config::workspace;
@@ -45,6 +46,21 @@ impl Module<'_> {
         let address = providers.decide(&TargetName::State).ok()?.team?;
         let key = TeamKey::new(providers, &address).ok()?;
         Some(Selector::of(agent, &session, &key))
+    }
+
+    /// Whether the key or the backend may depend on a value that a command gives to `variable`. The
+    /// location's `var_files` override such a value.
+    #[doc(hidden)]
+    pub fn takes_value(&self, workspace: &str, variable: &str) -> bool {
+        let Ok(unit) = self.unit(workspace) else {
+            return true;
+        };
+
+        let config = &unit.loaded.config;
+        if config.has_variable(variable) {
+            return !config.is_set_by_location(variable);
+        }
+        declares(&unit.site.working, variable)
     }
 }
 
