@@ -187,11 +187,11 @@ impl Symbols {
                 Some(variable) if !variable.is_sensitive => message!(
                     "the variable {name} has no value",
                     help = "if it names an environment, select the key by directory, `terraform.workspace` or the `var_files` of a `states` block; if it is a secret, mark it `sensitive`",
-                    help = "except under Terragrunt, you can set TF_VAR_{name} for one command; keyhost does not use tofu's options"
+                    help = "except under Terragrunt, you can set TF_VAR_{name} for one command, before keyhost starts; keyhost does not use tofu's options"
                 ),
                 Some(_) => message!(
                     "the variable {name} has no value",
-                    help = "set KEYHOST_VAR_{name} or TF_VAR_{name}, or give keyhost its own --var or --var-file; it does not use tofu's options"
+                    help = "set KEYHOST_VAR_{name} or TF_VAR_{name} before keyhost starts, or give keyhost its own --var or --var-file; it does not use tofu's options"
                 ),
                 None => {
                     message!(

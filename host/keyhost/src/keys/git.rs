@@ -8,9 +8,19 @@ use std::process::{Command, Stdio};
 use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::shown_text;
 
-/// The concatenated versions of a file on the usual remotes' default branches, as last fetched.
-/// Every plan waits for this, so it starts only one process.
-pub(super) fn on_default_branches(file: &Path) -> Option<String> {
+/// The usual remotes' default branches. Only a clone is sure to have recorded the remote's `HEAD`.
+pub(super) const DEFAULT_BRANCHES: [&str; 6] = [
+    "origin/HEAD",
+    "origin/main",
+    "origin/master",
+    "upstream/HEAD",
+    "upstream/main",
+    "upstream/master",
+];
+
+/// The concatenated versions of a file on these remote branches, as last fetched. Every plan waits
+/// for this, so it starts only one process.
+pub(super) fn on_remote_branches(file: &Path, branches: &[&str]) -> Option<String> {
     let directory = file.parent()?;
     let name = file.file_name()?.to_str()?;
     if !is_in_worktree(directory) {
@@ -19,11 +29,8 @@ pub(super) fn on_default_branches(file: &Path) -> Option<String> {
 
     let show = "show --ignore-missing --no-patch --no-show-signature --format=";
     let mut arguments: Vec<_> = show.split(' ').map(String::from).collect();
-    for remote in ["refs/remotes/origin", "refs/remotes/upstream"] {
-        // Only a clone is sure to have recorded the remote's `HEAD`.
-        for branch in ["HEAD", "main", "master"] {
-            arguments.push(format!("{remote}/{branch}:./{name}"));
-        }
+    for branch in branches {
+        arguments.push(format!("refs/remotes/{branch}:./{name}"));
     }
 
     String::from_utf8(output(directory, &arguments).ok()?).ok()

@@ -229,6 +229,9 @@ pub(crate) fn plain_variables<'a>(
 pub(crate) const SELECT_BY_STATE: &str =
     "select the key by directory, `terraform.workspace` or the `var_files` of a `states` block";
 
+/// The advice for a variable that is not meant to select one of several keys.
+pub(crate) const NO_SELECTION: &str = "if the variable has only one value, replace it with a literal; if it is a secret, mark it `sensitive`";
+
 /// Every module has the default workspace, so that needs a key even if it is unused.
 const DEFAULT_WORKSPACE: &str = r#"the default workspace needs a key too, as in `terraform.workspace == "default" ? "dev" : terraform.workspace`"#;
 
@@ -248,7 +251,7 @@ pub(crate) fn command_variable<'a>(providers: &KeyProviders<'a>) -> Option<&'a s
 /// What to do before a rekey, if a command's value for the variable `name` would select the keys.
 pub(crate) fn before_rekey(name: &str) -> String {
     format!(
-        "var.{name} selects the key, and a rekey would give its one value to every state; first {SELECT_BY_STATE}; if it is a secret, mark it `sensitive`"
+        "var.{name} selects the key, and a rekey would give its one value to every state; first {SELECT_BY_STATE}; {NO_SELECTION}"
     )
 }
 

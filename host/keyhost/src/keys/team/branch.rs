@@ -5,9 +5,10 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use keyhost_config::lookup::relative;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Message, message, shell_word};
 use keyhost_secrets::shown_text;
 
 use super::Team;
@@ -31,9 +32,7 @@ pub(crate) fn check(providers: &KeyProviders<'_>, address: &Address) -> Result<(
         return Err(failure(strictly(warning)));
     }
 
-    if providers.user.is_new_warning(warning.to_string()) {
-        providers.user.callbacks.warn(&warning.to_string());
-    }
+    providers.user.warn_once(&warning);
     Ok(())
 }
 
@@ -56,37 +55,60 @@ fn warning_for(providers: &KeyProviders<'_>, address: &Address) -> Option<Messag
 
     let team = Team::load(providers, &address).ok()?;
     let path = team.block.path.canonicalize().ok()?;
-    let names = removed_on_default_branch(&path, &team.file.contents)?;
+    let own = &team.file.contents;
+    let names = versions(&path, &git::DEFAULT_BRANCHES)
+        .iter()
+        .find_map(|theirs| missing_removals(own, theirs))?;
 
-    Some(message!(
+    let mut warning = message!(
         "the remote's default branch has removed {names}, but this checkout's {} has not",
         team.block.name(),
         cause = "the removed keys can decrypt what this checkout encrypts",
         help = "merge that branch before you write a state; if you have already written one, run `keyhost rekey` after the merge"
-    ))
+    );
+    if let Some(branch) = replacing_branch(&path, own) {
+        let file = shell_word(&shown_text::path(&relative(&path)));
+        warning = warning.help(format!(
+            "to take only the key file, run `git checkout {branch} -- {file}`"
+        ));
+    }
+    Some(warning)
 }
 
-/// The names of the keys that a remote's default branch has removed from the key file at `path`,
-/// but `own` has not.
-fn removed_on_default_branch(path: &Path, own: &Contents) -> Option<String> {
-    let concatenated = git::on_default_branches(path)?;
-    let versions: BTreeSet<_> = concatenated.split(HEADER).collect();
+/// A default branch whose key file has the removal, and can replace `own` without the loss of a
+/// generation.
+fn replacing_branch(path: &Path, own: &Contents) -> Option<&'static str> {
+    let can_replace = |theirs: &Contents| {
+        theirs.has(&own.current().reference) && missing_removals(own, theirs).is_some()
+    };
+    git::DEFAULT_BRANCHES
+        .into_iter()
+        .find(|branch| versions(path, &[branch]).iter().any(can_replace))
+}
 
-    versions.into_iter().find_map(|rest| {
-        let text = format!("{HEADER}{rest}");
-        let theirs = KeyFile::parse(text.as_bytes(), "").ok()?.contents;
+/// The distinct versions of the key file at `path` on these remote branches.
+fn versions(path: &Path, branches: &[&str]) -> Vec<Contents> {
+    let concatenated = git::on_remote_branches(path, branches).unwrap_or_default();
+    let texts: BTreeSet<_> = concatenated.split(HEADER).collect();
+    texts
+        .into_iter()
+        .flat_map(|rest| KeyFile::parse(format!("{HEADER}{rest}").as_bytes(), ""))
+        .map(|file| file.contents)
+        .collect()
+}
 
-        let done = own.removals_since(&theirs);
-        let missing: BTreeSet<_> = theirs
-            .removals_since(own)
-            .into_iter()
-            .filter(|(_, removal)| done.iter().all(|(_, other)| other.id != removal.id))
-            .map(|(_, removal)| &*removal.name)
-            .collect();
-        if missing.is_empty() || !theirs.is_related_to(own) {
-            return None;
-        }
+/// The names of the keys that `theirs` has removed, but `own` has not.
+fn missing_removals(own: &Contents, theirs: &Contents) -> Option<String> {
+    let done = own.removals_since(theirs);
+    let missing: BTreeSet<_> = theirs
+        .removals_since(own)
+        .into_iter()
+        .filter(|(_, removal)| done.iter().all(|(_, other)| other.id != removal.id))
+        .map(|(_, removal)| &*removal.name)
+        .collect();
+    if missing.is_empty() || !theirs.is_related_to(own) {
+        return None;
+    }
 
-        Some(shown_text::sanitize(&Vec::from_iter(missing).join(", ")))
-    })
+    Some(shown_text::sanitize(&Vec::from_iter(missing).join(", ")))
 }

@@ -81,7 +81,8 @@ impl Explain for TofuError {
             ),
             Self::Unencrypted(summary) => message!(
                 "{summary}\n  found an unencrypted state",
-                help = "if it has never been encrypted, add `--migrate-from unencrypted`"
+                help =
+                    "if it has never been encrypted, run again with `--migrate-from unencrypted`"
             ),
             Self::Undecryptable(text) => Message::parse(text),
             Self::NotInitialized => message!(

@@ -351,10 +351,9 @@ impl<'a> Module<'a> {
         backend.missing_lock_setting(&self.launch.environment)
     }
 
-    /// The local backups that are not encrypted.
+    /// The local backups and copies of states that are not encrypted.
     pub fn unencrypted_backups(&self) -> Vec<PathBuf> {
-        let site = &self.location.site;
-        site.backend.unencrypted_backups(&site.working)
+        self.location.site.unencrypted_backups()
     }
 
     pub(crate) fn unit(&self, workspace: &str) -> Result<Unit> {

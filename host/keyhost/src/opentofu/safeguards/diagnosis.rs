@@ -24,6 +24,7 @@ use crate::opentofu::runner::messages;
 use crate::opentofu::server::decrypt::decrypt_local;
 use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::backend::{self, Backend};
+use crate::opentofu::unit::site::Site;
 use crate::opentofu::unit::standalone::find_config;
 use crate::opentofu::unit::tree::{Listing, STACK_FILE};
 
@@ -238,7 +239,8 @@ pub fn after_command(agent: &Agent, migration: &Migration, succeeded: bool) -> V
     if succeeded && matches!(migration, Migration::From(_)) {
         let backups = directories
             .iter()
-            .flat_map(|directory| backend(agent, directory).unencrypted_backups(directory));
+            .flat_map(|directory| Site::of(&agent.resolver.lookup, &agent.caller(directory)))
+            .flat_map(|site| site.unencrypted_backups());
         findings.extend(backups.map(Finding::UnencryptedBackup));
     }
 

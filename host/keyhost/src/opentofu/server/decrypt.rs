@@ -33,8 +33,9 @@ use crate::opentofu::agent::protocol::{Call, Keys, Plaintext, Role};
 use crate::opentofu::agent::relatives::{Relatives, relatives_among};
 use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::paths::{canonical, shown};
+use crate::opentofu::unit::command_line::CommandLine;
 use crate::opentofu::unit::lookup::Origin;
-use crate::opentofu::unit::resolver::{Unit, local_metadata, module_suffix};
+use crate::opentofu::unit::resolver::{Unit, file_metadata, local_metadata, module_suffix};
 
 /// Decrypts the ciphertext of a module's local state, with the same keys that the agent would
 /// try for `tofu`.
@@ -77,7 +78,11 @@ pub(super) fn decrypt(
     if call.target == TargetName::State {
         // `tofu` never passes the metadata of its built-in key providers to an external
         // provider, so read that metadata from the local state file.
-        record_metadata(agent, caller, call, local_metadata(unit).as_ref());
+        let stored = match named_state(unit, &caller.command) {
+            Some(path) => file_metadata(&unit.site.working.join(path)),
+            None => local_metadata(unit),
+        };
+        record_metadata(agent, caller, call, stored.as_ref());
     }
     let candidates = agent
         .journal
@@ -125,6 +130,15 @@ pub(super) fn decrypt(
         excludes_parent: relatives.excludes_parent,
     };
     Err(attempt.report(agent))
+}
+
+/// The file that a command reads in place of the module's state.
+fn named_state(unit: &Unit, command: &CommandLine) -> Option<String> {
+    match command.words()[..] {
+        ["show", file] => Some(file.to_owned()),
+        _ if unit.site.backend.is_local() => command.values("state").pop(),
+        _ => None,
+    }
 }
 
 /// Logs and records that a method of the configuration `source` has decrypted the data.
@@ -336,7 +350,7 @@ impl Undecryptable<'_> {
                 .help("if it does not use keyhost, put its key provider, its method and a `remote_state_data_source` block in the reading module's `encryption` block"),
             TargetName::Remote(name) if name.is_empty() => self.for_unnamed_source(message),
             TargetName::Remote(_) => self.for_named_source(message),
-            TargetName::Plan => message.or_help(Some("create the plan again")),
+            TargetName::Plan => self.for_plan(message),
             _ => self.for_state(message),
         }
     }
@@ -355,6 +369,17 @@ impl Undecryptable<'_> {
                         TeamError::UnknownGeneration { .. } | TeamError::NewerGeneration { .. }
                     )
             )
+        })
+    }
+
+    /// Whether a cause explains the failure without another key, as a retired generation or a
+    /// variable without a value does.
+    fn has_known_cause(&self) -> bool {
+        self.causes.iter().any(|(_, error)| match error {
+            Error::Team(
+                TeamError::UnknownGeneration { .. } | TeamError::NewerGeneration { .. },
+            ) => false,
+            other => matches!(other, Error::Team(_) | Error::Config(_)),
         })
     }
 
@@ -405,6 +430,23 @@ impl Undecryptable<'_> {
         ))
     }
 
+    fn for_plan(&self, message: Message) -> Message {
+        let message = message.or_help(Some("create the plan again"));
+        if !self.session.config().depends_on_workspace() || self.has_known_cause() {
+            return message;
+        }
+
+        let workspace = sanitize(&self.resolved.unit.workspace);
+        let first = message
+            .clone()
+            .without_help()
+            .cause(&format!(
+                "keyhost tried the key of the workspace {workspace}"
+            ))
+            .help("if the plan is for another workspace, set TF_WORKSPACE to that one");
+        message.advice().iter().fold(first, Message::help)
+    }
+
     fn for_state(&self, message: Message) -> Message {
         if self.has_other_key()
             && let Some(moved) = self.other_team()
@@ -428,11 +470,8 @@ impl Undecryptable<'_> {
             message.or_help(Some("check the passphrase or key; if it was changed, add the old method as a fallback, or run `keyhost rekey --migrate-from method.TYPE.NAME` for a method of the module"))
         };
 
-        let lacks_own_key = self
-            .causes
-            .iter()
-            .any(|(_, error)| matches!(error, Error::Team(TeamError::Locked { .. })));
-        if !self.excludes_parent || lacks_own_key || self.resolved.call.keys != Keys::Usual {
+        if !self.excludes_parent || self.has_known_cause() || self.resolved.call.keys != Keys::Usual
+        {
             return message;
         }
 

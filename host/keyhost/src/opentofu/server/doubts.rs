@@ -14,7 +14,9 @@ use crate::error::{Error, Result, strictly};
 use crate::keys::envelope::Contents;
 use crate::keys::external_key_provider::metadata::unwrap;
 use crate::keys::key_provider::KeyProviders;
-use crate::keys::key_provider::selection::{self, SELECT_BY_STATE, plain_variables, writer};
+use crate::keys::key_provider::selection::{
+    self, NO_SELECTION, SELECT_BY_STATE, plain_variables, writer,
+};
 use crate::keys::method;
 use crate::keys::team::branch;
 use crate::opentofu::agent::difference::{Comparison, Tofu};
@@ -287,7 +289,7 @@ impl Doubts {
                 cause = format!(
                     "var.{name} selects the new key, and is not from that state's `var_files`"
                 ),
-                help = "{SELECT_BY_STATE}; if var.{name} is a secret, mark it `sensitive`"
+                help = "{SELECT_BY_STATE}; {NO_SELECTION}"
             )
         });
     }

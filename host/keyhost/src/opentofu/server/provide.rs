@@ -22,6 +22,7 @@ use crate::opentofu::agent::protocol::{Call, Decryption, HexKey, Keys, Response,
 use crate::opentofu::agent::readers::{check_readers, check_saved_plan, warn_about_readers};
 use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::unit::caller::Caller;
+use crate::opentofu::unit::error::USE_SHIM;
 
 /// How many sets of stored metadata are kept per directory and workspace. One is not enough,
 /// because `tofu` reads remote states in parallel.
@@ -318,7 +319,8 @@ fn encrypting_provider(
             "{} in {} differs in type or aad from the method that `keyhost exec` started with",
             named.address,
             shown_text::path(session.path()),
-            help = "start `keyhost exec` in this module's directory and workspace"
+            help = "start `keyhost exec` in this module's directory and workspace",
+            help = "{USE_SHIM}"
         ))),
     }
 }

@@ -8,6 +8,9 @@ use keyhost_secrets::shown_text::sanitize;
 use crate::error::Blame;
 use crate::opentofu::paths::{module_name, shown};
 
+/// The advice for modules that cannot share one `TF_ENCRYPTION`.
+pub(crate) const USE_SHIM: &str = "if one command needs both modules, put keyhost's `tofu` shim first in PATH, and run it without `exec`";
+
 /// keyhost cannot tell where a state is, or which key it must have.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{}", self.explain())]
@@ -392,7 +395,8 @@ impl Explain for UnitError {
                 shown(config),
                 help = "start `keyhost exec` in that directory, or use the same settings in {}",
                 shown(start)
-            ),
+            )
+            .help(USE_SHIM),
             Self::PlaintextBackend { kind } => message!(
                 "the `{kind}` backend is not protected\n  tofu also uploads {} to it in plain text",
                 if kind == "cloud" {

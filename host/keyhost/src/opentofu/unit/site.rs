@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use keyhost_config::backend::BackendBlock;
 use keyhost_config::inputs::Inputs;
+use keyhost_config::lookup::relative;
 use keyhost_config::source::Source;
 use keyhost_config::states::Declaration;
 use keyhost_config::syntax::Syntax;
@@ -12,12 +13,13 @@ use keyhost_config::{Context, template};
 use keyhost_secrets::message::{Message, message};
 use serde::{Deserialize, Serialize};
 
-use super::backend::Backend;
+use super::backend::{Backend, is_file_encrypted};
 use super::caller::Caller;
 use super::command_line::CommandLine;
 use super::gap::Gap;
 use super::lookup::{Lookup, Origin};
 use crate::error::Result;
+use crate::opentofu::paths::canonical;
 
 fn undeclared() -> Message {
     message!(
@@ -169,6 +171,33 @@ impl Site {
             Origin::Source(source) => source,
             Origin::UnknownUnit | Origin::Dependency => &self.working,
         }
+    }
+
+    /// The unencrypted local backups, and the copies of local states and backups that Terragrunt
+    /// made along with the unit's other files.
+    pub(crate) fn unencrypted_backups(&self) -> Vec<PathBuf> {
+        let mut backups = self.backend.unencrypted_backups(&self.working);
+        if self.working == self.source() {
+            return backups;
+        }
+
+        let workspaces = self.backend.local_workspaces();
+        let states = workspaces
+            .iter()
+            .filter_map(|name| self.backend.state_path(name));
+        let originals: Vec<_> = states
+            .chain(backups.iter().map(|path| canonical(path)))
+            .collect();
+        for original in &originals {
+            if let Ok(inside) = original.strip_prefix(self.source())
+                && let copy = self.working.join(inside)
+                && !originals.contains(&copy)
+                && is_file_encrypted(&copy) == Some(false)
+            {
+                backups.push(relative(&copy));
+            }
+        }
+        backups
     }
 
     /// The workspace whose state the caller's command reads and writes.
