@@ -4,7 +4,8 @@ Usage: http_backend.py PORT DIRECTORY [LATENCY_SECONDS]
 
 The state at /NAME is the file DIRECTORY/NAME and its lock is NAME.lock, so tests can inspect
 both. Writes fail while NAME.readonly exists. While NAME.pause exists, a write creates
-NAME.paused and waits. While NAME.private exists, a read without credentials finds no state.
+NAME.paused and waits. While NAME.private exists, a read finds no state unless its
+Authorization header ends with the contents of that file.
 """
 
 import json
@@ -38,7 +39,9 @@ class Backend(BaseHTTPRequestHandler):
         self.wfile.write(body)
 
     def do_GET(self):
-        is_hidden = self.file(".private").exists() and "Authorization" not in self.headers
+        private = self.file(".private")
+        login = self.headers.get("Authorization")
+        is_hidden = private.exists() and not (login and login.endswith(private.read_text().strip()))
         if self.file().exists() and not is_hidden:
             self.respond(200, self.file().read_bytes())
         else:

@@ -64,3 +64,35 @@ states() { printf '%s\n' 'states {' "$@" '}' >>keyhost.hcl; }
 
 # generations [FILE]: prints the generations of a key file.
 generations() { awk '$1 == "generation" { print $2, $4 }' "${1:-keyhost.team}" | paste -sd ,; }
+
+# strict_team FILE: writes a strict configuration. FILE is an HCL expression for its key file.
+strict_team() {
+    cat >keyhost.hcl <<END
+strict = true
+encryption {
+  key_provider "team" "main" { file = $1 }
+  method "aes_gcm" "main" { keys = key_provider.team.main }
+  state { method = method.aes_gcm.main }
+  plan { method = method.aes_gcm.main }
+}
+END
+}
+
+# two_locations ARGUMENT...: applies the module `app` for dev and then for prod, whose `var_files`
+# select their team keys. The arguments are for `team init`.
+two_locations() {
+    local name
+    new_module app && mkdir app/env
+    backend '"local" {}' >app/backend.tf
+    # shellcheck disable=SC2016 # An HCL template.
+    strict_team '"${var.env}.team"'
+    echo 'variable "env" {}' | tee -a keyhost.hcl >app/variables.tf
+    states 'module "app" {' 'backend_config = ["env/*.tfbackend"]' 'var_files = ["env/*.tfvars"]' '}'
+    for name in dev prod; do
+        echo "env = \"$name\"" >app/env/$name.tfvars
+        echo "path = \"$name.tfstate\"" >app/env/$name.tfbackend
+        TF_VAR_env=$name quietly keyhost team init "$@" --all-guards
+        quietly keyhost exec -- tofu -chdir=app init -reconfigure -backend-config=env/$name.tfbackend
+        quietly keyhost exec -- tofu -chdir=app apply -var-file=env/$name.tfvars
+    done
+}
