@@ -441,7 +441,7 @@ fn loose_file(lookup: &Lookup, path: &Path, generation: u32) -> Message {
     let name = shown(path);
     message!(
         "{name} uses generation {generation}, and `rekey` does not cover that file",
-        help = "run `keyhost state rotate {}`; if the file is only a backup, {}",
+        help = "run `keyhost state rotate {}`; if the file is only a backup, delete it or {}",
         shell_word(&name),
         Suggestion::new(&declared, &directory).exclude_file(path)
     )
