@@ -46,7 +46,8 @@ impl Server {
     /// If the socket or its thread cannot be created, or a server was already started for this
     /// agent.
     pub fn start(agent: impl Into<Arc<Agent>>) -> Result<Self> {
-        let failed = |error: io::Error| failure(format!("failed to start the agent\n  {error}"));
+        let failed =
+            |error: io::Error| failure(message!("failed to start the agent", cause = error));
         let (directory, listener) = listen(|_| Ok(())).map_err(failed)?;
         let server = Self {
             agent: agent.into(),

@@ -1,18 +1,16 @@
 //! Sends requests to the agent.
 
+use std::fmt;
 use std::io::{self, ErrorKind};
 use std::net::Shutdown;
-use std::os::unix::fs::MetadataExt;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::{fmt, fs};
 
 use keyhost_config::reference::Address;
 use keyhost_secrets::env_path;
 use keyhost_secrets::message::message;
 use keyhost_secrets::secret::KeyPair;
-use rustix::process::geteuid;
 use zeroize::Zeroizing;
 
 use super::protocol::{self, Operation, Payload, Request, Response, unexpected_response};
@@ -176,7 +174,8 @@ impl Client {
         operation: Operation,
         payload: &mut Payload,
     ) -> Result<Option<Response>> {
-        if !self.is_socket_private() || self.config.to_str().is_none() {
+        let is_private = self.socket.parent().is_some_and(protocol::is_private);
+        if !is_private || self.config.to_str().is_none() {
             return Ok(None);
         }
 
@@ -201,19 +200,6 @@ impl Client {
                 cause = error
             ))),
         }
-    }
-
-    /// Whether only this user has access to the socket's directory. In any other directory, another
-    /// user could listen at the socket's path after the agent stops.
-    fn is_socket_private(&self) -> bool {
-        self.socket
-            .parent()
-            .and_then(|parent| fs::symlink_metadata(parent).ok())
-            .is_some_and(|directory| {
-                directory.is_dir()
-                    && directory.uid() == geteuid().as_raw()
-                    && directory.mode() & 0o077 == 0
-            })
     }
 
     fn exchange(&self, request: &Request, payload: &[u8]) -> io::Result<(Response, Payload)> {

@@ -4,17 +4,18 @@
 use std::collections::BTreeMap;
 use std::env;
 use std::ffi::OsString;
-use std::fs::Permissions;
+use std::fs::{self, Permissions};
 use std::io::{self, Read, Write};
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::os::unix::net::UnixListener;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
 use keyhost_config::target::TargetName;
-use keyhost_secrets::file;
 use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::secret::Secret;
+use keyhost_secrets::{file, shown_text};
+use rustix::process::geteuid;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
@@ -377,14 +378,22 @@ impl Expected {
 }
 
 /// Listens in a new private directory under `XDG_RUNTIME_DIR`, the temporary directory or `/tmp`,
-/// whichever works first. Socket paths have a short length limit, so not every directory works.
-/// `check` can reject a new directory too.
+/// whichever works first. Socket paths have a short length limit, and some file systems ignore
+/// modes, so not every directory works. `check` can reject a new directory too.
 pub(crate) fn listen(check: fn(&Path) -> io::Result<()>) -> io::Result<(TempDir, UnixListener)> {
     let listen_in = |parent: &Path| {
         let directory = tempfile::Builder::new()
             .prefix("keyhost-")
             .permissions(Permissions::from_mode(0o700))
             .tempdir_in(parent)?;
+        if !is_private(directory.path()) {
+            return Err(io::Error::other(message!(
+                "cannot create a private directory in {}",
+                shown_text::path(parent),
+                help = "set XDG_RUNTIME_DIR to a directory on a file system with Unix owners and modes"
+            )));
+        }
+
         check(directory.path())?;
         let listener = UnixListener::bind(directory.path().join(SOCKET_NAME))?;
         Ok((directory, listener))
@@ -397,6 +406,14 @@ pub(crate) fn listen(check: fn(&Path) -> io::Result<()>) -> io::Result<(TempDir,
         .chain([env::temp_dir()])
         .find_map(|parent| listen_in(&parent).ok())
         .map_or_else(|| listen_in(Path::new("/tmp")), Ok)
+}
+
+/// Whether only this user has access to a socket's directory. A client ignores any other socket,
+/// because another user could listen at its path after the agent stops.
+pub(super) fn is_private(directory: &Path) -> bool {
+    fs::symlink_metadata(directory).is_ok_and(|metadata| {
+        metadata.is_dir() && metadata.uid() == geteuid().as_raw() && metadata.mode() & 0o077 == 0
+    })
 }
 
 /// A call from `tofu`, made because of the settings that
