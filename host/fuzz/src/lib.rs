@@ -23,6 +23,7 @@ use keyhost_policy::grants::Grants;
 use keyhost_policy::limits::Limits;
 use keyhost_sandbox::component::imports::Interface;
 use keyhost_sandbox::component::weigh;
+use keyhost_secrets::process_table::procargs::ProcArgs;
 use keyhost_storage::{KEY_LENGTH, MemoryStorage, SealedStorage, Storage};
 use keyhost_terraform_plugin as terraform;
 
@@ -406,6 +407,20 @@ pub fn command_line(data: &[u8]) {
             .flatten()
             .all(|word| word == "-" || !word.starts_with('-'))
     );
+}
+
+/// Parses the arguments of a process as macOS reports them. None may be lost, split or changed.
+pub fn process_arguments(data: &[u8]) {
+    let Some(parsed) = ProcArgs::parse(data) else {
+        return;
+    };
+    let count = i32::try_from(parsed.arguments.len()).expect("a C int");
+    assert!(data.starts_with(&count.to_ne_bytes()));
+
+    let mut strings = parsed.arguments;
+    assert!(strings.iter().all(|argument| !argument.contains(&0)));
+    strings.push(parsed.environment);
+    assert!(data.ends_with(&strings.join(&0)));
 }
 
 /// Parses OpenTofu's request to an external key provider.

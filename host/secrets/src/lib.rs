@@ -12,6 +12,8 @@ pub mod message;
 pub mod process;
 #[doc(hidden)]
 pub mod process_group;
+#[doc(hidden)]
+pub mod process_table;
 pub mod secret;
 pub mod sha256;
 pub mod shown_text;

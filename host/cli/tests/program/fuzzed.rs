@@ -12,7 +12,7 @@ use crate::fuzz;
 
 type Target = fn(&[u8]);
 
-const TARGETS: [(&str, Target); 25] = [
+const TARGETS: [(&str, Target); 26] = [
     ("age_keys", fuzz::age_keys),
     ("agent_message", fuzz::agent_message),
     ("backend", fuzz::backend),
@@ -34,6 +34,7 @@ const TARGETS: [(&str, Target); 25] = [
     ("metadata", fuzz::metadata),
     ("module_file", fuzz::module_file),
     ("oci", fuzz::oci),
+    ("process_arguments", fuzz::process_arguments),
     ("storage_entry", fuzz::storage_entry),
     ("team_file", fuzz::team_file),
     ("terraform_message", fuzz::terraform_message),
