@@ -79,6 +79,11 @@ impl SharedVariable<'_> {
     /// Whether the command shows the value with which the user plans.
     pub(crate) fn is_known(&self) -> bool {
         let command = self.tofu.command;
+        // An argument that keyhost could not read may override the value that agrees.
+        if matches!(self.own, Origin::Given(_)) && !self.differs && command.inexact().is_some() {
+            return false;
+        }
+
         let carries_variables = self.tofu.is_typed && command.evaluates_module();
         match self.theirs {
             Origin::Named(_) => true,
@@ -103,7 +108,7 @@ impl SharedVariable<'_> {
             && !self.is_from_var_files;
         let is_contradicted = self.differs && (self.is_known() || may_be_used);
         if !matches!(own, Origin::Given(_)) || !is_contradicted {
-            return None;
+            return self.unread_value();
         }
 
         let message = message!(
@@ -136,6 +141,22 @@ impl SharedVariable<'_> {
         ))
     }
 
+    /// Rule 5: an argument that keyhost could not read may contradict a value that it alone was given.
+    fn unread_value(&self) -> Option<Message> {
+        let Self {
+            tofu, name, own, ..
+        } = self;
+        let cause = tofu.command.inexact()?;
+        if !matches!(own, Origin::Given(_)) || !tofu.command.stores_data() {
+            return None;
+        }
+
+        Some(message!(
+            "keyhost uses var.{name} from {own}, and cannot compare it, because {cause}",
+            help = "give the module its own keyhost.hcl, with a literal in place of var.{name}; {RENAME}"
+        ))
+    }
+
     /// Rule 8: keyhost cannot check a value that was given to it alone.
     pub(crate) fn unchecked_value(&self) -> Option<Message> {
         let Self {
@@ -149,6 +170,9 @@ impl SharedVariable<'_> {
             return None;
         }
 
+        if tofu.command.inexact().is_some() {
+            return self.unread_value();
+        }
         Some(message!(
             "keyhost uses var.{name} from {own}, and cannot see tofu's value",
             help = "drop keyhost's value, and {}; {RENAME}",

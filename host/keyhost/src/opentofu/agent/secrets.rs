@@ -67,6 +67,7 @@ pub(super) fn secret_variables(agent: &Agent) -> Vec<String> {
 }
 
 /// Fails if a `tofu` in `module` would apply a default in place of a value that the agent hides.
+/// Only warns if the command could not be read, because it may set the variable.
 pub(crate) fn check_hidden(
     agent: &Agent,
     module: &Path,
@@ -90,9 +91,10 @@ pub(crate) fn check_hidden(
             )
     };
 
+    let is_unread = command.inexact().is_some() && command.arguments().is_empty();
     let is_applied = |kind: &str, _| !matches!(kind, "locals" | "terraform" | "variable");
     let is_lost = |name: &String| {
-        command.evaluates_module()
+        (command.evaluates_module() || is_unread)
             && takes_default(name)
             && used_variables(module, is_applied).is_some_and(|used| used.contains(name))
     };
@@ -100,13 +102,19 @@ pub(crate) fn check_hidden(
     let Some(name) = agent.hidden_variables().into_iter().find(is_lost) else {
         return Ok(());
     };
-    Err(UnitError::DifferentInputs(message!(
-        "tofu would use the default of var.{name} in {}, although TF_VAR_{name} is set",
+    let verb = if is_unread { "may" } else { "would" };
+    let message = message!(
+        "tofu {verb} use the default of var.{name} in {}, although TF_VAR_{name} is set",
         module_name(module),
         cause = "keyhost's configuration has a sensitive variable of that name, so keyhost hides its value",
         help = "if the value is only for keyhost, set KEYHOST_VAR_{name} instead; otherwise rename one of the two variables"
-    ))
-    .into())
+    );
+
+    if is_unread {
+        agent.warn_about_key(&message);
+        return Ok(());
+    }
+    Err(UnitError::DifferentInputs(message).into())
 }
 
 /// Describes the inputs that this agent has and its clients lack.

@@ -87,7 +87,7 @@ impl CommandLine {
             let (program, arguments) = match ancestor {
                 Some(line) => line,
                 None if is_near => {
-                    return unreadable("neither /proc nor `ps` shows the command line");
+                    return unreadable("the operating system does not show tofu's arguments");
                 }
                 None => break,
             };
@@ -100,13 +100,6 @@ impl CommandLine {
                 } else {
                     unreadable("too many programs stand between tofu and keyhost")
                 };
-            }
-            if may_be_tofu
-                && arguments
-                    .iter()
-                    .any(|word| word.contains('/') && is_tofu(word))
-            {
-                return unreadable("`ps` splits the path of tofu at a space");
             }
         }
         Self::default()
@@ -121,6 +114,11 @@ impl CommandLine {
         let mut words = self.parsed().words;
         vocabulary::resolve_alias(&mut words);
         words
+    }
+
+    /// Why `tofu` may have other arguments than these.
+    pub(crate) fn inexact(&self) -> Option<&str> {
+        self.doubt.as_deref()
     }
 
     /// The first part of the command that keyhost does not understand. It quotes no value.

@@ -106,7 +106,6 @@ fn a_command_line_that_cannot_be_read_is_a_doubt() {
         ("bash; sshd", "", false),
         ("?", "", true),
         ("sudo keyhost external; ?", "", true),
-        ("../my tools/tofu apply; bash", "", true),
         ("sh; sh; sh; sh; sh; tofu apply", "", true),
     ] {
         let processes = ancestors.split("; ").map(|line| {
