@@ -69,7 +69,7 @@ pub(crate) static FILE: Layout = Layout {
         block("encryption", &[], true, &ENCRYPTION),
         block("recovery", &[], true, &RECOVERY),
         block("states", &[], false, &STATES),
-        block("terraform", &[], false, &TERRAFORM),
+        block("terraform", &[], false, &OWN_TERRAFORM),
     ],
 };
 
@@ -240,7 +240,12 @@ static SKIPPED: Layout = Layout {
     blocks: &[],
 };
 
-static TERRAFORM: Layout = Layout {
+static TERRAFORM: Layout = ONLY_ENCRYPTION;
+
+/// The `terraform` block of keyhost's own file, in which a setting can be [misplaced](Layout::is_misplaced).
+static OWN_TERRAFORM: Layout = ONLY_ENCRYPTION;
+
+const ONLY_ENCRYPTION: Layout = Layout {
     attributes: Attributes::Only(&[]),
     blocks: &[block("encryption", &[], true, &ENCRYPTION)],
 };
@@ -282,9 +287,19 @@ impl Layout {
     /// Whether an attribute, or a block that is not in this layout, is ignored.
     pub(super) fn skips(&self, name: &str) -> bool {
         match self.attributes {
-            Attributes::Only(names) => !names.contains(&name),
+            Attributes::Only(names) => !names.contains(&name) && !self.is_misplaced(name),
             Attributes::Known(_) | Attributes::Any => false,
         }
+    }
+
+    /// Whether a name belongs at the top level of keyhost's file, and would have no effect here.
+    fn is_misplaced(&self, name: &str) -> bool {
+        if !std::ptr::eq(self, &OWN_TERRAFORM) || self.block(name).is_some() {
+            return false;
+        }
+
+        FILE.block(name).is_some()
+            || matches!(FILE.attributes, Attributes::Known(names) if names.contains(&name))
     }
 
     /// Whether an attribute's JSON strings are literals instead of templates. This is the case for
@@ -321,6 +336,10 @@ impl Layout {
     pub(crate) fn check(&self, source: &Source, body: &Body) -> Result<(), ConfigError> {
         for (position, attribute) in body.attributes.iter().enumerate() {
             let name = &attribute.name;
+            if self.is_misplaced(name) {
+                return Err(source.explain_at(&attribute.span, misplaced(name)));
+            }
+
             let earlier = &body.attributes[..position];
             if earlier.iter().any(|other| other.name == *name) {
                 let message = format!("the argument \"{name}\" is set twice");
@@ -359,6 +378,10 @@ impl Layout {
 
     /// Validates a block's name and labels, and returns its layout.
     fn check_block(&self, Block { name, labels, .. }: &Block) -> Result<&BlockLayout, Message> {
+        if self.is_misplaced(name) {
+            return Err(misplaced(name));
+        }
+
         let Some(layout) = self.block(name) else {
             if self.blocks.is_empty() {
                 return Err(message!("blocks are not allowed here"));
@@ -395,6 +418,13 @@ impl Layout {
             _ => Ok(layout),
         }
     }
+}
+
+fn misplaced(name: &str) -> Message {
+    message!(
+        "`{name}` is not allowed inside the `terraform` block",
+        help = "move it to the top level of the file"
+    )
 }
 
 /// Whether a file name has one of the extensions of OpenTofu's language.
