@@ -158,6 +158,15 @@ impl Global {
         })
     }
 
+    /// Like [`Self::load_config_without_state`], for a subdirectory's configuration, which need not
+    /// declare the `--var` variables.
+    pub(crate) fn load_nested_config(&self) -> anyhow::Result<Config> {
+        let inputs = self.inputs()?;
+        self.load_config_by(&inputs, |path, _| {
+            unit::load_nested_config(path, &inputs, &self.workspace())
+        })
+    }
+
     /// The variables and `TF_ENCRYPTION`, from the environment and the command line.
     pub(crate) fn inputs(&self) -> anyhow::Result<Inputs> {
         Ok(Inputs {

@@ -63,7 +63,8 @@ pub mod unit {
     pub use crate::opentofu::unit::standalone::{
         check_printed_values, enclosing_config, find_config, find_config_for_tofu,
         find_state_config, has_enclosing_files, has_nested_config, is_terragrunt_unit, load_config,
-        load_config_for_tofu, load_config_without_state, nested_configs, refuse_unsearched_config,
+        load_config_for_tofu, load_config_without_state, load_nested_config, nested_configs,
+        refuse_unsearched_config,
     };
     #[doc(hidden)]
     pub use crate::opentofu::unit::state_paths::StatePaths;

@@ -67,7 +67,7 @@ fn pull_nested(global: &Global, path: &Path) -> anyhow::Result<bool> {
     };
 
     global
-        .load_config_without_state()
+        .load_nested_config()
         .and_then(|config| pull(&global, &config, &[], &format!("{directory}: ")))
         .inspect_err(|error| {
             stderr::warning(&message!(

@@ -267,8 +267,35 @@ pub fn load_config_without_state(
     inputs: &Inputs,
     workspace: &str,
 ) -> Result<Config> {
+    load_without_state(
+        Context::default().workspace(workspace),
+        path,
+        is_found,
+        inputs,
+    )
+}
+
+/// Like [`load_config_without_state`], for one of the [`nested_configs`]. It need not declare the
+/// `--var` variables, which may be meant for another configuration.
+///
+/// # Errors
+/// As for [`load_config`].
+#[doc(hidden)]
+pub fn load_nested_config(path: &Path, inputs: &Inputs, workspace: &str) -> Result<Config> {
+    let names = inputs.values.iter().map(|(name, _)| name.clone());
+    let context = Context::default()
+        .workspace(workspace)
+        .optional_values(names);
+    load_without_state(context, path, true, inputs)
+}
+
+fn load_without_state(
+    context: Context,
+    path: &Path,
+    is_found: bool,
+    inputs: &Inputs,
+) -> Result<Config> {
     let enclosing = Enclosing::of(&Environment::current());
-    let context = Context::default().workspace(workspace);
     let context = prepare(context, path, is_found, enclosing.as_ref());
     Ok(Config::load_in(&context, path, inputs)?)
 }
