@@ -213,9 +213,11 @@ impl Identities {
         attempt: impl Fn(&PrivateKey) -> Attempt<T>,
     ) -> Result<T> {
         let mut sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut sops_keys = Vec::new();
         if self.is_default {
-            // These keys may be unrelated to keyhost, so the error does not depend on them.
-            if let Some(found) = sops::keys().iter().find_map(|key| attempt(key).ok()) {
+            sops_keys = sops::keys();
+            // These keys may be unrelated to keyhost, so their errors are ignored.
+            if let Some(found) = sops_keys.iter().find_map(|key| attempt(key).ok()) {
                 return found;
             }
             add_matching_ssh_keys(&mut sources, tags);
@@ -257,6 +259,10 @@ impl Identities {
 
         if self.is_default && may_prompt {
             search.explain_ssh_keys(tags);
+        }
+        // A problem with another key explains more.
+        if !sops_keys.is_empty() && search.problems.is_empty() {
+            search.unmatched.push("the age keys of sops".to_owned());
         }
         self.has_unusable_key
             .store(search.has_unusable_key, Ordering::Relaxed);
