@@ -2,6 +2,7 @@
 
 mod account;
 mod attributes;
+mod login;
 mod role;
 mod service;
 mod shared_files;
@@ -61,7 +62,7 @@ struct Decrypted {
 
 struct AwsKms {
     key_id: String,
-    /// The ARN that an alias has resolved to.
+    /// The ARN that `key_id` has resolved to.
     arn: OnceLock<String>,
     key_spec: String,
     encryption_context: BTreeMap<String, String>,
@@ -77,7 +78,7 @@ impl AwsKms {
 
         let mut warnings = attributes.warnings();
         let files = shared_files::select(settings, &attributes, &mut warnings);
-        let account = Account::new(settings, &attributes, files)?;
+        let account = Account::new(settings, &attributes, files, &mut warnings)?;
 
         Ok(Self {
             service: Service::new(&account.config, &account.region, &account.client)?,
@@ -125,9 +126,10 @@ impl AwsKms {
             );
             Error::AccessDenied(message.to_string())
         } else {
-            Error::Failed(format!(
+            let message = message!(
                 "{service} refused kms:{action} for {key}\n  {refusal}\n  identity: {who}"
-            ))
+            );
+            Error::Failed(login::if_rejected(message, &refusal.kind).to_string())
         }
     }
 }
@@ -141,9 +143,7 @@ impl KeyProvider for AwsKms {
 
         let generated: DataKey = self.call("GenerateDataKey", request)?;
         provider::check_ciphertext(&generated.ciphertext_blob)?;
-        if self.key_id.starts_with("alias/")
-            && let Some(arn) = generated.key_id
-        {
+        if let Some(arn) = generated.key_id {
             self.arn.get_or_init(|| sanitize(&arn));
         }
 
@@ -180,7 +180,14 @@ impl KeyProvider for AwsKms {
     }
 
     fn explain(&self) -> String {
-        let key = self.arn.get().unwrap_or(&self.key_id);
+        let key = match self.arn.get() {
+            Some(arn) if self.key_id.starts_with("alias/") => arn,
+            _ => &self.key_id,
+        };
         format!("a data key from AWS KMS, wrapped by {key}")
+    }
+
+    fn resolved_key(&self) -> Option<String> {
+        self.arn.get().cloned()
     }
 }

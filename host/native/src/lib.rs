@@ -28,6 +28,8 @@ mod remote;
 pub use prompter::Reply;
 #[doc(hidden)]
 pub use prompter::{Prompter, default_prompter};
+#[doc(hidden)]
+pub use provider::RESTART_AFTER_LOGIN;
 pub use provider::{Error, KeyProvider, Native, NewKey, Result, Settings};
 pub use recipient::Recipient;
 

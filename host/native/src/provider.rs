@@ -16,6 +16,9 @@ use crate::prompter::{Prompter, default_prompter};
 /// The result of a native key provider's operation.
 pub type Result<T> = std::result::Result<T, Error>;
 
+/// Advice for a rejected login. The agent keeps its providers, because some logins work only once.
+pub const RESTART_AFTER_LOGIN: &str = "after you renew a login, restart any running `keyhost exec`";
+
 /// An error from a native key provider. Messages never contain a credential.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{}", self.explain())]
@@ -143,6 +146,13 @@ pub trait KeyProvider: Send + Sync {
     #[doc(hidden)]
     fn service(&self) -> String {
         self.explain()
+    }
+
+    /// The service's full name for the master key, once it has created a key. Unlike the block's
+    /// name for it, this shows the account.
+    #[doc(hidden)]
+    fn resolved_key(&self) -> Option<String> {
+        None
     }
 }
 

@@ -184,6 +184,19 @@ new_kms_key() {
         sed -E 's/.*"KeyId": *"([^"]*)".*/\1/'
 }
 
+# new_kms_alias: creates a KMS key with the name alias/tofu.
+new_kms_alias() {
+    aws_request kms '' --header 'X-Amz-Target: TrentService.CreateAlias' \
+        --header 'Content-Type: application/x-amz-json-1.1' \
+        --data "{\"AliasName\": \"alias/tofu\", \"TargetKeyId\": \"$(new_kms_key)\"}" >/dev/null
+}
+
+# role_access_key ARN: prints an access key ID for a role, which may be in another account.
+role_access_key() {
+    aws_request sts '' --data "Action=AssumeRole&RoleSessionName=job&RoleArn=$1" |
+        sed -n 's/.*<AccessKeyId>\([^<]*\).*/\1/p'
+}
+
 # s3_backend KEY: prints a backend block.
 s3_backend() {
     cat <<END

@@ -4,7 +4,9 @@ use std::fmt;
 
 use keyhost_config::Config;
 use keyhost_config::reference::Address;
-use keyhost_native::{Error as ProviderError, KeyProvider, NewKey, Result, Settings};
+use keyhost_native::{
+    Error as ProviderError, KeyProvider, NewKey, RESTART_AFTER_LOGIN, Result, Settings,
+};
 use keyhost_sandbox::plugins::error::CallError;
 use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::secret::Secret;
@@ -263,13 +265,18 @@ impl KmsProvider {
 
         let help = own.unwrap_or(help);
         let identity = self.transport.identity();
-        let message = message!("cannot {operation} the data key with {url}", cause = error)
+        let mut message = message!("cannot {operation} the data key with {url}", cause = error)
             .causes(others)
-            .cause(&format!("identity: {identity}"));
+            .cause(&format!("identity: {identity}"))
+            .or_help(Some(help));
+        if matches!(error, Error::Status(401 | 403, _)) {
+            message = message.help(RESTART_AFTER_LOGIN);
+        }
+
         // Never return `AccessDenied`, which would let the user encrypt without a successful
         // unwrap. The component wrote the metadata, so only an unwrap proves that the key can be
         // recovered from it.
-        ProviderError::Failed(message.or_help(Some(help)).to_string())
+        ProviderError::Failed(message.to_string())
     }
 }
 

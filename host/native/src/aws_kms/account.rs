@@ -12,7 +12,7 @@ use aws_credential_types::provider::SharedCredentialsProvider;
 use aws_runtime::env_config::file::EnvConfigFiles;
 use aws_types::os_shim_internal::{Env, Fs};
 use keyhost_http::{Client, Proxies, Tls};
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Message, message, shell_word};
 use keyhost_secrets::{shown_text, threads};
 use tokio::runtime::Builder;
 
@@ -26,6 +26,15 @@ use crate::remote::{exposed, variable};
 
 const DEFAULT_PROFILE: &str = "default";
 
+/// The settings through which a profile supplies credentials.
+const CREDENTIAL_SETTINGS: [&str; 5] = [
+    "aws_access_key_id",
+    "credential_process",
+    "login_session",
+    "role_arn",
+    "sso_account_id",
+];
+
 /// How long credentials are cached at most.
 const CACHE_LIFETIME: Duration = Duration::from_secs(600);
 
@@ -38,6 +47,8 @@ pub(super) struct Account {
     pub(super) region: String,
     pub(super) client: Client,
     roles: Roles,
+    /// The block's attribute.
+    profile: Option<String>,
     cached: Mutex<Option<(SystemTime, Credentials)>>,
 }
 
@@ -46,6 +57,7 @@ impl Account {
         settings: &Settings,
         attributes: &Attributes,
         files: EnvConfigFiles,
+        warnings: &mut Vec<String>,
     ) -> Result<Self> {
         let profile = Profile::load(attributes, files)?;
         let own = static_credentials(settings)?;
@@ -55,6 +67,9 @@ impl Account {
         // The SDK would go on to the machine's role, which may be in another account.
         if !has_identity {
             profile.check_exists()?;
+        }
+        if !has_identity && attributes.profile.is_none() {
+            warnings.extend(profile.other_identity().as_ref().map(Message::to_string));
         }
 
         let client = client(settings, attributes, profile.setting("ca_bundle"))?;
@@ -85,6 +100,7 @@ impl Account {
                 web_identity,
                 role: Role::assumed(settings)?,
             },
+            profile: attributes.profile.clone(),
             cached: Mutex::default(),
         })
     }
@@ -99,7 +115,7 @@ impl Account {
             return Ok(credentials.clone());
         }
 
-        let credentials = block_on(self.roles.assume(&self.config))??;
+        let credentials = block_on(self.roles.assume(&self.config, self.profile.as_deref()))??;
         let latest = now + CACHE_LIFETIME;
         let refresh_at = match credentials.expiry() {
             Some(expiry) => latest.min(expiry - EXPIRY_MARGIN),
@@ -167,6 +183,46 @@ impl Profile {
             return Err(Error::Configuration(message.to_string()));
         }
         Ok(())
+    }
+
+    /// A warning if OpenTofu's SDK would prefer another identity to this profile. keyhost keeps the
+    /// order of its own SDK, because existing data may depend on it.
+    fn other_identity(&self) -> Option<Message> {
+        if variable("AWS_WEB_IDENTITY_TOKEN_FILE").is_some() {
+            self.ignored_web_identity()
+        } else {
+            self.ignored_default_profile()
+        }
+    }
+
+    fn ignored_web_identity(&self) -> Option<Message> {
+        let role = variable("AWS_ROLE_ARN")?;
+        let has_credentials = CREDENTIAL_SETTINGS
+            .iter()
+            .any(|name| self.setting(name).is_some());
+        if !has_credentials || self.setting("role_arn") == Some(role) {
+            return None;
+        }
+
+        let name = shown_text::sanitize(&self.name);
+        Some(message!(
+            "keyhost uses the AWS profile {name:?}, but tofu prefers the web identity of AWS_ROLE_ARN",
+            help = "add `assume_role_with_web_identity = {{}}` to the block, or `profile = {name:?}` to keep keyhost's identity"
+        ))
+    }
+
+    fn ignored_default_profile(&self) -> Option<Message> {
+        let theirs = variable("AWS_DEFAULT_PROFILE")?;
+        if variable("AWS_PROFILE").is_some() || theirs == self.name {
+            return None;
+        }
+
+        let theirs = shown_text::sanitize(&theirs);
+        Some(message!(
+            "keyhost ignores AWS_DEFAULT_PROFILE, which gives tofu the AWS profile {theirs:?}",
+            help = "run `export AWS_PROFILE={}`, or add `profile = \"{DEFAULT_PROFILE}\"` to the block to keep keyhost's identity",
+            shell_word(&theirs)
+        ))
     }
 
     fn setting(&self, name: &str) -> Option<String> {

@@ -22,6 +22,7 @@ use keyhost_secrets::shown_text;
 use serde::Deserialize;
 use serde_json::Value;
 
+use super::login;
 use super::shared_files::expand;
 use crate::files::read_credential;
 use crate::provider::{Error, Result, Settings};
@@ -133,11 +134,15 @@ impl Roles {
     }
 
     /// Gets credentials from the web identity or else from `config`, and then applies
-    /// `assume_role`.
-    pub(super) async fn assume(&self, config: &SdkConfig) -> Result<Credentials> {
+    /// `assume_role`. `profile` is the block's attribute.
+    pub(super) async fn assume(
+        &self,
+        config: &SdkConfig,
+        profile: Option<&str>,
+    ) -> Result<Credentials> {
         let credentials = match &self.web_identity {
             Some((role, token)) => self.assume_with_web_identity(config, role, token).await?,
-            None => base_credentials(config).await?,
+            None => base_credentials(config, profile).await?,
         };
         match &self.role {
             Some(role) => {
@@ -212,7 +217,7 @@ impl Roles {
 }
 
 /// Resolves credentials through the SDK configuration's provider.
-async fn base_credentials(config: &SdkConfig) -> Result<Credentials> {
+async fn base_credentials(config: &SdkConfig, profile: Option<&str>) -> Result<Credentials> {
     let provider = config
         .credentials_provider()
         .ok_or_else(|| Error::Failed("found no AWS credentials".to_owned()))?;
@@ -226,7 +231,8 @@ async fn base_credentials(config: &SdkConfig) -> Result<Credentials> {
         }
 
         let causes = shown_text::sanitize(&causes(&error)[1..].join(": "));
-        Error::Failed(format!("cannot load AWS credentials\n  {causes}"))
+        let message = message!("cannot load AWS credentials", cause = causes);
+        Error::Failed(login::unusable(message, profile).to_string())
     })
 }
 
@@ -270,5 +276,6 @@ where
         _ => causes(error).pop().unwrap_or_default(),
     };
     let reason = shown_text::sanitize(&reason);
-    Error::Failed(format!("{who} cannot assume {arn}\n  {reason}"))
+    let message = message!("{who} cannot assume {arn}", cause = reason);
+    Error::Failed(login::if_rejected(message, error.code().unwrap_or_default()).to_string())
 }

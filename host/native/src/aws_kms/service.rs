@@ -160,7 +160,7 @@ pub(super) fn is_throttled(response: &Response) -> bool {
 #[derive(Deserialize)]
 pub(super) struct ErrorResponse {
     #[serde(rename = "__type")]
-    kind: String,
+    pub(super) kind: String,
     #[serde(alias = "Message", default)]
     message: String,
 }

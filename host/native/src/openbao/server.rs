@@ -15,7 +15,7 @@ use serde_json::Value;
 use super::environment::{self, full_name, variable};
 use super::login::{Login, Role};
 use crate::files::read_credential;
-use crate::provider::{Error, Result, Settings};
+use crate::provider::{Error, RESTART_AFTER_LOGIN, Result, Settings};
 use crate::remote;
 
 const DEFAULT_ADDRESS: &str = "https://127.0.0.1:8200";
@@ -141,14 +141,16 @@ impl Server {
             (401 | 403, Login::Anonymous) => Error::AccessDenied(
                 message!(
                     "{self} denied access to {path}, and there is no token\n  {reason}",
-                    help = "run `bao login`, set BAO_TOKEN, or set a role to log in with"
+                    help = "run `bao login`, set BAO_TOKEN, or set a role to log in with",
+                    help = "{RESTART_AFTER_LOGIN}"
                 )
                 .to_string(),
             ),
             (403, _) => Error::AccessDenied(
                 message!(
                     "{self} denied {identity} access to {path}\n  {reason}",
-                    help = "check that the token is valid and that its policy allows \"update\" on that path"
+                    help = "check that the token is valid and that its policy allows \"update\" on that path",
+                    help = "{RESTART_AFTER_LOGIN}"
                 )
                 .to_string(),
             ),

@@ -62,6 +62,11 @@ pub(crate) trait Provider: Send + Sync {
     /// to detect that a member's block was edited.
     fn service(&self) -> String;
 
+    /// The service's full name for the master key, if it has reported one for a new key.
+    fn resolved_key(&self) -> Option<String> {
+        None
+    }
+
     /// Whether the key of existing data also depends on the recovery entry in the metadata. Cache
     /// fingerprints do not cover that entry, so the responses of such a provider are not cached.
     fn reads_recovery_entry(&self) -> bool {

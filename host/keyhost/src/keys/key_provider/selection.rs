@@ -138,6 +138,16 @@ pub(crate) fn describe(providers: &KeyProviders<'_>, address: &Address) -> Strin
     descriptions.join(" and ")
 }
 
+/// The services' full names for the master keys behind a provider that has created a key.
+pub(crate) fn resolved_keys(providers: &KeyProviders<'_>, address: &Address) -> Vec<String> {
+    providers
+        .config
+        .providers_behind(address)
+        .iter()
+        .filter_map(|address| providers.node(address).ok()?.provider.resolved_key())
+        .collect()
+}
+
 fn shown_service(providers: &KeyProviders<'_>, address: &Address) -> Option<String> {
     if !matches!(providers.blocks.class(address)?, Class::Kms | Class::Native) {
         return None;

@@ -12,7 +12,7 @@ use super::changes::{self, Outcome};
 use super::draft::Draft;
 use super::new_member::{Candidate, NewMember, refuse_shared_names};
 use crate::error::Result;
-use crate::keys::key_provider::costs;
+use crate::keys::key_provider::{costs, selection};
 use crate::keys::state::drift::changed_context;
 use crate::keys::team::contents::Contents;
 use crate::keys::team::error::refused;
@@ -54,7 +54,8 @@ impl TeamKey<'_> {
         self.start_generation(&mut draft, Vec::new())?;
         self.add_members(&mut draft, members)?;
         self.add_recovery_keys(&mut draft.contents, &recovery)?;
-        self.commit(&lock, &Contents::default(), &draft)
+        let outcome = self.commit(&lock, &Contents::default(), &draft)?;
+        Ok(self.with_resolved_keys(outcome, members))
     }
 
     /// Adds members. Adding a provider again after its key or context has changed removes the old
@@ -64,12 +65,13 @@ impl TeamKey<'_> {
     /// If the file cannot be unlocked or written, a member is unusable, or a key that was removed
     /// earlier comes with others and without a name.
     pub fn add(&self, members: &[NewMember]) -> Result<Outcome> {
-        self.edit(|draft| {
+        let outcome = self.edit(|draft| {
             refuse_removed_keys(&draft.contents, members)?;
             refuse_shared_names(&draft.contents, members)?;
             self.add_members(draft, members)?;
             self.warn_about_costs(&draft.contents, members)
-        })
+        })?;
+        Ok(self.with_resolved_keys(outcome, members))
     }
 
     /// Adds recovery keys, and starts a generation if any is new. An outdated checkout then lacks
@@ -162,6 +164,25 @@ impl TeamKey<'_> {
         departure.start_generation(draft, removed)?;
         self.warn_about_other_blocks(&replaced);
         Ok(())
+    }
+
+    /// Names the master keys that have gained access. An alias names another key in each account.
+    fn with_resolved_keys(&self, mut outcome: Outcome, members: &[NewMember]) -> Outcome {
+        if outcome.changes.is_empty() {
+            return outcome;
+        }
+
+        for member in members {
+            let Candidate::Provider(address) = &member.candidate else {
+                continue;
+            };
+            for key in selection::resolved_keys(self.providers, address) {
+                outcome
+                    .changes
+                    .push(format!("member {address} uses the key {key}"));
+            }
+        }
+        outcome
     }
 
     /// An entry with other costs is not renewed, because that would mark its passphrase as replaced.

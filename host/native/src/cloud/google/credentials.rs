@@ -19,7 +19,7 @@ use super::quota;
 use crate::cloud::TokenSource;
 use crate::cloud::worker::Worker;
 use crate::files::read_credential;
-use crate::provider::{Error, Result, Settings};
+use crate::provider::{Error, RESTART_AFTER_LOGIN, Result, Settings};
 use crate::remote::{causes, exposed, variable};
 
 const MAX_ATTEMPTS: u32 = 4;
@@ -178,7 +178,8 @@ impl TokenSource for Credentials {
                 message!(
                     "failed to get a Google token",
                     cause = error,
-                    help = "{help}"
+                    help = "{help}",
+                    help = "{RESTART_AFTER_LOGIN}"
                 )
                 .to_string(),
             )

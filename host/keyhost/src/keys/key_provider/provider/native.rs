@@ -60,6 +60,10 @@ impl Provider for NativeProvider {
         self.inner.service()
     }
 
+    fn resolved_key(&self) -> Option<String> {
+        self.inner.resolved_key()
+    }
+
     fn has_public_keys(&self) -> bool {
         self.inner.has_public_keys()
     }

@@ -1,0 +1,39 @@
+//! Advice for an AWS login that has expired, or that the SDK cannot use.
+
+use keyhost_secrets::message::{Message, shell_word};
+use keyhost_secrets::shown_text::sanitize;
+
+use crate::provider::RESTART_AFTER_LOGIN;
+
+/// The error codes of KMS and STS for credentials that have expired or were replaced.
+const REJECTIONS: [&str; 3] = ["ExpiredToken", "InvalidClientTokenId", "UnrecognizedClient"];
+
+/// Adds advice to a refusal, if its error `code` says that the login is no longer valid.
+pub(super) fn if_rejected(refusal: Message, code: &str) -> Message {
+    if !REJECTIONS.iter().any(|known| code.contains(known)) {
+        return refusal;
+    }
+
+    refusal
+        .help("renew the credentials, for example with `aws sso login`")
+        .help(RESTART_AFTER_LOGIN)
+}
+
+/// Adds advice to a failure to load credentials. The AWS CLI accepts more profiles than the SDK.
+/// `profile` is the block's attribute, which takes precedence over exported credentials.
+pub(super) fn unusable(failure: Message, profile: Option<&str>) -> Message {
+    let (option, first) = match profile {
+        Some(name) => (
+            format!(" --profile {}", shell_word(&sanitize(name))),
+            "remove the attribute profile, and ",
+        ),
+        None => (String::new(), ""),
+    };
+
+    failure
+        .help(format!("if an SSO login has expired, run `aws sso login{option}`"))
+        .help(format!(
+            "if the AWS CLI works, {first}run `eval \"$(aws configure export-credentials{option} --format env)\"`"
+        ))
+        .help(RESTART_AFTER_LOGIN)
+}
