@@ -29,6 +29,7 @@ use crate::opentofu::unit::gap::{Sign, Suggestion};
 use crate::opentofu::unit::lookup::Lookup;
 use crate::opentofu::unit::neighbour::is_neighbour;
 use crate::opentofu::unit::resolver::file_metadata;
+use crate::opentofu::unit::state_paths::StatePaths;
 
 /// A retirement in progress. It holds the key file's write lock.
 pub struct Retirement<'a> {
@@ -162,7 +163,7 @@ impl Retirement<'_> {
                 let generation = file_metadata(&path).and_then(|stored| GenerationRef::of(&stored));
                 if let Some(generation) = generation.filter(|own| self.retires(own)) {
                     self.blockers
-                        .push(loose_file(&lookup, &path, generation.number));
+                        .push(self.loose_file(&lookup, &path, generation.number));
                 }
             }
         }
@@ -227,6 +228,28 @@ impl Retirement<'_> {
     fn retires(&self, reference: &GenerationRef) -> bool {
         let mut accepted = self.draft.contents.accepted();
         accepted.any(|generation| generation.reference == *reference)
+    }
+
+    /// The blocker for a state file that no examined backend has.
+    fn loose_file(&self, lookup: &Lookup, path: &Path, generation: u32) -> Message {
+        let own = canonical(self.key.providers.config.directory());
+        let has_other_config = |module: &&Path| matches!(lookup.state_config(module, None), Ok(Some(config)) if directory_of(&config) != own);
+
+        // `state rotate` would refuse to give another configuration's state this key.
+        let name = shown(path);
+        let states = StatePaths::read(lookup, &[path.to_owned()]);
+        let command = match states.module_of(path).filter(has_other_config) {
+            Some(module) => format!("rekey --migrate-from parent {}", shell_word(&shown(module))),
+            None => format!("state rotate {}", shell_word(&name)),
+        };
+
+        let directory = directory_of(path);
+        let declared = lookup.declared(&directory).unwrap_or_default();
+        message!(
+            "{name} uses generation {generation}, and a plain `rekey` does not cover that file",
+            help = "run `keyhost {command}`; if the file is only a backup, delete it or {}",
+            Suggestion::new(&declared, &directory).exclude_file(path)
+        )
     }
 
     /// How to leave out a neighbour that keyhost cannot examine.
@@ -432,19 +455,6 @@ impl Retirement<'_> {
             self.fallbacks.push(problem);
         }
     }
-}
-
-/// The blocker for a state file that belongs to no backend.
-fn loose_file(lookup: &Lookup, path: &Path, generation: u32) -> Message {
-    let directory = directory_of(path);
-    let declared = lookup.declared(&directory).unwrap_or_default();
-    let name = shown(path);
-    message!(
-        "{name} uses generation {generation}, and `rekey` does not cover that file",
-        help = "run `keyhost state rotate {}`; if the file is only a backup, delete it or {}",
-        shell_word(&name),
-        Suggestion::new(&declared, &directory).exclude_file(path)
-    )
 }
 
 /// Why a directory may lack some of its modules, if it may.

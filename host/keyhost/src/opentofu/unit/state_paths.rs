@@ -59,7 +59,7 @@ impl StatePaths {
         )
     }
 
-    pub(super) fn read(lookup: &Lookup, files: &[PathBuf]) -> Self {
+    pub(crate) fn read(lookup: &Lookup, files: &[PathBuf]) -> Self {
         let tree = lookup.tree();
         let is_module = |listing: &Listing| listing.is_module() || listing.is_unit();
 
