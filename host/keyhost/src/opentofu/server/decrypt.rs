@@ -12,7 +12,8 @@ use keyhost_config::method::Method;
 use keyhost_config::reference::Address;
 use keyhost_config::target::{NamedMethod, TargetName};
 use keyhost_config::template::quote;
-use keyhost_secrets::message::{Message, message};
+use keyhost_native::RESTART_AFTER_LOGIN;
+use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text::{self, sanitize};
 
@@ -372,14 +373,19 @@ impl Undecryptable<'_> {
         })
     }
 
-    /// Whether a cause explains the failure without another key, as a retired generation or a
-    /// variable without a value does.
+    /// Whether a cause explains the failure without another key, as a retired generation, a
+    /// variable without a value or an expired login does.
     fn has_known_cause(&self) -> bool {
         self.causes.iter().any(|(_, error)| match error {
             Error::Team(
                 TeamError::UnknownGeneration { .. } | TeamError::NewerGeneration { .. },
             ) => false,
-            other => matches!(other, Error::Team(_) | Error::Config(_)),
+            Error::Team(_) | Error::Config(_) => true,
+            other => other
+                .explain()
+                .advice()
+                .iter()
+                .any(|help| help == RESTART_AFTER_LOGIN),
         })
     }
 
