@@ -86,14 +86,6 @@ as_alice() { KEYHOST_AGE_IDENTITY=$(cat "$TRANSCRIPT_DATA/people/alice") "$@"; }
 
 apply() { brief keyhost exec -- tofu apply "$@"; }
 
-# quietly COMMAND...: shows the output only if the command fails.
-quietly() {
-    local output status=0
-    output=$("$@" 2>&1) || status=$?
-    [ $status = 0 ] || echo "$output"
-    return $status
-}
-
 # verdict COMMAND...: leaves out the rows of `status` that all providers share.
 verdict() {
     "$@" 2>&1 | sed -E "/^  (location|readers|recipient|team key) /d; s/$ACME_HOST/HOST/g"

@@ -27,6 +27,14 @@ advice() {
     return "${PIPESTATUS[0]}"
 }
 
+# quietly COMMAND...: prints the command's output only if it fails.
+quietly() {
+    local output status=0
+    output=$("$@" 2>&1) || status=$?
+    [ $status = 0 ] || echo "$output"
+    return $status
+}
+
 # on_terminal COMMAND: runs a shell command on a pseudo-terminal.
 on_terminal() {
     NO_COLOR=1 script -qec "$1" /dev/null </dev/null | tr -d '\r'

@@ -35,14 +35,6 @@ print(json.loads(entry["external_data"]["metadata"]["key_provider.age.team"])["e
 # backend BLOCK: prints a `terraform` block with `backend BLOCK`.
 backend() { printf 'terraform {\n  backend %s\n}\n' "$1"; }
 
-# quietly COMMAND...: prints the command's output only if it fails.
-quietly() {
-    local output status=0
-    output=$("$@" 2>&1) || status=$?
-    [ $status = 0 ] || echo "$output"
-    return $status
-}
-
 # short COMMAND...: leaves out fingerprints, ports and the closing note of `rekey`.
 short() {
     "$@" 2>&1 | sed -E 's/ \(ssh-ed25519[^)]*\)//; s/127.0.0.1:[0-9]+/HOST/; /^note:/d'
