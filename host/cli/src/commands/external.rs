@@ -95,6 +95,9 @@ fn provide(
 
     let config = global.load_config_for_tofu()?;
     let providers = global.key_providers(&config);
+    if purpose.stored().is_none() {
+        providers.check_override_for_tofu()?;
+    }
     if is_first {
         let inputs = global.inputs()?;
         let options = || global.agent_options_with("".as_ref(), inputs);

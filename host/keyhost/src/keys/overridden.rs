@@ -7,6 +7,8 @@ use keyhost_secrets::message::{message, shell_word};
 use super::key_provider::KeyProviders;
 use crate::error::{Result, strictly};
 
+pub(crate) const UNSET: &str = "run `unset TF_ENCRYPTION`";
+
 /// Call this before a state or plan is written. Without `strict` or a team key, the variable takes
 /// precedence, as in OpenTofu. It may always supply a provider's attributes, such as a passphrase.
 pub(crate) fn check(providers: &KeyProviders<'_>) -> Result<()> {
@@ -31,7 +33,7 @@ pub(crate) fn check(providers: &KeyProviders<'_>) -> Result<()> {
                 "if a state still has that method, first run `keyhost rekey --migrate-from {method}`"
             ));
         }
-        return Err(ConfigError::from(message.help("run `unset TF_ENCRYPTION`")).into());
+        return Err(ConfigError::from(message.help(UNSET)).into());
     }
     Ok(())
 }

@@ -9,17 +9,16 @@ use std::collections::BTreeMap;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_policy::kind::PluginKind;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Explain, message};
 use keyhost_secrets::shown_text::sanitize;
 use serde::Serialize;
 
 use super::agent::Session;
 use super::encryption::Access;
-use super::paths::module_name;
 use super::runner::module::Module;
 use super::runner::process::Observed;
 use super::server::same_key::review_inputs;
-use super::unit::neighbour::{has_keyhost_files, is_neighbour};
+use super::unit::neighbour;
 use super::unit::passed_over::PassedOver;
 use crate::error::Result;
 use crate::keys::key_provider::KeyProviders;
@@ -28,6 +27,7 @@ use crate::keys::key_provider::key_version::KeyVersion;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::selection::before_rekey;
 use crate::keys::migration::Migration;
+use crate::keys::overridden;
 use crate::keys::readers::{RECOVERY_KEY, Readers};
 use crate::keys::state::drift::Drift;
 use crate::keys::state::fallbacks;
@@ -77,7 +77,7 @@ pub struct Status {
     /// Whether a fallback or another configuration decrypted the state.
     #[serde(skip)]
     pub(crate) has_other_key: bool,
-    /// Whether the state is a [neighbour's](super::unit::neighbour), and has no sign of keyhost's key.
+    /// Whether the state is a [neighbour's](neighbour), and has no sign of keyhost's key.
     #[serde(skip)]
     pub(crate) is_foreign: bool,
     /// Whether a write would change the state's readers or context.
@@ -130,10 +130,15 @@ impl Module<'_> {
             status.instead_of_rekey = PassedOver::find(providers, unit.site.source()).advice();
         }
         if status.is_foreign {
-            status.instead_of_rekey = Some(format!(
-                "{} has no keyhost.hcl; to encrypt it with keyhost, first create one in or above it, and otherwise name only the directories that use keyhost",
-                module_name(unit.site.source())
-            ));
+            status.instead_of_rekey = Some(neighbour::advice(unit.site.source()));
+        }
+        // The state was compared with the variable's key, which says nothing about the configured one.
+        if status.exists
+            && !self.runner.encryption.is_drill
+            && let Err(error) = overridden::check(providers)
+        {
+            status.problems.push(error.explain().summary().to_owned());
+            status.instead_of_rekey = Some(overridden::UNSET.to_owned());
         }
         if status.instead_of_rekey.is_none() {
             status.instead_of_rekey = variable.map(before_rekey);
@@ -184,11 +189,8 @@ impl Module<'_> {
             return Ok(status);
         }
 
-        let site = &self.location.site;
-        status.is_foreign = status.method.is_none()
-            && status.readers.generation.is_none()
-            && is_neighbour(&self.runner.agent().resolver.lookup, site.source())
-            && !has_keyhost_files(&site.working);
+        status.is_foreign =
+            status.method.is_none() && status.readers.generation.is_none() && self.is_neighbour();
 
         status.add_key_versions(session.providers(), &read.stored);
         if self.runner.encryption.is_drill {

@@ -36,6 +36,7 @@ use crate::opentofu::paths::module_name;
 use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::backend::Backend;
 use crate::opentofu::unit::gap::{Gap, Sign};
+use crate::opentofu::unit::neighbour;
 use crate::opentofu::unit::resolver::Unit;
 use crate::opentofu::unit::site::Location;
 
@@ -163,6 +164,10 @@ impl<'a> Module<'a> {
     fn register(&self) {
         let sites = &self.runner.agent().resolver.scratch;
         lock(sites).insert(self.directory(), self.location.site.clone());
+    }
+
+    pub(crate) fn is_neighbour(&self) -> bool {
+        neighbour::is_neighbouring_site(&self.runner.agent().resolver.lookup, &self.location.site)
     }
 
     /// Whether `tofu` runs in the real module.
@@ -615,6 +620,7 @@ impl<'a> Module<'a> {
             stored: StoredMetadata::new(),
             method: None,
             failure: None,
+            instead_of_migration: None,
             refusals: self.take_refusals(&self.directory(), workspace)?,
         };
 
@@ -637,6 +643,9 @@ impl<'a> Module<'a> {
 
         if !observed.process.succeeded {
             self.check_failed_read(&observed)?;
+        }
+        if observed.has_unencrypted_state() && self.is_neighbour() {
+            observed.instead_of_migration = Some(neighbour::advice(self.location.site.source()));
         }
         Ok(observed)
     }

@@ -7,6 +7,7 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use keyhost_secrets::message::Message;
 use keyhost_secrets::shown_text::{self, Redactions};
 use rustix::process::{Pid, Signal, kill_process};
 use zeroize::Zeroizing;
@@ -248,6 +249,8 @@ pub(crate) struct Observed {
     pub(crate) method: Option<(String, bool)>,
     /// Why no method could decrypt the state.
     pub(crate) failure: Option<String>,
+    /// The advice for an unencrypted state that should stay so.
+    pub(crate) instead_of_migration: Option<String>,
     pub(crate) refusals: Refusals,
     /// Whether `tofu` could also decrypt with a migration's method, which the agent does not see.
     pub(crate) has_other_method: bool,
@@ -272,6 +275,13 @@ impl Observed {
     }
 
     pub(crate) fn error(self, summary: &'static str) -> TofuError {
+        if let Some(advice) = self.instead_of_migration {
+            return TofuError::failed(
+                summary,
+                Message::new("found an unencrypted state").help(advice),
+            );
+        }
+
         let is_encrypted = self.reached_agent();
         match (self.failure, self.refusals.rekey) {
             (Some(failure), _) if self.has_other_method => with_diagnostic(&failure, &self.process),

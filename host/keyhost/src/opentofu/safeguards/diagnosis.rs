@@ -19,11 +19,12 @@ use crate::keys::envelope::Contents;
 use crate::keys::migration::{Migration, OtherMethod};
 use crate::opentofu::agent::Agent;
 use crate::opentofu::agent::invocation::Invocation;
-use crate::opentofu::paths::shown;
+use crate::opentofu::paths::{module_name, shown};
 use crate::opentofu::runner::messages;
 use crate::opentofu::server::decrypt::decrypt_local;
 use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::backend::{self, Backend};
+use crate::opentofu::unit::neighbour;
 use crate::opentofu::unit::site::Site;
 use crate::opentofu::unit::standalone::find_config;
 use crate::opentofu::unit::tree::{Listing, STACK_FILE};
@@ -67,6 +68,8 @@ pub enum Finding {
     UnencryptedRemoteState(String),
     /// `tofu test` saved the resources that it could not destroy in this file.
     UnencryptedTestState(PathBuf),
+    /// The command reached the unencrypted state of this module, which does not use keyhost.
+    UnencryptedNeighbour(PathBuf),
 }
 
 impl Finding {
@@ -132,6 +135,10 @@ impl Finding {
                 shown(path),
                 help = "destroy the resources that it lists, and delete it; do not commit or upload it"
             ),
+            Self::UnencryptedNeighbour(module) => {
+                message!("the state in {} is not encrypted", module_name(module))
+                    .help(neighbour::advice(module))
+            }
             Self::Unreadable(text) => return text.clone(),
             Self::PlaintextBackend(kind) => {
                 return UnitError::PlaintextBackend { kind: kind.clone() }.to_string();
@@ -199,7 +206,7 @@ pub fn is_too_old(line: &str) -> bool {
 /// Uses no key.
 pub fn before_command(agent: &Agent, directory: &Path) -> Option<Finding> {
     let finding = unencrypted_state(agent, directory, &agent.environment().workspace(directory))?;
-    (!reads_unencrypted(agent, directory)).then_some(finding)
+    (!reads_unencrypted(agent, directory)).then(|| unless_neighbour(agent, directory, finding))
 }
 
 /// Checks every module in which `tofu` used the agent. If `tofu` failed before it read the state
@@ -229,10 +236,7 @@ pub fn after_command(agent: &Agent, migration: &Migration, succeeded: bool) -> V
             && migration.method() != Some(&OtherMethod::Unencrypted)
             && !reads_unencrypted(agent, &directory)
         {
-            findings.extend(unencrypted_state(agent, &directory, &workspace));
-            if plaintext::is_in_backend(agent, &directory, &workspace, deadline) {
-                findings.push(Finding::PossiblyUnencryptedBackend(directory));
-            }
+            findings.extend(rejected_plaintext(agent, &directory, &workspace, deadline));
         }
     }
 
@@ -253,6 +257,31 @@ pub fn after_command(agent: &Agent, migration: &Migration, succeeded: bool) -> V
         }
     }
     findings
+}
+
+/// Reports a module's state if it is unencrypted, locally or in its backend.
+fn rejected_plaintext(
+    agent: &Agent,
+    directory: &Path,
+    workspace: &str,
+    deadline: Instant,
+) -> Option<Finding> {
+    let finding = unencrypted_state(agent, directory, workspace).or_else(|| {
+        plaintext::is_in_backend(agent, directory, workspace, deadline)
+            .then(|| Finding::PossiblyUnencryptedBackend(directory.to_owned()))
+    })?;
+    Some(unless_neighbour(agent, directory, finding))
+}
+
+/// Replaces a finding that advises a migration, if the module does not use keyhost.
+fn unless_neighbour(agent: &Agent, directory: &Path, finding: Finding) -> Finding {
+    let lookup = &agent.resolver.lookup;
+    match Site::of(lookup, &agent.caller(directory)) {
+        Ok(site) if neighbour::is_neighbouring_site(lookup, &site) => {
+            Finding::UnencryptedNeighbour(site.source().to_owned())
+        }
+        _ => finding,
+    }
 }
 
 /// Why `tofu`'s requests failed, with one message for all modules that share a reason. It includes

@@ -25,6 +25,7 @@ use crate::keys::key_provider::metadata::{MetadataError, StoredMetadata};
 use crate::keys::key_provider::output::DecryptionKey;
 use crate::keys::method;
 use crate::keys::migration::{Migration, OtherMethod};
+use crate::keys::overridden;
 use crate::keys::team::copies::KeptCopy;
 use crate::keys::team::error::TeamError;
 use crate::keys::team::file::KeyFile;
@@ -36,6 +37,7 @@ use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::paths::{canonical, shown};
 use crate::opentofu::unit::command_line::CommandLine;
 use crate::opentofu::unit::lookup::Origin;
+use crate::opentofu::unit::neighbour;
 use crate::opentofu::unit::resolver::{Unit, file_metadata, local_metadata, module_suffix};
 
 /// Decrypts the ciphertext of a module's local state, with the same keys that the agent would
@@ -454,6 +456,16 @@ impl Undecryptable<'_> {
     }
 
     fn for_state(&self, message: Message) -> Message {
+        let Resolved { lookup, unit, .. } = self.resolved;
+        if overridden::check(self.session.providers()).is_err() {
+            return message.without_help().help(overridden::UNSET);
+        }
+        if self.lacks_own_metadata() && neighbour::is_neighbouring_site(lookup, &unit.site) {
+            return message
+                .without_help()
+                .help(neighbour::advice(unit.site.source()));
+        }
+
         if self.has_other_key()
             && let Some(moved) = self.other_team()
         {
@@ -466,6 +478,7 @@ impl Undecryptable<'_> {
         let is_migration = self.resolved.call.plaintext.is_migration;
         let message = if is_migration && self.lacks_own_metadata() {
             message.without_help().help("`--migrate-from method.TYPE.NAME` must name the method that encrypted the state; if it does, see tofu's error")
+                .help("if the state was written under `keyhost exec`, copy that method and its key provider into keyhost.hcl as a fallback, unset TF_ENCRYPTION, and rekey without the option")
         } else if is_migration {
             message.or_help(Some(
                 "check the passphrase or key; if it was changed, add the old method as a fallback",

@@ -18,6 +18,7 @@ use crate::keys::external_key_provider::metadata::unwrap;
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::selection::{self, BAO_NAMESPACE, writer};
+use crate::keys::overridden;
 use crate::opentofu::agent::difference::{Comparison, effective};
 use crate::opentofu::agent::protocol::{Call, Role};
 use crate::opentofu::agent::readers::access_changes;
@@ -425,6 +426,18 @@ impl KeyProviders<'_> {
             self.user.warn_once(&warning);
         }
         Ok(())
+    }
+
+    /// Applies the agent's check of `TF_ENCRYPTION` to the `tofu` that started this process.
+    ///
+    /// # Errors
+    /// If that `tofu` writes, and the variable replaces a team key or a `strict` configuration's key.
+    #[doc(hidden)]
+    pub fn check_override_for_tofu(&self) -> Result<()> {
+        match overridden::check(self) {
+            Err(error) if CommandLine::of_tofu(&Environment::current()).stores_data() => Err(error),
+            _ => Ok(()),
+        }
     }
 
     /// Applies the agent's comparison of inputs to the `tofu` that started this process. `options`

@@ -245,11 +245,20 @@ impl Retirement<'_> {
 
         let directory = directory_of(path);
         let declared = lookup.declared(&directory).unwrap_or_default();
-        message!(
+        let blocker = message!(
             "{name} uses generation {generation}, and a plain `rekey` does not cover that file",
             help = "run `keyhost {command}`; if the file is only a backup, delete it or {}",
             Suggestion::new(&declared, &directory).exclude_file(path)
-        )
+        );
+
+        // In a module, `state rotate` takes the key of the initialized location.
+        let here = lookup
+            .declared(&canonical(Path::new("")))
+            .unwrap_or_default();
+        if self.key.varies() && here.locations.iter().any(|one| !one.var_files.is_empty()) {
+            return blocker.help("before you rotate a file here, run `keyhost exec -- tofu init -reconfigure` with the backend settings of this key's environment");
+        }
+        blocker
     }
 
     /// How to leave out a neighbour that keyhost cannot examine.

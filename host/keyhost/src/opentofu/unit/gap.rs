@@ -10,6 +10,7 @@ use keyhost_secrets::message::{Explain, Message};
 use keyhost_secrets::shown_text::sanitize;
 
 use super::lookup::Declared;
+use crate::keys::overridden;
 use crate::opentofu::paths::{canonical, directory_of, module_name, shown};
 
 /// A reason why a scan is incomplete. It displays as a summary, a cause and `help:` lines.
@@ -178,7 +179,7 @@ impl Gap {
             Sign::UnlistedWorkspaces => vec![
                 "grant s3:ListBucket, or list them as `workspaces` in the `states` block".to_owned(),
             ],
-            Sign::Overridden => vec!["run `unset TF_ENCRYPTION`".to_owned()],
+            Sign::Overridden => vec![overridden::UNSET.to_owned()],
         }
     }
 }
