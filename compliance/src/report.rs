@@ -119,7 +119,7 @@ impl Verdict {
 
         // A component does not pass if a suite has skipped checks and none that ran.
         suites::names().into_iter().all(|suite| {
-            let counts = self.counts(suite);
+            let counts = self.counts(suite, strict);
             counts.ran() > 0 || counts.skipped == 0
         })
     }
@@ -186,13 +186,16 @@ impl Verdict {
     }
 
     /// The command that runs only this check.
-    fn reproduce(&self, judgement: &Judgement, flags: &[String]) -> String {
+    fn reproduce(&self, judgement: &Judgement, strict: bool, flags: &[String]) -> String {
         let mut command = format!("keyhost compliance {}", quote_path(&self.component));
         if let Some(cases) = &self.cases {
             command += &format!(" --cases {}", quote_path(cases));
         }
         for flag in flags {
             command += &format!(" {}", shell_word(flag));
+        }
+        if strict && matches!(judgement.outcome, Outcome::Warned(_)) {
+            command += " --strict";
         }
 
         format!("{command} --suite {}", judgement.check.id)
@@ -209,11 +212,12 @@ impl Verdict {
     /// Whether the check's whole suite was skipped, and no failed check explains why.
     fn is_untested(&self, judgement: &Judgement) -> bool {
         !judgement.outcome.is_not_applicable()
-            && self.counts(judgement.check.suite()).ran() == 0
+            && self.counts(judgement.check.suite(), false).ran() == 0
             && self.failed_checks(false).is_empty()
     }
 
-    fn counts(&self, suite: &str) -> Counts {
+    /// With `strict`, warnings count as failures.
+    fn counts(&self, suite: &str, strict: bool) -> Counts {
         let mut counts = Counts::default();
         for Judgement { check, outcome, .. } in self.judgements() {
             if check.suite() != suite {
@@ -222,6 +226,7 @@ impl Verdict {
 
             match outcome {
                 Outcome::Passed(_) if !check.tests_component() => counts.not_applicable += 1,
+                Outcome::Warned(_) if strict => counts.failed += 1,
                 Outcome::Passed(_) | Outcome::Warned(_) => counts.passed += 1,
                 Outcome::Failed(_) => counts.failed += 1,
                 Outcome::Skipped(_) if outcome.is_not_applicable() => counts.not_applicable += 1,
@@ -240,7 +245,6 @@ impl Verdict {
 /// How many checks of a suite had each outcome.
 #[derive(Default)]
 struct Counts {
-    /// Includes the checks that only warned.
     passed: usize,
     failed: usize,
     /// The checks that apply, but could not run.

@@ -37,7 +37,7 @@ fn component(verdict: &Verdict, strict: bool, details: &Details, index: usize) -
             let checks: Vec<_> = judgements
                 .iter()
                 .map(|judgement| {
-                    let mut check = check(verdict, judgement, &details.flags);
+                    let mut check = check(verdict, judgement, strict, &details.flags);
                     let notes = details.notes(index, judgement.check.id);
                     if !notes.is_empty() {
                         check["notes"] = notes.into();
@@ -51,7 +51,7 @@ fn component(verdict: &Verdict, strict: bool, details: &Details, index: usize) -
     }
 }
 
-fn check(verdict: &Verdict, judgement: &Judgement, flags: &[String]) -> Value {
+fn check(verdict: &Verdict, judgement: &Judgement, strict: bool, flags: &[String]) -> Value {
     let (outcome, detail, findings): (_, _, &[Finding]) = match &judgement.outcome {
         Outcome::Passed(detail) => ("passed", Some(detail), &[]),
         Outcome::Skipped(detail) => ("skipped", Some(detail), &[]),
@@ -67,7 +67,7 @@ fn check(verdict: &Verdict, judgement: &Judgement, flags: &[String]) -> Value {
         "detail": detail,
         "findings": findings,
         "milliseconds": judgement.milliseconds,
-        "reproduce": verdict.reproduce(judgement, flags),
+        "reproduce": verdict.reproduce(judgement, strict, flags),
     });
 
     if judgement.outcome.is_not_applicable() {

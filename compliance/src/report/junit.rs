@@ -63,8 +63,8 @@ fn test_case(
     notes: &[&str],
 ) -> TestCase {
     let status = match &judgement.outcome {
-        Outcome::Failed(findings) => failure(verdict, judgement, findings, flags),
-        Outcome::Warned(findings) if strict => failure(verdict, judgement, findings, flags),
+        Outcome::Failed(findings) => failure(verdict, judgement, findings, strict, flags),
+        Outcome::Warned(findings) if strict => failure(verdict, judgement, findings, strict, flags),
         Outcome::Passed(_) | Outcome::Warned(_) => TestCaseStatus::success(),
         Outcome::Skipped(reason) => {
             let mut status = TestCaseStatus::skipped();
@@ -92,12 +92,13 @@ fn failure(
     verdict: &Verdict,
     judgement: &Judgement,
     findings: &[Finding],
+    strict: bool,
     flags: &[String],
 ) -> TestCaseStatus {
     let mut status = TestCaseStatus::non_success(NonSuccessKind::Failure);
     status.set_message(judgement.check.demand);
     let found = describe(findings);
-    let command = verdict.reproduce(judgement, flags);
+    let command = verdict.reproduce(judgement, strict, flags);
     status.set_description(format!("{found}rerun: {command}"));
     status
 }

@@ -16,7 +16,7 @@ pub fn render(verdicts: &[Verdict], strict: bool) -> String {
 /// commands that rerun a check.
 pub fn render_with(verdicts: &[Verdict], strict: bool, details: &Details) -> String {
     let summary = text::summary(verdicts, strict);
-    let mut markdown = format!("**{summary}**\n\n{}", table(verdicts));
+    let mut markdown = format!("**{summary}**\n\n{}", table(verdicts, strict));
 
     for (index, verdict) in verdicts.iter().enumerate() {
         if let Some(digest) = details.digest(index) {
@@ -24,7 +24,7 @@ pub fn render_with(verdicts: &[Verdict], strict: bool, details: &Details) -> Str
         }
     }
 
-    let findings = text::findings(verdicts, details, |_, label| label.to_owned());
+    let findings = text::plain_findings(verdicts, strict, details);
     if !findings.is_empty() {
         markdown += &code_block(&findings);
     }
@@ -32,7 +32,7 @@ pub fn render_with(verdicts: &[Verdict], strict: bool, details: &Details) -> Str
     markdown
 }
 
-fn table(verdicts: &[Verdict]) -> String {
+fn table(verdicts: &[Verdict], strict: bool) -> String {
     let mut suites = suites(verdicts);
     if suites.is_empty() {
         suites.push("result");
@@ -49,7 +49,7 @@ fn table(verdicts: &[Verdict]) -> String {
             table += &format!(" not loaded |{}", " |".repeat(suites.len() - 1));
         } else {
             for suite in &suites {
-                table += &format!(" {} |", cell(&verdict.counts(suite)));
+                table += &format!(" {} |", cell(&verdict.counts(suite, strict)));
             }
         }
         table.push('\n');

@@ -42,17 +42,25 @@ pub fn render_with(
 
     format!(
         "{}{}{}{}{digests}{}\n",
-        findings(verdicts, details, paint),
-        table(verdicts),
+        findings(verdicts, strict, details, paint),
+        table(verdicts, strict),
         recipes(verdicts),
         not_applicable(verdicts),
         paint(colour, &summary(verdicts, strict)),
     )
 }
 
+/// The part of the report above the table, without colours. A component or case file cannot make a
+/// line start with `::`, which GitHub Actions would read as a command.
+#[doc(hidden)]
+pub fn plain_findings(verdicts: &[Verdict], strict: bool, details: &Details) -> String {
+    findings(verdicts, strict, details, |_, label| label.to_owned())
+}
+
 /// The failures and warnings, each with the command that reruns its check, and the notes.
-pub(super) fn findings(
+fn findings(
     verdicts: &[Verdict],
+    strict: bool,
     details: &Details,
     paint: impl Fn(&str, &str) -> String,
 ) -> String {
@@ -72,7 +80,7 @@ pub(super) fn findings(
         }
 
         for judgement in judgements {
-            text += &problem(verdict, judgement, &details.flags, &paint);
+            text += &problem(verdict, judgement, strict, &details.flags, &paint);
         }
 
         for id in judgements.iter().map(|judgement| judgement.check.id) {
@@ -93,6 +101,7 @@ pub(super) fn findings(
 fn problem(
     verdict: &Verdict,
     judgement: &Judgement,
+    strict: bool,
     flags: &[String],
     paint: impl Fn(&str, &str) -> String,
 ) -> String {
@@ -119,11 +128,14 @@ fn problem(
         text += &format!("  - {case}\n      expected: {expected}\n      got:      {actual}\n");
     }
 
-    text + &format!("  rerun: {}\n\n", verdict.reproduce(judgement, flags))
+    text + &format!(
+        "  rerun: {}\n\n",
+        verdict.reproduce(judgement, strict, flags)
+    )
 }
 
 /// A table of components by suites, with the number of checks that passed.
-fn table(verdicts: &[Verdict]) -> String {
+fn table(verdicts: &[Verdict], strict: bool) -> String {
     let suites = suites(verdicts);
     if suites.is_empty() {
         return String::new();
@@ -143,7 +155,7 @@ fn table(verdicts: &[Verdict]) -> String {
     for verdict in verdicts {
         text += &format!("{:width$}", verdict.component);
         for suite in &suites {
-            let cell = cell(&verdict.counts(suite));
+            let cell = cell(&verdict.counts(suite, strict));
             text += &format!("  {cell:>width$}", width = suite.len().max(5));
         }
         text.push('\n');

@@ -2,10 +2,11 @@
 
 use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
+use std::slice;
 use std::sync::Arc;
 
 use keyhost_compliance::case::Cases;
-use keyhost_compliance::report::{Details, Verdict, in_toto, json, junit, markdown, text};
+use keyhost_compliance::report::{Details, in_toto, json, junit, markdown, text};
 use keyhost_compliance::runner::{self, Options};
 use keyhost_compliance::{Grant, Harness, Report};
 use keyhost_config::source::ConfigError;
@@ -220,24 +221,30 @@ fn write_report(command: &Compliance, results: &[Report]) -> anyhow::Result<()> 
     files::publish(path, report.as_bytes())?;
 
     if command.format != ReportFormat::Text || !files::is_standard_stream(path) {
-        // A CI job's log would otherwise not say what failed.
-        for verdict in verdicts.iter().filter(|verdict| !verdict.passed(strict)) {
-            stderr::note(&failure(verdict, strict));
+        // A CI job's log would otherwise not say what failed, or why.
+        for tested in results {
+            if !tested.verdict.passed(strict) {
+                stderr::note(&failure(command, tested));
+            }
         }
     }
     Ok(())
 }
 
-/// One line that names a component and the checks that it failed. It has none of the component's
-/// own text, which a CI service might read as a command.
-fn failure(verdict: &Verdict, strict: bool) -> String {
-    let checks = verdict.failed_checks(strict);
+/// A component's findings, and a line that names the checks that it failed.
+fn failure(command: &Compliance, report: &Report) -> String {
+    let verdict = &report.verdict;
+    let mut details = Details::of(slice::from_ref(report));
+    details.flags = rerun_flags(command);
+    let findings = text::plain_findings(slice::from_ref(verdict), command.strict, &details);
+
+    let checks = verdict.failed_checks(command.strict);
     let reason = if checks.is_empty() {
-        "could not be tested; the report says why".to_owned()
+        "could not be tested".to_owned()
     } else {
         checks.join(", ")
     };
-    format!("failed: {}: {reason}", verdict.component)
+    format!("{findings}failed: {}: {reason}", verdict.component)
 }
 
 fn predicate(command: &Compliance, report: &Report) -> Value {
