@@ -31,9 +31,12 @@ impl Script {
 
     /// A varied response changes later requests, so the method and path suffice for a response.
     pub(crate) fn respond(&mut self, sent: &Sent) -> Option<Response<Vec<u8>>> {
+        // An entry without `fields` must not take the request that another entry states.
+        let matches = |index: &usize| self.entries[*index].compare(sent).is_ok();
         let exact = self
             .unused()
-            .find(|index| self.entries[*index].compare(sent).is_ok());
+            .find(|index| self.entries[*index].matches_fully(sent))
+            .or_else(|| self.unused().find(matches));
         self.matched.push(exact);
         if let Some(index) = exact {
             return Some(self.entries[index].respond());
@@ -90,7 +93,11 @@ pub(crate) fn closest(examples: &[Example], sent: &Sent) -> Option<Response<Vec<
     let (_, entry) = entries
         .filter(|(_, entry)| entry.has_route(sent))
         .max_by_key(|(example, entry)| {
-            let fit = (entry.compare(sent).is_ok(), entry.similarity(sent));
+            let fit = (
+                entry.matches_fully(sent),
+                entry.compare(sent).is_ok(),
+                entry.similarity(sent),
+            );
             let is_usual = (
                 entry.status.is_success(),
                 example.attributes.is_empty(),
@@ -106,4 +113,31 @@ pub(crate) fn not_found() -> Response<Vec<u8>> {
     let mut response = Response::new(b"{}".to_vec());
     *response.status_mut() = StatusCode::NOT_FOUND;
     response
+}
+
+#[cfg(test)]
+mod tests {
+    use http::Request;
+    use serde_json::json;
+
+    use super::{Script, Sent};
+
+    #[test]
+    fn an_entry_with_the_fields_is_preferred_to_one_without() {
+        let entries = json!([
+            { "request": "POST /token" },
+            { "request": "POST /token", "fields": { "role": "admin" } },
+        ]);
+        let mut script = Script {
+            entries: serde_json::from_value(entries).expect("valid"),
+            ..Script::default()
+        };
+
+        for role in ["admin", "reader"] {
+            let body = json!({ "role": role }).to_string().into_bytes();
+            let request = Request::post("https://a.invalid/token").body(body);
+            script.respond(&Sent::new(&request.expect("valid"), "https://a.invalid"));
+        }
+        assert_eq!(script.matched, [Some(1), Some(0)]);
+    }
 }

@@ -21,8 +21,8 @@ pub(crate) struct Entry {
     #[schemars(with = "String")]
     pub(crate) request: Target,
     /// Every field of a JSON object or form in the request's body. Any other body is the field `body`.
-    #[serde(default)]
-    fields: Map<String, Value>,
+    /// Without this setting, the body is not checked.
+    fields: Option<Map<String, Value>>,
     /// Any of the request's headers.
     #[serde(default, deserialize_with = "headers")]
     #[schemars(with = "BTreeMap<String, String>")]
@@ -54,7 +54,15 @@ impl Entry {
     pub(crate) fn similarity(&self, sent: &Sent) -> usize {
         usize::from(self.request.segments == sent.target.segments)
             + compare::count_equal(&self.request.query, &sent.target.query)
-            + compare::count_equal(&self.fields, &sent.fields)
+            + self
+                .fields
+                .as_ref()
+                .map_or(0, |fields| compare::count_equal(fields, &sent.fields))
+    }
+
+    /// Whether the request matches, and has no body that this entry leaves unchecked.
+    pub(crate) fn matches_fully(&self, sent: &Sent) -> bool {
+        (self.fields.is_some() || sent.fields.is_empty()) && self.compare(sent).is_ok()
     }
 
     pub(crate) fn compare(&self, sent: &Sent) -> Result<(), Difference> {
@@ -64,7 +72,10 @@ impl Entry {
         }
 
         compare::exactly("query parameter", &self.request.query, &sent.target.query)
-            .and_then(|()| compare::exactly("field", &self.fields, &sent.fields))
+            .and_then(|()| match &self.fields {
+                Some(fields) => compare::exactly("field", fields, &sent.fields),
+                None => Ok(()),
+            })
             .and_then(|()| compare::listed("header", &header_values(&self.headers), &sent.headers))
             .map_err(|difference| difference.within(&format!("in {request}")))
     }
