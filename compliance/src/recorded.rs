@@ -57,7 +57,7 @@ pub(crate) struct Changes {
     pub(crate) lost: BTreeMap<String, Finding>,
     /// The other attributes that make data unreadable, with an example.
     pub(crate) selecting: BTreeMap<String, Finding>,
-    /// The attributes that change only the host or a header of a KMS's request, with an example.
+    /// The attributes that change only the server's address or a KMS's header, with an example.
     pub(crate) rerouting: BTreeMap<String, Finding>,
     /// The attributes that were changed in every planned way.
     pub(crate) tested: BTreeSet<String>,

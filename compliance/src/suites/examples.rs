@@ -70,10 +70,8 @@ fn note_invalid_json(context: &Context<'_>, example: &Example) {
 }
 
 fn attributes(context: &Context<'_>) -> CheckResult {
-    let is_network_provider = context.uses_network() && context.subject.kind() == Kind::KeyProvider;
-    let (probe, main) = match (context.probe(), context.main_block()) {
-        (Some(probe), Ok(main)) if !is_network_provider => (probe, main),
-        _ => return not_applicable("no example can run"),
+    let (Some(probe), Ok(main)) = (context.probe(), context.main_block()) else {
+        return not_applicable("no example can run");
     };
 
     let blocks: Vec<_> = context.example_blocks().collect();
@@ -98,9 +96,19 @@ fn attributes(context: &Context<'_>) -> CheckResult {
         .filter(|attribute| !attribute.kind.is_hidden())
         .map(|attribute| attribute.name.as_str());
     let count = names.clone().count();
-    let (changed, missing): (Vec<_>, Vec<_>) =
-        names.filter(|name| !is_excused(name)).partition(is_changed);
+    let names: Vec<_> = names.filter(|name| !is_excused(name)).collect();
 
+    if context.uses_network() && context.subject.kind() == Kind::KeyProvider {
+        if !names.is_empty() {
+            context.note(&format!(
+                "not covered: the right effect of `{}`, because no example can state a network key provider's requests",
+                names.join("`, `")
+            ));
+        }
+        return not_applicable("no example can run");
+    }
+
+    let (changed, missing): (Vec<_>, Vec<_>) = names.into_iter().partition(is_changed);
     for name in changed {
         if effect(context, name) == Effect::NotShown {
             context.note(&format!(

@@ -126,7 +126,7 @@ fn find_leak(
         }
     }
 
-    let depends = runs.windows(2).any(|pair| {
+    let differing = runs.windows(2).find(|pair| {
         let recurs = |_| {
             pair.iter()
                 .all(|run| observe(&run.settings).matches(&run.seen))
@@ -134,7 +134,13 @@ fn find_leak(
         !pair[0].seen.matches(&pair[1].seen)
             && (!context.uses_network() || context.until_timeout(0..CONFIRMATIONS).all(recurs))
     });
-    let leak = depends.then(|| "output that changes with the secrets".to_owned());
+    let leak = differing.map(|pair| {
+        let place = match (&pair[0].seen.metadata, &pair[1].seen.metadata) {
+            (Some(first), Some(second)) if first != second => "metadata",
+            _ => "output",
+        };
+        format!("{place} that changes with the secrets")
+    });
     (leak, succeeded)
 }
 
@@ -227,6 +233,8 @@ fn list_calls(context: &Context<'_>, settings: &Settings) -> Result<Vec<(String,
 struct Observation {
     output: Vec<String>,
     plain_outputs: Map<String, Value>,
+    /// A key provider's metadata, if it is part of `output`.
+    metadata: Option<String>,
     /// The secrets that the component saw in plaintext.
     secrets: Vec<Vec<u8>>,
     succeeded: bool,
@@ -307,6 +315,12 @@ impl Observation {
             .until_timeout(&self.secrets)
             .find(|secret| public.is_leak(&text, secret))?;
 
+        if let Some(metadata) = &self.metadata
+            && public.is_leak(metadata, secret)
+        {
+            return Some("a secret in the metadata, which is stored unencrypted".to_owned());
+        }
+
         let output = self
             .plain_outputs
             .iter()
@@ -364,9 +378,14 @@ impl Call {
         let mut seen = Observation::default();
         seen.succeeded = match self {
             Self::Provide { metadata } => {
-                let result = subject
-                    .decide(&with_decryption(settings), metadata.as_deref())
-                    .map(|key| format!("{:?} {}", key.metadata, key.made));
+                let result = subject.decide(&with_decryption(settings), metadata.as_deref());
+                if let Ok(key) = &result
+                    && channel == Channel::Results
+                {
+                    seen.metadata.clone_from(&key.metadata);
+                }
+
+                let result = result.map(|key| format!("{:?} {}", key.metadata, key.made));
                 seen.record(context, channel, result)
             }
             Self::Token { host } => seen.record(context, channel, subject.answer(settings, host)),

@@ -8,7 +8,7 @@ use super::{Generated, Observation, listed};
 use crate::case::Declaration;
 use crate::check::{CheckResult, Finding, completed, not_applicable};
 use crate::context::Context;
-use crate::generator::{Block, Budget, KeySource, Probe, Refusal, Trial};
+use crate::generator::{Block, Budget, KeySource, Refusal, Trial};
 use crate::mutate::shape;
 use crate::recorded::Changes;
 use crate::subject::Kind;
@@ -316,7 +316,7 @@ fn try_edits(
 enum Cause {
     /// A cost, hash or length is not taken from the metadata.
     Parameters,
-    /// Only the host or a header of a KMS's request changes, so the service decides.
+    /// Only the server's address or a header of a KMS's request changes, so the service decides.
     Route,
     OtherKey,
 }
@@ -337,7 +337,7 @@ fn record(
     let mut blamed: Vec<_> = changed.iter().map(|attribute| &attribute.name).collect();
     let is_declared = |name: &&String| context.declares(Declaration::SelectsKey, name);
     let is_explained = blamed.len() > 1 && blamed.iter().any(is_declared);
-    let cause = cause(probe, edit, read, is_explained);
+    let cause = cause(generated, edit, read, is_explained);
     if is_explained && cause != Cause::Parameters {
         blamed.retain(is_declared);
     }
@@ -384,16 +384,20 @@ fn problem(edit: &Edit<'_>, read: &Result<KeySource, Refusal>) -> Option<String>
 
 /// `is_explained` says that the edit also changes an attribute that is declared to select the key.
 fn cause(
-    probe: &Probe<'_>,
+    generated: &Generated<'_>,
     edit: &Edit<'_>,
     read: &Result<KeySource, Refusal>,
     is_explained: bool,
 ) -> Cause {
-    if let (KeySource::Request(key), Ok(KeySource::Request(read))) = (edit.key, read)
-        && probe.is_kms()
-        && key.has_path_and_body_of(read)
-    {
-        return Cause::Route;
+    if let (KeySource::Request(key), Ok(KeySource::Request(read))) = (edit.key, read) {
+        let is_rerouted = if generated.probe.is_kms() {
+            key.has_path_and_body_of(read)
+        } else {
+            changes_only_address(generated, edit)
+        };
+        if is_rerouted {
+            return Cause::Route;
+        }
     }
 
     // A reader of an old format may have no other source for a parameter than the block.
@@ -409,6 +413,22 @@ fn cause(
     } else {
         Cause::OtherKey
     }
+}
+
+/// Whether each attribute that the edit changes is exactly `{{mock}}` in the main block. A longer
+/// URL may name a key too.
+fn changes_only_address(generated: &Generated<'_>, edit: &Edit<'_>) -> bool {
+    let Generated { context, probe, .. } = generated;
+    let Ok(main) = context.main_block() else {
+        return false;
+    };
+
+    let changed = edit.before.differences(&edit.after, &probe.attributes);
+    changed.iter().all(|attribute| {
+        main.attributes
+            .get(&attribute.name)
+            .is_some_and(|value| *value == context.service.url)
+    })
 }
 
 fn differs_in_parameters(key: &KeySource, other: &KeySource) -> bool {

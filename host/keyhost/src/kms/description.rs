@@ -78,7 +78,7 @@ fn check_headers(service: &Service) -> Result<(), Error> {
         if !HEADERS.contains(&name.as_str()) {
             let known = either(HEADERS.map(|name| format!("`{name}`")));
             return Err(Rule::Headers.violated(format!(
-                "a component may set only the header {known}, not `{name}`"
+                "a component may set only the header {known}, not `{name}`; users can set others in the block's `headers` attribute"
             )));
         }
         if !(1..=MAX_HEADER).contains(&value.len())
