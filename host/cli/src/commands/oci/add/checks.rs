@@ -13,7 +13,7 @@ use keyhost_compliance::report::Responses;
 use keyhost_config::components::ComponentConfig;
 use keyhost_oci::{Artifact, Credentials, Grant, GrantPlan};
 use keyhost_policy::kind::PluginKind;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::shown_text;
 
@@ -34,6 +34,12 @@ pub(super) fn run_suite(
     component: &Described,
     grants: &GrantPlan,
 ) -> anyhow::Result<()> {
+    let interface = &component.contents.interface;
+    let lacks_server = interface.imports_network() && command.mock.is_none();
+    if lacks_server && component.contents.kind == PluginKind::KeyProvider {
+        bail!(needs_mock());
+    }
+
     if command.cases.is_none() {
         let cases = artifact.cases()?.ok_or_else(|| {
             message!(
@@ -53,8 +59,7 @@ pub(super) fn run_suite(
         .filter(|grant| matches!(grant, Grant::Secrets | Grant::ChooseKeys))
         .map(ToString::to_string)
         .collect();
-    let interface = &component.contents.interface;
-    if interface.imports_network() && command.mock.is_none() {
+    if lacks_server {
         options.grant.push("network".to_owned());
     }
 
@@ -69,6 +74,9 @@ pub(super) fn run_suite(
     }
 
     for tested in compliance::test(global, &options)? {
+        // A helper or lease needs a server only if its examples have no responses.
+        ensure!(!tested.needs_mock, needs_mock());
+
         files::print(report(&tested)?)?;
         if let Some(recipe) = tested.verdict.recipe() {
             let whose = if command.cases.is_some() {
@@ -79,9 +87,6 @@ pub(super) fn run_suite(
             files::print(format!("Key for {whose} test block: {recipe}\n"))?;
         }
 
-        if tested.needs_mock {
-            help = "pass --mock URL to test it against a local server";
-        }
         ensure!(
             tested.verdict.passed(false),
             message!("the component failed the compliance suite", help = "{help}")
@@ -92,6 +97,13 @@ pub(super) fn run_suite(
         }
     }
     Ok(())
+}
+
+fn needs_mock() -> Message {
+    message!(
+        "the component cannot be tested without a server for its requests, so nothing was added",
+        help = "pass --mock http://127.0.0.1:PORT to test it with a disposable server, or --skip-compliance to leave it untested"
+    )
 }
 
 /// Says how little a test proves whose responses came from the case file.
