@@ -6,6 +6,23 @@ on:
 permissions: {}
 
 jobs:
+  # The action and the release files take the version from Cargo.toml.
+  version:
+    runs-on: ubuntu-24.04
+    permissions:
+      contents: read
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - name: Check the tag
+        run: |
+          version=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml)
+          if [ "$GITHUB_REF_NAME" != "v$version" ]; then
+            echo "error: the tag is $GITHUB_REF_NAME, but the version in Cargo.toml is $version"
+            exit 1
+          fi
+
   advisories:
     runs-on: ubuntu-24.04
     container: rust:1.95-bookworm
@@ -18,10 +35,14 @@ jobs:
       - run: make check-dependencies DENY=advisories
 
   build:
+    needs: version
     strategy:
+      fail-fast: false
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm, macos-15, macos-15-intel]
     runs-on: ${{ matrix.runner }}
+    # keyhost is untested on macOS, so a release may go without those files.
+    continue-on-error: ${{ startsWith(matrix.runner, 'macos') }}
     permissions:
       contents: read
     steps:
