@@ -1,7 +1,8 @@
-# make         build {{name}}.wasm
-# make test    run keyhost's compliance suite
-# make debug   run it with a debug build, and show what the component prints
-# make clean   remove the build output and the toolchain
+# make                build {{name}}.wasm
+# make test           run keyhost's compliance suite
+# make debug          run it with a debug build, and show what the component prints
+# make test-releases  check that this build reads the data of each earlier version tag
+# make clean          remove the build output and the toolchain
 
 NAME = {{name}}
 
@@ -11,5 +12,7 @@ GRANTS ?=
 MOCK ?=
 # The component of an earlier release, whose data this one must still decrypt.
 AGAINST ?=
+# The tags that `make test-releases` leaves out, such as one that was refused and never published.
+SKIP_TAGS ?=
 
 include keyhost-sdk/rules.mk

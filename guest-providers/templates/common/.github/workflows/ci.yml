@@ -1,6 +1,10 @@
 # Builds and tests every change. A tag such as v1.2.3 also publishes and signs the component.
 name: ci
-on: [push, pull_request]
+on:
+  push:
+    branches: ["**"]
+    tags: ["v[0-9]*"]
+  pull_request:
 
 permissions:
   contents: read
@@ -11,7 +15,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
         with:
-          # The tags are needed to find the previous release.
+          # The tags are needed to find the earlier releases.
           fetch-depth: 0
           persist-credentials: false
       # Set the variable KEYHOST_REPOSITORY to the OWNER/NAME that publishes keyhost, under
@@ -39,21 +43,24 @@ jobs:
         with:
           go-version-file: go.mod
       - run: make
-      # `make test` then checks that this build decrypts what that release encrypted.
-      # If a release fails, delete its tag: otherwise the next one is compared with it.
-      - name: Build the previous release
-        run: |
-          tag=$(git describe --tags --abbrev=0 --match 'v[0-9]*' HEAD^ 2> /dev/null) || exit 0
-          git worktree add --detach "$RUNNER_TEMP/previous" "$tag"
-          make -C "$RUNNER_TEMP/previous"
-          echo "AGAINST=$RUNNER_TEMP/previous/{{name}}.wasm" >> "$GITHUB_ENV"
       - run: make test REPORT="--format junit --output compliance.junit.xml"
       - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: compliance
           path: compliance.junit.xml
+      # To leave out a tag that was refused, add it to SKIP_TAGS in the Makefile.
+      - run: make test-releases
       # The remaining steps hand a release, such as the tag v1.2.3, to the publish job.
+      - name: Check the tag
+        if: startsWith(github.ref, 'refs/tags/v')
+        run: |
+          version=$(keyhost inspect "{{name}}.wasm" | sed -n '1s/.*, version //p')
+          if [ "$GITHUB_REF_NAME" != "v${version#v}" ]; then
+            echo "error: the tag is $GITHUB_REF_NAME, but the component's version is $version"
+            echo "help: set the version in the component's source, and tag that commit"
+            exit 1
+          fi
       - name: Prepare the release
         if: startsWith(github.ref, 'refs/tags/v')
         run: |
