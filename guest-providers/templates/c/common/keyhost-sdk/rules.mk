@@ -31,7 +31,7 @@ $(DEBUG_COMPONENT): $(INPUTS) $(SOURCES)
 	$(KEYHOST) componentize --kind {{kind}} --wasi shut --output $@ build/debug-core.wasm
 
 # The WIT files come with keyhost, so regenerate the bindings when keyhost changes.
-$(BINDINGS)/plugin.c: $(shell command -v $(KEYHOST))
+$(BINDINGS)/plugin.c: $(KEYHOST_FILE)
 	$(KEYHOST) bindings --kind {{kind}} $(BINDINGS)
 
 $(YYJSON)/yyjson.c: keyhost-sdk/yyjson.txt | $(VENV)/.installed

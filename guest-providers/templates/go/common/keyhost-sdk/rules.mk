@@ -27,6 +27,6 @@ build/core.wasm: $(SDK)/go.mod
 		-ldflags=-checklinkname=0 -o $@ .
 
 # The SDK comes with keyhost, so regenerate it when keyhost changes.
-$(SDK)/go.mod: keyhost-sdk/GENERATED.json $(shell command -v $(KEYHOST))
+$(SDK)/go.mod: keyhost-sdk/GENERATED.json $(KEYHOST_FILE)
 	rm -rf $(SDK)
 	$(KEYHOST) bindings --language go --kind {{kind}} $(SDK)

@@ -1,5 +1,7 @@
 
 TOOLCHAIN ?= build/toolchain
+# npm writes this file when it installs the project's own packages.
+PACKAGES = node_modules/.package-lock.json
 
 # --stub-wasi would also replace HTTP and storage, so a world that imports them keeps all of
 # WASI. keyhost disables the rest.
@@ -8,6 +10,12 @@ $(COMPONENT): STUB_WASI = $(if $(shell grep '^[[:space:]]*import wasi:' wit/proj
 $(COMPONENT) $(DEBUG_COMPONENT): $(INPUTS) $(wildcard package*.json) $(TOOLCHAIN)/node_modules/.installed
 	node keyhost-sdk/build.js $(TOOLCHAIN)/node_modules/.bin/componentize-qjs $@ \
 		--world project --js keyhost-sdk/main.js --module-root . --sync --opt-size $(STUB_WASI)
+
+$(COMPONENT) $(DEBUG_COMPONENT): $(if $(wildcard package-lock.json),$(PACKAGES))
+
+$(PACKAGES): package-lock.json
+	npm ci --no-audit --no-fund --ignore-scripts >&2
+	mkdir -p $(@D) && touch $@
 
 $(TOOLCHAIN)/node_modules/.installed: keyhost-sdk/package-lock.json
 	mkdir -p $(TOOLCHAIN) && cp keyhost-sdk/package.json $< $(TOOLCHAIN)

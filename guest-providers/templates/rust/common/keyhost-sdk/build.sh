@@ -51,7 +51,9 @@ if [ "${1:-}" = debug ]; then
     export CARGO_PROFILE_DEV_DEBUG=false CARGO_PROFILE_DEV_PANIC=abort
 fi
 
-# Remapping keeps local paths out of the component.
-export CARGO_TARGET_WASM32_UNKNOWN_UNKNOWN_RUSTFLAGS="-C link-arg=-zstack-size=$stack --remap-path-prefix=${CARGO_HOME:-$HOME/.cargo}=cargo"
+# Remapping keeps local paths out of the component. The flags are a TOML array, because Cargo would
+# split an environment variable at each space in the path.
+cargo_home=$(printf '%s\n' "${CARGO_HOME:-$HOME/.cargo}" | sed 's/["\\]/\\&/g')
+flags="['-C', 'link-arg=-zstack-size=$stack', \"--remap-path-prefix=$cargo_home=cargo\"]"
 # shellcheck disable=SC2086
-$cargo build --profile $profile --target $target $build_std
+$cargo build --profile $profile --target $target --config "target.$target.rustflags = $flags" $build_std
