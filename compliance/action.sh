@@ -21,6 +21,6 @@ token=$(od -An -N16 -tx1 /dev/urandom | tr -d ' \n')
 echo "::stop-commands::$token"
 status=0
 # GitHub reads the two streams separately, so the findings must share the stream of these commands.
-keyhost compliance "${arguments[@]}" -- "${components[@]}" 2>&1 >>"$GITHUB_STEP_SUMMARY" || status=$?
+{ keyhost compliance "${arguments[@]}" -- "${components[@]}" >>"$GITHUB_STEP_SUMMARY"; } 2>&1 || status=$?
 echo "::$token::"
 exit $status
