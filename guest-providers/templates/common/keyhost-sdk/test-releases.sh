@@ -9,10 +9,10 @@ component=$1
 shift
 skipped=" $* "
 
-# major VERSION: prints its first number, or 0.
+# major VERSION: prints its first number. 0 counts as 1, because users expect 1.0 to read their data.
 major() {
     number=${1%%[!0-9]*}
-    echo "${number:-0}"
+    echo "$((${number:-0} > 1 ? number : 1))"
 }
 
 # is_earlier TAG: whether it is in this commit's history, or is a lower version on another branch.
@@ -35,7 +35,7 @@ build() (
     rm -f "$component"
     # The rules of keyhost 0.6.0 and earlier do not install a project's npm packages.
     if [ -f package-lock.json ]; then
-        npm ci --no-audit --no-fund --ignore-scripts || exit
+        npm ci --no-audit --no-fund || exit
     fi
     $MAKE || exit
 
@@ -53,6 +53,12 @@ if [ "$is_shallow" = true ]; then
 fi
 
 description=$($KEYHOST inspect "$component")
+case $description in "credentials helper "*)
+    echo "A credentials helper has no data to compare"
+    exit
+    ;;
+esac
+
 version=$(printf '%s\n' "$description" | sed -n '1s/.*, version v\{0,1\}//p')
 tags=$(git tag --list --no-column --sort=version:refname)
 tags=$(printf '%s\n' "$tags" | sed -n '/^v[0-9][0-9A-Za-z._+-]*$/p')
@@ -84,7 +90,8 @@ for tag in $tags; do
     echo "Comparing with $tag"
     compared=yes
     if ! build "$tag"; then
-        echo "error: $tag does not build" >&2
+        echo "error: $tag does not build $component" >&2
+        echo "help: if it was published, skip it, and set AGAINST to a committed copy of its component" >&2
         failed="$failed $tag"
     elif ! $MAKE test CHECK=upgrade AGAINST="build/releases/$tag.wasm"; then
         failed="$failed $tag"
@@ -93,7 +100,7 @@ done
 
 if [ -n "$failed" ]; then
     echo "error: $component failed the comparison with$failed" >&2
-    echo "help: if a tag was never published, add it to SKIP_TAGS in the Makefile" >&2
+    echo "help: if a tag was never published, or you mean to break its data, add it to SKIP_TAGS in the Makefile" >&2
     exit 1
 fi
 if [ -z "$compared" ]; then

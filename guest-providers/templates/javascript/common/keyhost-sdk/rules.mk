@@ -14,7 +14,7 @@ $(COMPONENT) $(DEBUG_COMPONENT): $(INPUTS) $(wildcard package*.json) $(TOOLCHAIN
 $(COMPONENT) $(DEBUG_COMPONENT): $(if $(wildcard package-lock.json),$(PACKAGES))
 
 $(PACKAGES): package-lock.json
-	npm ci --no-audit --no-fund --ignore-scripts >&2
+	npm ci --no-audit --no-fund >&2
 	mkdir -p $(@D) && touch $@
 
 $(TOOLCHAIN)/node_modules/.installed: keyhost-sdk/package-lock.json
