@@ -1,4 +1,4 @@
-//! Compares the inputs that select keyhost's key with those of a client. The numbered rules are in
+//! Compares the inputs that select keyhost's key with those of a client. The rules are in
 //! `docs/reference/key-decisions.md`.
 
 use std::path::Path;
@@ -50,7 +50,7 @@ pub(crate) struct Tofu<'a> {
 }
 
 impl Tofu<'_> {
-    /// Rule 1: how to give keyhost the right value of a variable, without turning off the comparison.
+    /// How to give keyhost the right value of a variable, without turning off the comparison.
     pub(crate) fn advice(self, name: &str) -> String {
         // `TF_VAR_…` would override a unit's `inputs`, and so change the resources.
         let is_terragrunt =
@@ -94,7 +94,7 @@ impl SharedVariable<'_> {
         }
     }
 
-    /// Rule 4: a value that was given to keyhost alone wins, although `tofu`'s differs.
+    /// A value that was given to keyhost alone wins, although `tofu`'s differs.
     pub(crate) fn given_value(&self) -> Option<Message> {
         let Self {
             tofu,
@@ -141,7 +141,7 @@ impl SharedVariable<'_> {
         ))
     }
 
-    /// Rule 5: an argument that keyhost could not read may contradict a value that it alone was given.
+    /// An argument that keyhost could not read may contradict a value that it alone was given.
     fn unread_value(&self) -> Option<Message> {
         let Self {
             tofu, name, own, ..
@@ -157,7 +157,7 @@ impl SharedVariable<'_> {
         ))
     }
 
-    /// Rule 8: keyhost cannot check a value that was given to it alone.
+    /// keyhost cannot check a value that was given to it alone.
     pub(crate) fn unchecked_value(&self) -> Option<Message> {
         let Self {
             tofu, name, own, ..
@@ -180,7 +180,7 @@ impl SharedVariable<'_> {
         ))
     }
 
-    /// Rule 5: keyhost cannot check its default.
+    /// keyhost cannot check its default.
     pub(crate) fn unchecked_default(&self) -> Option<Message> {
         self.unseen_default()
             .filter(|_| self.tofu.command.stores_data())
@@ -248,7 +248,7 @@ impl<'a> Comparison<'a> {
     }
 
     /// Why keyhost's value is likely to be wrong: `tofu` is known to have another, or it is a default
-    /// that cannot be checked. Rule 4 covers a value that was given to keyhost alone.
+    /// that cannot be checked. A value that was given to keyhost alone has its own warning.
     pub(crate) fn suspicion(&self, variable: &SharedVariable<'_>) -> Option<Message> {
         if variable.is_known() {
             self.variable(Some(variable.tofu), variable.name)
@@ -257,7 +257,7 @@ impl<'a> Comparison<'a> {
         }
     }
 
-    /// Rule 3: describes each input of these providers that differs. No value is shown, because a
+    /// Describes each input of these providers that differs. No value is shown, because a
     /// passphrase need not be marked as sensitive. For `tofu`, which can be asked, aliases are left out.
     pub(crate) fn differences(
         &self,

@@ -1,4 +1,4 @@
-//! Collects the doubts about a key, and turns them into errors and warnings. The numbered rules are
+//! Collects the doubts about a key, and turns them into errors and warnings. The rules are
 //! in `docs/reference/key-decisions.md`.
 
 use std::path::Path;
@@ -33,23 +33,23 @@ const OTHER_ENVIRONMENT: &str = "this command may give a state another environme
 /// The reasons why keyhost's key may be the wrong one, each with advice.
 #[derive(Default)]
 pub(super) struct Doubts {
-    /// Rule 3: `tofu` has other inputs.
+    /// `tofu` has other inputs.
     pub(super) differences: Vec<Message>,
-    /// Rule 4: keyhost's inputs win, because the user chose them.
+    /// keyhost's inputs win, because the user chose them.
     overrides: Vec<Message>,
     /// Like `overrides`, but the user's other commands may replace `tofu`'s value.
     possible_overrides: Vec<Message>,
-    /// Rule 5: the defaults that keyhost cannot check.
+    /// The defaults that keyhost cannot check.
     pub(super) defaults: Vec<Message>,
-    /// Rule 5: the aliases that keyhost cannot check.
+    /// The aliases that keyhost cannot check.
     pub(super) aliases: Vec<Message>,
-    /// Rule 5: a nearer file would select the key.
+    /// A nearer file would select the key.
     passed_over: Option<Message>,
-    /// Rule 6: a variable selects the new key of a state that keyhost itself rewrites.
+    /// A variable selects the new key of a state that keyhost itself rewrites.
     selecting_variable: Option<Message>,
-    /// Rule 8: the given values that keyhost cannot check. They cause no warning.
+    /// The given values that keyhost cannot check. They cause no warning.
     pub(super) unchecked_values: Vec<Message>,
-    /// Rule 2: the variables for which neither a state nor a plan can confirm the key.
+    /// The variables for which neither a state nor a plan can confirm the key.
     pub(super) opaque: Vec<OpaqueVariable>,
     outdated_branch: Option<Message>,
     is_strict: bool,
@@ -269,7 +269,7 @@ impl Doubts {
         }
     }
 
-    /// Rule 6: call this before keyhost itself rewrites a state. The `variables` select its new key,
+    /// Call this before keyhost itself rewrites a state. The `variables` select its new key,
     /// and are not from its `var_files`.
     pub(super) fn add_rewrite(&mut self, variables: &[&str], changes_key: bool) {
         self.opaque
@@ -308,7 +308,7 @@ impl Doubts {
             || self.passed_over.is_some()
     }
 
-    /// Rule 5: removes the doubts that last only until the state confirms the key.
+    /// Removes the doubts that last only until the state confirms the key.
     pub(super) fn confirm(&mut self) {
         self.forget_variables();
         self.aliases.clear();
@@ -322,7 +322,7 @@ impl Doubts {
         self.unchecked_values.clear();
     }
 
-    /// Rule 8: call this before a write.
+    /// Call this before a write.
     pub(super) fn check_strict(&self, module: &Path) -> Result<()> {
         match self.strict_warnings(module).next() {
             Some(warning) if self.is_strict => {
@@ -388,7 +388,7 @@ impl Doubts {
     }
 }
 
-/// Rule 4: keyhost's `path.cwd` wins too.
+/// keyhost's `path.cwd` wins too.
 fn other_cwd(providers: &KeyProviders<'_>, module: &Path) -> Option<Message> {
     providers.config.has_other_cwd(module).then(|| {
         message!(

@@ -1,7 +1,7 @@
 //! keyhost encrypts with the key that OpenTofu would select from the same block, or says otherwise.
 //!
 //! Each entry point collects the [`Doubts`] about a key, lets the state confirm it, and then refuses
-//! or warns. The numbered rules are in `docs/reference/key-decisions.md`.
+//! or warns. The rules are in `docs/reference/key-decisions.md`.
 
 use std::path::Path;
 use std::{mem, slice};
@@ -122,7 +122,7 @@ pub(super) fn check_inputs(
         addresses,
     )?;
     if is_own {
-        // `rekey` and `status` apply rule 6 instead.
+        // `rekey` and `status` check the `selecting_variables` instead.
         doubts.forget_variables();
         doubts.opaque.clear();
     } else if shows_warnings(unit, command) {
@@ -181,7 +181,7 @@ fn shows_warnings(unit: &Unit, command: &CommandLine) -> bool {
     writes(unit, command) || command.plans_or_writes()
 }
 
-/// Rule 3: if `tofu` has other inputs, keyhost writes only a state that confirms its key. A default
+/// If `tofu` has other inputs, keyhost writes only a state that confirms its key. A default
 /// never changes the readers through a command that only edits the state, nor does a given value
 /// that `strict` cannot check.
 fn check_unconfirmed(
@@ -209,7 +209,7 @@ fn check_unconfirmed(
     }
 }
 
-/// Rule 3 for a state that leaves keyhost, where no state can confirm the key.
+/// Refuses any difference for a state that leaves keyhost, where no state can confirm the key.
 fn check_export(unit: &Unit, exported: &Variant, doubts: &Doubts) -> Result<()> {
     let mut differences = doubts.differences.clone();
     if *exported != unit.loaded.variant {
@@ -226,7 +226,7 @@ fn check_export(unit: &Unit, exported: &Variant, doubts: &Doubts) -> Result<()> 
     Err(refusal(unit.site.source(), &differences, Some(cause)))
 }
 
-/// Rule 7: the agent shows each warning now, and `exec` repeats it last.
+/// The agent shows each warning now, and `exec` repeats it last.
 fn warn(agent: &Agent, module: &Path, doubts: &Doubts) {
     for warning in doubts.warnings(module) {
         agent.warn_about_key(&warning);
@@ -263,7 +263,7 @@ fn log_selection(agent: &Agent, unit: &Unit, providers: &KeyProviders<'_>, addre
     }
 }
 
-/// Rule 6: the variables that give a state the key of this command, rather than one of its own.
+/// The variables that give a state the key of this command, rather than one of its own.
 fn selecting_variables<'a>(
     module: &Module<'_>,
     providers: &KeyProviders<'a>,
@@ -279,7 +279,7 @@ fn selecting_variables<'a>(
     selection::plain_variables(providers, address.as_slice())
 }
 
-/// Rule 6: call this before `rekey` writes. The real rewrite compares `tofu`'s inputs itself, so only
+/// Call this before `rekey` writes. The real rewrite compares `tofu`'s inputs itself, so only
 /// a preview does that here.
 pub(crate) fn check_rekey(
     module: &Module<'_>,
@@ -345,7 +345,7 @@ fn usual_doubts(module: &Module<'_>, providers: &KeyProviders<'_>, run: Run) -> 
             Doubts::collect(&comparison, directories, None, addresses).unwrap_or_default()
         }
     };
-    // `rekey` and `status` apply rule 6 instead.
+    // `rekey` and `status` check the `selecting_variables` instead.
     doubts.forget_variables();
     doubts
 }
