@@ -96,7 +96,7 @@ fn create(
     let _ = staging.keep();
 
     files::print(format!(
-        "wrote {shown}: {article} {kind} in {language}\n\n    cd {shown}\n    make         # builds {name}.wasm; see README.md for the requirements\n    make test    # runs the tests, including the compliance suite\n",
+        "wrote {shown}: {article} {kind} in {language}\n\nREADME.md lists the requirements. To build {name}.wasm and run the compliance suite:\n    cd {shown}\n    make\n    make test\n",
         article = kind.article(),
     ))
 }

@@ -138,7 +138,7 @@ pub(super) const EXAMPLES: &[(&str, &str, &str)] = &[
     ("team rotate", "Replace the secret; then run `keyhost rekey` and `keyhost team retire`",
         "keyhost team rotate"),
     ("team verify", "Review a branch's changes to the key file",
-        "git show main:keyhost.team | keyhost team verify --base -"),
+        "git show main:./keyhost.team | keyhost team verify --base -"),
 ];
 
 /// The purpose and the command line of each example for the command at `path`.
