@@ -21,7 +21,7 @@
 # make check-deb      run the quick start and both tutorials with the Debian package
 # make check-install  run the quick start with the program from `cargo install --git`
 # make packed         check that the packaged crates compile
-# make picture        draw docs/run.svg from the quick start's transcript
+# make picture        draw docs/run.svg from the transcript picture.md
 
 CARGO ?= cargo
 KEYHOST = target/debug/keyhost

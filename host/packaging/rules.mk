@@ -127,7 +127,7 @@ check-arm: guests packaging-tools
 	GUESTS="$(CURDIR)/$(GUESTS)" PROGRAM="$(BUILT)/keyhost" $(PRYSK) host/packaging/tests/arm.md
 
 picture:
-	python3 host/packaging/picture.py $(QUICK_START) docs/run.svg
+	python3 host/packaging/picture.py host/cli/tests/transcripts/manual/picture.md docs/run.svg
 
 check-picture: picture
 	@git diff --exit-code docs/run.svg || { echo 'error: commit the result of `make picture`' >&2; exit 1; }
