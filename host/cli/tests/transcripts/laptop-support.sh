@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# team-support.sh, and helpers for the transcripts about shells and hardware keys in docs/reference/opentofu.md.
+# team-support.sh, and helpers for the transcripts about shells and hardware keys in the manual.
 
 # shellcheck source=/dev/null
 . "$(dirname "${BASH_SOURCE[0]}")/team-support.sh"
@@ -26,12 +26,12 @@ echo "the passphrase stored as $1"
 EOF
 chmod +x bin/*
 
-# recipe HEADING [NUMBER]: prints a code block from that section of the page, by default the first.
+# recipe HEADING [NUMBER]: prints a code block from that section of either page, by default the first.
 recipe() {
     awk -v heading="## $1" -v wanted="${2:-1}" '
         /^## / { inside = $0 == heading }
         inside && /^```/ { fences++; next }
-        inside && fences == 2 * wanted - 1' "$REPOSITORY/docs/reference/opentofu.md"
+        inside && fences == 2 * wanted - 1' "$REPOSITORY"/docs/reference/{opentofu,hardware-keys}.md
 }
 
 # open_terminal: starts an interactive bash, with job control, on a pseudo-terminal.
