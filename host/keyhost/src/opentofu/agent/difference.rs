@@ -126,19 +126,19 @@ impl SharedVariable<'_> {
     /// Adds the advice for a value that contradicts the location's `var_files`. The location may be
     /// the mistake, and correcting the value would then run the command on the wrong state.
     fn about_location(&self, message: Message) -> Message {
-        let message = match self.location {
-            Some(location) if self.tofu.is_typed => message
-                .cause(&format!("the module is initialized for the state in {location}"))
-                .help("if you meant another state, first run `keyhost exec -- tofu init -reconfigure` with its backend settings")
-                .help("only if you meant to change this state, pass its own variables file to tofu instead"),
+        const BY_WORKSPACE: &str = "if workspaces differ, select the key by `terraform.workspace`";
+
+        match self.location {
+            Some(location) if self.tofu.is_typed => message!(
+                "the module is initialized for the state in {location}, so ",
+                then = message,
+                help = "if you meant another state, first run `keyhost exec -- tofu init -reconfigure` with its backend settings; only if you meant this one, give tofu its variables file instead; {BY_WORKSPACE}"
+            ),
             _ => message.help(format!(
-                "remove tofu's value, because the `var_files` set var.{} for each location",
+                "remove tofu's value, because the `var_files` set var.{} for each location; {BY_WORKSPACE}",
                 self.name
             )),
-        };
-        message.help(format!(
-            "if workspaces have different values, select the key by `terraform.workspace`; {RENAME}"
-        ))
+        }
     }
 
     /// An argument that keyhost could not read may contradict a value that it alone was given.
