@@ -36,6 +36,7 @@ pub struct Tls {
 
 impl Tls {
     pub(crate) fn client_config(&self) -> Result<ClientConfig> {
+        #[allow(deprecated, reason = "ring avoids a second cryptography library")]
         let provider = Arc::new(crypto::ring::default_provider());
         let verifier = self.verifier(provider.signature_verification_algorithms)?;
         let builder = ClientConfig::builder_with_provider(provider)

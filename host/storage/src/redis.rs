@@ -254,6 +254,7 @@ impl fmt::Debug for RedisStorage {
 /// compiled in and none is the default.
 fn install_crypto_provider() {
     // An error means that the process has already installed one.
+    #[allow(deprecated, reason = "ring avoids a second cryptography library")]
     let _ = rustls::crypto::ring::default_provider().install_default();
 }
 

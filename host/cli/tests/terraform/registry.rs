@@ -43,6 +43,7 @@ impl Registry {
         let CertifiedKey { cert, signing_key } =
             rcgen::generate_simple_self_signed(["*.example.test".to_owned()]).expect("certificate");
         let key = PrivateKeyDer::Pkcs8(signing_key.serialize_der().into());
+        #[allow(deprecated, reason = "ring avoids a second cryptography library")]
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let tls = ServerConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()

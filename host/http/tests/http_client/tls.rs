@@ -37,12 +37,14 @@ impl Identity {
         let verifier = client.map_or_else(WebPkiClientVerifier::no_client_auth, |client| {
             let mut roots = RootCertStore::empty();
             roots.add(client.0.der().clone()).expect("root");
-            WebPkiClientVerifier::builder(roots.into())
+            WebPkiClientVerifier::builder_with_provider(roots.into(), crypto())
                 .build()
                 .expect("verifier")
         });
         let key = self.1.serialize_der().try_into().expect("key");
-        let config = ServerConfig::builder()
+        let config = ServerConfig::builder_with_provider(crypto())
+            .with_safe_default_protocol_versions()
+            .expect("versions")
             .with_client_cert_verifier(verifier)
             .with_single_cert(vec![self.0.der().clone()], key);
         serve(config.expect("configuration"), head)
@@ -106,7 +108,9 @@ fn a_server_needs_the_private_key_of_its_certificate() {
             let key = key.serialize_der().try_into().expect("key");
             let key = any_supported_type(&key).expect("key");
             let presented = CertifiedKey::new(vec![certificate.der().clone()], key);
-            let config = ServerConfig::builder_with_protocol_versions(&[version])
+            let config = ServerConfig::builder_with_provider(crypto())
+                .with_protocol_versions(&[version])
+                .expect("version")
                 .with_no_client_auth()
                 .with_cert_resolver(Arc::new(SingleCertAndKey::from(presented)));
 
@@ -151,4 +155,9 @@ fn a_redirect_never_downgrades_to_http() {
         Err(ErrorKind::Redirect)
     );
     assert!(plain.seen().is_empty());
+}
+
+#[allow(deprecated, reason = "ring avoids a second cryptography library")]
+fn crypto() -> Arc<rustls::crypto::CryptoProvider> {
+    Arc::new(rustls::crypto::ring::default_provider())
 }

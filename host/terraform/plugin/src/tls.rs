@@ -43,6 +43,7 @@ pub(crate) fn configure(
     let key = PrivatePkcs8KeyDer::from(key.serialize_der());
 
     // Select the cryptography provider explicitly instead of relying on the process default.
+    #[allow(deprecated, reason = "ring avoids a second cryptography library")]
     let crypto = Arc::new(ring::default_provider());
     let verifier = PinnedClient {
         certificate: client,

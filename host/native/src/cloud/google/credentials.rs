@@ -230,6 +230,7 @@ async fn fetch(
 /// `google-cloud-auth` builds its own HTTP clients, and panics if either is missing.
 fn prepare_tls() -> Result<()> {
     // An error means that the process already has a provider.
+    #[allow(deprecated, reason = "ring avoids a second cryptography library")]
     let _ = rustls::crypto::ring::default_provider().install_default();
     if rustls_native_certs::load_native_certs().certs.is_empty() {
         let message = "no CA certificates found (install ca-certificates, or set SSL_CERT_FILE)";

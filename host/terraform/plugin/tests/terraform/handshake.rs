@@ -90,6 +90,7 @@ impl Plugin {
     fn connect(&self, client: Option<&Identity>) -> io::Result<[u8; 9]> {
         let mut roots = RootCertStore::empty();
         roots.add(self.certificate.clone()).expect("a root");
+        #[allow(deprecated, reason = "ring avoids a second cryptography library")]
         let crypto = Arc::new(rustls::crypto::ring::default_provider());
         let config = ClientConfig::builder_with_provider(crypto)
             .with_safe_default_protocol_versions()
