@@ -160,6 +160,7 @@ impl Global {
 
     /// Like [`Self::load_config_without_state`], for a subdirectory's configuration, which need not
     /// declare the `--var` variables.
+    #[cfg(feature = "oci")]
     pub(crate) fn load_nested_config(&self) -> anyhow::Result<Config> {
         let inputs = self.inputs()?;
         self.load_config_by(&inputs, |path, _| {
