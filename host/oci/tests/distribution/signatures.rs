@@ -30,7 +30,7 @@ impl Fixture {
         Self {
             registry,
             subject,
-            key: KeyPair::generate().expect("key"),
+            key: KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("key"),
         }
     }
 
@@ -111,7 +111,11 @@ fn classifies_bad_signatures_and_accepts_a_good_one_among_them() {
     let key = &fixture.key;
     let subject = fixture.subject;
     let good = bundle(key, subject, SIGNATURE);
-    let foreign = bundle(&KeyPair::generate().expect("key"), subject, SIGNATURE);
+    let foreign = bundle(
+        &KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("key"),
+        subject,
+        SIGNATURE,
+    );
     let mut false_hint = foreign.clone();
     false_hint["verificationMaterial"] = good["verificationMaterial"].clone();
     let mut all = Vec::new();
@@ -261,7 +265,7 @@ fn pull_requires_the_signer_and_the_digest_of_the_block() {
         "wrong digest",
     );
 
-    fixture.key = KeyPair::generate().expect("key");
+    fixture.key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("key");
     assert_fails(
         fixture.pull(COMPONENT),
         ErrorKind::WrongSigner,

@@ -185,7 +185,7 @@ struct Signer {
 
 impl Signer {
     fn new() -> Self {
-        let key = rcgen::KeyPair::generate().expect("a key");
+        let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
         let public = key.public_key_pem();
         let private = key.serialize_der();
         let random = ring::rand::SystemRandom::new();
