@@ -9,9 +9,10 @@ use keyhost_config::lookup::relative;
 use keyhost_secrets::message::{Explain, help_line, shell_word};
 use keyhost_secrets::shown_text;
 
+use crate::advice::{self, Advice};
 use crate::cli::{self, Global};
+use crate::files;
 use crate::modules::Place;
-use crate::{advice, files};
 
 /// How many of a key's states its heading names.
 const NAMED_STATES: usize = 3;
@@ -215,51 +216,56 @@ pub(super) fn describe_access(
 
     if !report.steps.is_empty() {
         text += "\nThese steps remain:\n";
-        if named_directories(global, command).is_some() {
+        let named = named_directories(global, command);
+        if named.is_some() {
             text += "  # If other directories use this configuration too, first repeat this check with all of them.\n";
         }
+
+        // `rekey` has to cover what `retire` examines.
+        let searched = named.map_or_else(|| default_directories(global), <[_]>::to_vec);
+        let rekey = advice::current().searching(&searched);
         for step in &report.steps {
-            text += &format!("  {}\n", line(global, command, step));
+            text += &format!("  {}\n", line(step, &rekey, named.unwrap_or_default()));
         }
     }
     text
 }
 
-/// A step as a line of a shell script.
-fn line(global: &Global, command: &cli::Status, step: &Step) -> String {
+/// A step as a line of a shell script. `named` has the directories to pass to `team retire`.
+fn line(step: &Step, rekey: &Advice, named: &[PathBuf]) -> String {
     let team = |selector: &Selector, arguments: String| {
         advice::current()
             .select(selector)
             .script_line(&format!("keyhost team{arguments}"))
     };
 
-    // `rekey` has to cover what `retire` examines.
-    let named = named_directories(global, command);
-    let is_found = global.named_config().is_none();
-    let top = Retirement::repository(&global.config_path(), is_found);
-    let all = if is_found {
-        Access::directories(&top)
-    } else {
-        vec![top]
-    };
-    let advice = advice::current().searching(named.unwrap_or(&all));
-    let retired = paths(named.unwrap_or_default());
-
     match step {
         Step::Manual(text) => format!("# {text}"),
         Step::Team(selector, arguments) => team(selector, words(arguments)),
         Step::Retire(selector, options) => {
-            team(selector, format!(" retire{}{retired}", words(options)))
+            let options = words(options);
+            team(selector, format!(" retire{options}{}", paths(named)))
         }
         Step::RekeyFile(file) => {
             let file = files::in_shell(&relative(file));
-            advice.command(&format!("keyhost rekey --key-file {file}"))
+            rekey.command(&format!("keyhost rekey --key-file {file}"))
         }
         Step::RekeyModule(directory, options) => {
             let options = words(options);
             let directory = files::in_shell(directory);
-            advice.command(&format!("keyhost rekey{options} {directory}"))
+            rekey.command(&format!("keyhost rekey{options} {directory}"))
         }
+    }
+}
+
+/// The directories that `team retire` examines if the user names none.
+fn default_directories(global: &Global) -> Vec<PathBuf> {
+    let is_found = global.named_config().is_none();
+    let top = Retirement::repository(&global.config_path(), is_found);
+    if is_found {
+        Access::directories(&top)
+    } else {
+        vec![top]
     }
 }
 
