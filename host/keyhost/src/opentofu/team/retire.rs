@@ -1,5 +1,6 @@
 //! Stops accepting earlier generations, once no state needs them.
 
+use std::cell::LazyCell;
 use std::path::{Path, PathBuf};
 
 use keyhost_config::lookup::{FILE_NAME, relative};
@@ -159,11 +160,13 @@ impl Retirement<'_> {
 
         for top in directories {
             let lookup = inventory.lookup(top);
-            for path in key_files::search(&lookup, top).state_files {
-                let generation = file_metadata(&path).and_then(|stored| GenerationRef::of(&stored));
+            let files = key_files::search(&lookup, top).state_files;
+            let states = LazyCell::new(|| StatePaths::read(&lookup, &files));
+            for path in &files {
+                let generation = file_metadata(path).and_then(|stored| GenerationRef::of(&stored));
                 if let Some(generation) = generation.filter(|own| self.retires(own)) {
-                    self.blockers
-                        .push(self.loose_file(&lookup, &path, generation.number));
+                    let blocker = self.loose_file(&lookup, &states, path, generation.number);
+                    self.blockers.push(blocker);
                 }
             }
         }
@@ -231,13 +234,21 @@ impl Retirement<'_> {
     }
 
     /// The blocker for a state file that no examined backend has.
-    fn loose_file(&self, lookup: &Lookup, path: &Path, generation: u32) -> Message {
+    fn loose_file(
+        &self,
+        lookup: &Lookup,
+        states: &StatePaths,
+        path: &Path,
+        generation: u32,
+    ) -> Message {
         let own = canonical(self.key.providers.config.directory());
-        let has_other_config = |module: &&Path| matches!(lookup.state_config(module, None), Ok(Some(config)) if directory_of(&config) != own);
+        let has_other_config = |module: &&Path| {
+            let config = lookup.state_config(module, None).ok().flatten();
+            config.is_some_and(|config| directory_of(&config) != own)
+        };
 
         // `state rotate` would refuse to give another configuration's state this key.
         let name = shown(path);
-        let states = StatePaths::read(lookup, &[path.to_owned()]);
         let command = match states.module_of(path).filter(has_other_config) {
             Some(module) => format!("rekey --migrate-from parent {}", shell_word(&shown(module))),
             None => format!("state rotate {}", shell_word(&name)),
