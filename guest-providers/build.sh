@@ -18,8 +18,10 @@ cd "$(dirname "$0")"
 . ./toolchain.sh
 
 # A small stack keeps a guest's least memory small. Paths of the building
-# machine stay out of the components.
-export CARGO_TARGET_WASM32_UNKNOWN_UNKNOWN_RUSTFLAGS="-C link-arg=-zstack-size=65536 --remap-path-prefix=${CARGO_HOME:-$HOME/.cargo}=cargo"
+# machine stay out of the components. Cargo would split RUSTFLAGS at a space
+# in the path, so the flags are separated by the ASCII unit separator.
+CARGO_ENCODED_RUSTFLAGS=$(printf '%s\037%s\037%s' -C link-arg=-zstack-size=65536 "--remap-path-prefix=${CARGO_HOME:-$HOME/.cargo}=cargo")
+export CARGO_ENCODED_RUSTFLAGS
 export CARGO_TARGET_DIR="${CARGO_TARGET_DIR:-target}"
 mkdir -p "$output"
 
