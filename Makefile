@@ -218,25 +218,22 @@ compat: setup
 	$(SHARE_BUILD_DIR) bash .ci/compat.sh
 
 BENCH = "$(TOOLS)/bin/python3" -B host/cli/benches/suite/main.py
-BENCH_CACHED = "$(TOOLS)/bin/python3" -B host/cli/benches/suite/cached.py
+BENCH_PROGRAMS = target/bench-install/installed/bin
 PEERS = target/bench-peers
 
-bench: bench-peers bench-install dist bench-programs bench-cached
+bench: bench-peers bench-install dist bench-programs
 
 bench-install: setup
 	python3 -B host/cli/benches/suite/install.py
 
 bench-programs: bench-peers
-	$(BENCH) target/bench-install/installed/bin target/archive/$(ARCHIVE)/bin $(GUESTS) $(PEERS)
+	$(BENCH) $(BENCH_PROGRAMS) target/archive/$(ARCHIVE)/bin $(GUESTS) $(PEERS)
 
-# Measures only the section on cached components.
-BENCH_PROGRAMS = target/bench-install/installed/bin
-bench-cached: guests
-	$(BENCH_CACHED) $(BENCH_PROGRAMS) $(GUESTS)
+# A deprecated name.
+bench-cached: bench-programs
 
 bench-smoke: bench-peers
 	$(BENCH) target/debug target/debug $(GUESTS) $(PEERS) --smoke
-	$(BENCH_CACHED) target/debug $(GUESTS) --smoke
 
 # Runs each Rust benchmark once.
 check-benches: guests

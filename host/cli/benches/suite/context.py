@@ -37,6 +37,8 @@ class Context:
         self.home, self.programs, self.dist, self.smoke = home, programs, dist, smoke
         self.iterations = 200_000 if smoke else 600_000
         self.report = Report()
+        # Only for building components, which needs the user's toolchains.
+        self.user_environment = dict(os.environ)
         path = f"{programs}{os.pathsep}{os.environ['PATH']}"
         os.environ.clear()
         os.environ.update(

@@ -15,8 +15,16 @@ EXAMPLE = REPOSITORY / "host/cli/tests/transcripts/data/porting"
 SECRET = "an-example-client-secret"
 
 
-def build(context: Context, go_environment: dict[str, str]) -> Path:
+def build(context: Context) -> Path:
     """Return a directory with `acme.wasm` and the program `external`."""
+    cache = Command(context.home, ["go", "env", "GOCACHE"], context.user_environment).run().output
+    go_environment = {
+        "GOCACHE": cache.strip(),
+        "GOMODCACHE": f"{context.user_environment['TOOLS']}/go-modules",
+        "GOPROXY": "off",
+        "GOTOOLCHAIN": "local",
+    }
+
     Command(context.home, ["keyhost", "new", "acme", "--language", "go"]).run()
     project = context.home / "acme"
     for name in ["main.go", "client.go"]:

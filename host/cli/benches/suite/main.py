@@ -1,4 +1,4 @@
-"""Runs the main benchmarks, and writes benchmarks.md and benchmark.svg. Use `make bench`."""
+"""Runs the benchmarks, and writes benchmarks.md and benchmark.svg. Use `make bench`."""
 
 import argparse
 import platform
@@ -9,18 +9,21 @@ import time
 from pathlib import Path
 
 import chart
+import go_provider
 import keys
 import languages
 import modules
 import plans
+import rust_provider
 import setups
 import states
 from context import MB, REPOSITORY, Context
 from measure import Command
-from report import machine, processor, with_section
+from report import machine, processor, with_sections
 
 PROGRAMS = ["keyhost", "terraform-provider-keyhost"]
-TOOLS = ["age", "age-keygen", "argon2", "bao", "openssl", "ssh-keygen", "terragrunt", "tofu"]
+TOOLS = ["age", "age-keygen", "argon2", "bao", "go", "openssl", "ssh-keygen", "terragrunt", "tofu"]
+SECTIONS = ["plans", "components", "many states", "keys", "large states", "programs", "setting"]
 
 
 def check_inputs(programs: Path, dist: Path, guests: Path, peers: Path) -> None:
@@ -37,7 +40,9 @@ def check_inputs(programs: Path, dist: Path, guests: Path, peers: Path) -> None:
 
 
 def describe(context: Context) -> str:
-    versions = context.versions(["keyhost --version", "tofu version", "bao version", "openssl version"])
+    versions = context.versions(
+        ["keyhost --version", "tofu version", "bao version", "openssl version", "go env GOVERSION"]
+    )
     # conda-forge's Terragrunt calls its version "latest", but `make tools` names its directory.
     terragrunt = Command(context.home, ["terragrunt", "--version"]).run().output
     path = Path(shutil.which("terragrunt") or "").resolve()
@@ -51,41 +56,64 @@ def describe(context: Context) -> str:
     )
 
 
-def run(context: Context, guests: Path, peers: Path) -> tuple[str, str]:
-    """Return the figures and the chart."""
-    start, report, setting = time.monotonic(), context.report, describe(context)
-    ways = setups.create(context)
-    groups = {"Local state": plans.local(context, ways), "HTTP backend": plans.remote(context, ways)}
-    plans.with_plugin(context, ways)
-    plans.with_openbao(context)
-    plans.many_plans(context, ways)
-    plans.terragrunt(context, ways)
-    modules.compare(context, ways[setups.TEAM_SSH])
-    keys.pbkdf2(context, peers)
-    keys.argon2id(context)
-    states.many(context)
-    states.beside_age(context)
-    states.large(context)
-    keys.startup(context)
-    languages.first_starts(context, guests)
+def installed_size(context: Context) -> None:
     builds = context.programs, context.dist
     rows = [
         [f"`{name}`", *(f"{(build / name).stat().st_size / MB:.1f}" for build in builds)]
         for name in PROGRAMS
     ]
     caption = "The programs have the default Cargo features."
-    report.section("Installed size", caption, ["", "Size (MB)", "From `make dist` (MB)"], rows)
+    context.report.section("Installed size", caption, ["", "Size (MB)", "From `make dist` (MB)"], rows)
+
+
+def run(context: Context, guests: Path, peers: Path) -> tuple[dict[str, str], str]:
+    """Return the text of each of the page's `SECTIONS`, and the chart."""
+    start = time.monotonic()
+    setting = describe(context)
+    report = context.report
+    sections = {}
+
+    ways = setups.create(context)
+    go_project = go_provider.build(context)
+    rust_component = rust_provider.build(context)
+
+    groups = {"Local state": plans.local(context, ways), "HTTP backend": plans.remote(context, ways)}
+    plans.with_plugin(context, ways)
+    plans.with_openbao(context)
+    sections["plans"] = report.take()
+
+    go_provider.compare(context, go_project)
+    rust_provider.compare(context, rust_component)
+    languages.first_starts(context, guests)
+    languages.later_starts(context, guests)
+    sections["components"] = report.take()
+
+    plans.terragrunt(context, ways)
+    plans.many_plans(context, ways)
+    modules.compare(context, ways[setups.TEAM_SSH])
+    sections["many states"] = report.take()
+
+    keys.pbkdf2(context, peers)
+    keys.argon2id(context)
+    states.many(context)
+    sections["keys"] = report.take()
+
+    states.beside_age(context)
+    states.large(context)
+    sections["large states"] = report.take()
+
+    keys.startup(context)
+    installed_size(context)
+    sections["programs"] = report.take()
 
     build = "debug, for a smoke test that measures nothing" if context.smoke else "`make install`, unless stated"
-    setting += (
+    sections["setting"] = setting + (
         f"- Build: {build}\n"
         f"- Date: {time.strftime('%Y-%m-%d')}\n"
         f"- Duration of the whole run: {time.monotonic() - start:.0f} s\n"
     )
     subtitle = f"Median and range. PBKDF2-SHA512, {context.iterations:,} iterations. {processor()}."
-    image = chart.draw("Time for tofu plan", subtitle, groups)
-    link = "![Time for tofu plan, with and without encryption](benchmark.svg)\n"
-    return "\n".join([setting, link, *report.sections]), image
+    return sections, chart.draw("Time for tofu plan", subtitle, groups)
 
 
 def main() -> None:
@@ -105,12 +133,12 @@ def main() -> None:
     check_inputs(programs, dist, guests, peers)
     page = REPOSITORY / "docs/benchmarks.md"
     # A page without the markers fails now rather than after the run.
-    with_section(page, "figures", "")
+    with_sections(page, dict.fromkeys(SECTIONS, ""))
     with tempfile.TemporaryDirectory(prefix="keyhost-bench-") as home:
-        figures, image = run(Context(Path(home), programs, dist, arguments.smoke), guests, peers)
+        sections, image = run(Context(Path(home), programs, dist, arguments.smoke), guests, peers)
     output = REPOSITORY / ("target/bench-smoke" if arguments.smoke else "docs")
     output.mkdir(parents=True, exist_ok=True)
-    (output / "benchmarks.md").write_text(with_section(page, "figures", figures))
+    (output / "benchmarks.md").write_text(with_sections(page, sections))
     (output / "benchmark.svg").write_text(image)
     print(f"wrote benchmarks.md and benchmark.svg in {output}")
 

@@ -26,14 +26,17 @@ def machine() -> str:
     )
 
 
-def with_section(page: Path, name: str, text: str) -> str:
-    """Return the page with `text` between the two comments that have this name."""
-    start, end = f"<!-- {name} -->\n", f"<!-- end of {name} -->\n"
-    before, _, rest = page.read_text().partition(start)
-    _, found, after = rest.partition(end)
-    if not found:
-        raise SystemExit(f"error: {page.name} lacks {start.strip()} or {end.strip()}")
-    return f"{before}{start}\n{text}\n{end}{after}"
+def with_sections(page: Path, sections: dict[str, str]) -> str:
+    """Return the page with each text between the two comments that have its name."""
+    result = page.read_text()
+    for name, text in sections.items():
+        start, end = f"<!-- {name} -->\n", f"<!-- end of {name} -->\n"
+        before, _, rest = result.partition(start)
+        _, found, after = rest.partition(end)
+        if not found:
+            raise SystemExit(f"error: {page.name} lacks {start.strip()} or {end.strip()}")
+        result = f"{before}{start}\n{text}\n{end}{after}"
+    return result
 
 
 def spread(values: list[float], digits: int) -> str:
@@ -59,6 +62,12 @@ class Report:
     def section(self, title: str, caption: str, header: list[str], rows: list[list[str]]) -> None:
         self.sections.append(f"### {title}\n\n{caption}\n\n{table(header, rows)}")
         print(self.sections[-1], flush=True)
+
+    def take(self) -> str:
+        """Return the tables that were added since the last call."""
+        text = "\n".join(self.sections)
+        self.sections.clear()
+        return text
 
     def comparison(self, title: str, caption: str, results: Results) -> None:
         """Add a table whose first row is the baseline."""

@@ -11,13 +11,13 @@ from setups import Setup
 NAME = "my-provider"
 
 
-def build(context: Context, environment: dict[str, str]) -> Path:
-    """Return the component of a new Rust project. `environment` has the user's toolchain."""
+def build(context: Context) -> Path:
+    """Return the component of a new Rust project."""
     Command(context.home, ["keyhost", "new", NAME, "--language", "rust"]).run()
     project = context.home / NAME
     toolchain = REPOSITORY / "guest-providers/toolchain.sh"
     script = '. "$0" && PATH="$1:$PATH" make'
-    Command(project, ["sh", "-c", script, toolchain, context.programs], environment).run()
+    Command(project, ["sh", "-c", script, toolchain, context.programs], context.user_environment).run()
     return project / f"{NAME}.wasm"
 
 
