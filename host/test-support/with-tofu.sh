@@ -16,7 +16,9 @@ trap 'rm -rf "$tools"' EXIT
 trap 'exit 130' INT
 mkdir "$tools/bin"
 ln -s "$(realpath "$1")" "$tools/bin/tofu"
-ln -s "${TOOLS:?}/guest-rust" "$tools"
+for entry in "${TOOLS:?}"/*; do
+    [ "$entry" = "$TOOLS/bin" ] || ln -s "$entry" "$tools"
+done
 export PATH="$tools/bin:$PATH" TOOLS="$tools"
 
 shift
