@@ -99,6 +99,12 @@ python3 "$here/install_tools.py" "$tools" consul cosign go oras sops terraform t
 ln -sf "$("$tools/bin/go" env GOROOT)/bin/gofmt" "$tools/bin"
 # A writable module cache can be deleted with the other tools.
 GOMODCACHE=$tools/go-modules "$tools/bin/go" -C "$here" mod download -modcacherw
+# The system's age may predate post-quantum keys. The tests of those keys add this directory to PATH.
+age=v1.4.0
+if [ "$("$tools/current-age/age-plugin-pq" --version 2>/dev/null)" != $age ]; then
+    GOBIN=$tools/current-age GOMODCACHE=$tools/go-modules "$tools/bin/go" install -modcacherw \
+        filippo.io/age/cmd/age@$age filippo.io/age/cmd/age-keygen@$age filippo.io/age/extra/age-plugin-pq@$age
+fi
 # The package is only unpacked: installing it would start a registry on every network interface.
 if ! PATH=$tools/bin:$PATH command -v docker-registry >/dev/null; then
     if command -v apt-get >/dev/null; then
