@@ -136,8 +136,8 @@ def sample():
 
 
 def create_identities(directory):
-    """Creates an SSH key for each environment, and a list of recipients that adds the operator's."""
-    for name in ("operator", *VALUES):
+    """Creates an SSH key for each environment and for recovery, and a list of recipients that adds the operator's."""
+    for name in ("operator", "safe", "dev", *VALUES):
         subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", name, "-f", directory / name], check=True)
         keys = [(directory / f"{owner}.pub").read_text() for owner in ("operator", name)]
         (directory / f"{name}.txt").write_text("".join(keys))

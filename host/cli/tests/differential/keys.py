@@ -2,7 +2,8 @@
 
 Each row of table.py runs with OpenTofu's own key provider, and again with the same block in
 keyhost.hcl. Plain tofu then finds out which key decrypts each result. environments.py adds the rows
-that OpenTofu's providers cannot run. The test uses the keyhost, tofu, terragrunt and bao in PATH.
+that OpenTofu's providers cannot run, and mistakes.py an operator's mistakes with each kind of provider.
+The test uses the keyhost, tofu, terragrunt and bao in PATH.
 """
 
 import argparse
@@ -20,6 +21,8 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 
 import environments
+import mistakes
+import repository
 import servers
 import table
 from checkout import (
@@ -180,6 +183,10 @@ class Trial:
         return "warned" if warnings else "same key"
 
 
+TABLES = {"opentofu": table, "environments": environments, "mistakes": mistakes}
+TRIALS = {table.Row: Trial, environments.Row: environments.Trial, mistakes.Row: repository.Trial}
+
+
 def start(stack, directory):
     """Starts the servers, and returns an environment without the developer's settings."""
     (directory / "tofurc").touch()
@@ -204,22 +211,27 @@ def start(stack, directory):
     credentials.parent.mkdir()
     credentials.write_text("".join(table.AWS_PROFILE.format(name, name) for name in table.VALUES))
     environment |= servers.start_aws() | environments.create_identities(directory)
+    environment |= servers.start_s3(directory) | servers.start_key_service()
     backend = servers.start_backend(stack, environment, directory)
     return environment | backend | servers.start_openbao(stack, environment, table.VALUES)
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument(
-        "patterns", nargs="*", default=["*"], metavar="ROW", help="SOURCE/LAUNCHER/BACKEND/VALUE, with *"
-    )
+    parser.add_argument("patterns", nargs="*", default=["*"], metavar="ROW", help="a name from --list, with *")
+    parser.add_argument("--table", action="append", choices=TABLES, help="select from this table; can be repeated")
     parser.add_argument("--sample", action="store_true", help="select from the fixed sample")
     parser.add_argument("--list", action="store_true", help="only print the names of the rows")
     parser.add_argument("--released", metavar="PROGRAM", help="update states that this earlier keyhost writes")
     parser.add_argument("--jobs", type=int, default=os.cpu_count())
     parser.add_argument("--keep", action="store_true", help="keep the modules, and show the commands of every row")
+    parser.add_argument("--brief", action="store_true", help="print one line for each row, even if it fails")
     arguments = parser.parse_args()
-    rows = table.sample() + environments.sample() if arguments.sample else table.rows() + environments.rows()
+    tables = [TABLES[name] for name in arguments.table or TABLES]
+    if arguments.released:
+        # Some promises about mistakes hold only for a plan that this release has saved.
+        tables = [each for each in tables if each is not mistakes]
+    rows = [row for each in tables for row in (each.sample() if arguments.sample else each.rows())]
     rows = [row for row in rows if any(fnmatchcase(str(row), pattern) for pattern in arguments.patterns)]
     if not rows:
         parser.error("no row matches")
@@ -232,7 +244,7 @@ def main():
     released = arguments.released and os.path.abspath(shutil.which(arguments.released))
 
     def check(row):
-        trial = (Trial if isinstance(row, table.Row) else environments.Trial)(row, environment)
+        trial = TRIALS[type(row)](row, environment)
         try:
             return trial.released_state(released) if released else trial.new_state(), "", trial.log
         except Failure as failure:
@@ -250,7 +262,7 @@ def main():
         for row, (verdict, reason, log) in zip(rows, pool.map(check, rows)):
             totals[verdict] += 1
             print(f"{verdict:11} {row}{reason}", flush=True)
-            if reason or arguments.keep:
+            if (reason or arguments.keep) and not arguments.brief:
                 print(textwrap.indent("\n".join(log), "    "), flush=True)
     print(f"{len(rows)} rows:", ", ".join(f"{count} {verdict}" for verdict, count in totals.most_common()))
     return 1 if totals["FAILED"] or totals["not written"] == len(rows) else 0

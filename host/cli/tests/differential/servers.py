@@ -1,5 +1,6 @@
 """The loopback servers that all rows share."""
 
+import hashlib
 import json
 import os
 import re
@@ -12,7 +13,7 @@ from http.client import HTTPConnection
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from threading import Thread
-from urllib.parse import parse_qsl
+from urllib.parse import parse_qsl, urlsplit
 
 TOKEN = "root-token-for-tests"
 HTTP_BACKEND = Path(__file__).resolve().parents[3] / "test-support/http_backend.py"
@@ -65,9 +66,10 @@ def serve(respond):
             self.send_header("Content-Length", str(len(answer)))
             self.send_header("Connection", "close")
             self.end_headers()
-            self.wfile.write(answer)
+            if self.command != "HEAD":
+                self.wfile.write(answer)
 
-        do_POST = do_PUT
+        do_GET = do_HEAD = do_POST = do_PUT
 
     server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
     Thread(target=server.serve_forever, daemon=True).start()
@@ -102,6 +104,54 @@ def start_aws():
     # OpenTofu's aws_kms ignores the general variable for STS.
     url = f"http://127.0.0.1:{serve(respond_as_aws)}"
     return {f"AWS_ENDPOINT_URL{service}": url for service in ("", "_IAM", "_KMS", "_STS")} | {"AWS_REGION": "eu-west-1"}
+
+
+def start_s3(directory):
+    """Serves each `bucket` below the directory, as far as tofu needs it to create a workspace."""
+
+    def respond(url, _, body):
+        path = directory / urlsplit(url).path.lstrip("/")
+        if body:
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_bytes(body)
+            return 200, b""
+        if path.name == "bucket":
+            keys = (f"<Contents><Key>{state.relative_to(path)}</Key></Contents>" for state in path.rglob("*.tfstate"))
+            return 200, f"<ListBucketResult>{''.join(keys)}</ListBucketResult>".encode()
+        if path.is_file():
+            return 200, path.read_bytes()
+        return 404, b"<Error><Code>NoSuchKey</Code></Error>"
+
+    return {"URL_S3": f"http://127.0.0.1:{serve(respond)}"}
+
+
+def start_key_service():
+    """A service whose tickets name their master key.
+
+    /issue and /redeem are for the network component, which may redeem any ticket. /encrypt and /decrypt
+    are a KMS in which each user has one key.
+    """
+    plaintexts = {}
+
+    def new_ticket(master):
+        return f"ticket-{master}-{os.urandom(32).hex()}"
+
+    def respond(path, headers, body):
+        fields = json.loads(body)
+        if path.endswith(("/issue", "/redeem")):
+            ticket = fields.get("ticket") or new_ticket(fields["tenant"])
+            key = hashlib.sha256(ticket.encode()).digest()
+            return 200, json.dumps({"version": 1, "ticket": ticket, "key": list(key)}).encode()
+
+        user = b64decode(headers["Authorization"].removeprefix("Basic ")).decode().partition(":")[0]
+        if path == "/encrypt":
+            data = new_ticket(user)
+            plaintexts[user, data] = fields["data"]
+        else:
+            data = plaintexts.get((user, fields["data"]))
+        return 200 if data else 400, json.dumps({"data": data}).encode()
+
+    return {"KEY_SERVICE": f"127.0.0.1:{serve(respond)}"}
 
 
 def start_openbao(stack, environment, namespaces):
