@@ -102,6 +102,9 @@ authorized = f'command="a b" ssh-ed25519 {base64.b64encode(ssh_public).decode()}
 seed("age_keys", authorized)
 seed("age_keys", authorized.encode("utf-16"))
 seed("age_keys", (root / "host/cli/tests/transcripts/data/identity.pub").read_text())
+for name in ("post-quantum.pub", "hardware/p256tag.pub", "hardware/mlkem768p256tag.pub"):
+    seed("age_keys", (root / "host/cli/tests/transcripts/data" / name).read_text())
+seed("age_keys", (root / "host/cli/tests/data/compat/bbbfa45b/plugin-pq/native-identity").read_text())
 age_file = f"age-encryption.org/v1\n-> ssh-rsa AAAAAA\n\n-> X25519 A\n\n--- {'A' * 43}\n{'A' * 32}"
 seed("age_keys", json.dumps({"encrypted_key": age_file, "recipients": [{"key": "a", "comment": "\n"}]}))
 seed("description", "pbkdf2\n0.1.0\niterations\n600000\nHow often the hash function runs.")

@@ -6,7 +6,7 @@ use std::fs;
 use std::sync::{Arc, Mutex};
 
 use age::secrecy::ExposeSecret;
-use age::{scrypt, x25519};
+use age::{pq, scrypt};
 use keyhost::key_provider::metadata::Purpose;
 use keyhost::{
     Address, Cache, Callbacks, Config, Error, Inputs, KeyProviders, NoLog, Output, ProviderError,
@@ -54,7 +54,7 @@ struct Fixture {
 
 impl Fixture {
     fn new() -> Self {
-        let identity = x25519::Identity::generate();
+        let identity = pq::Identity::generate();
         let mut passphrase = scrypt::Recipient::new(PASSPHRASE.into());
         passphrase.set_work_factor(2);
         let encrypted = age::encrypt(&passphrase, identity.to_string().expose_secret().as_bytes());

@@ -2,12 +2,14 @@
 //! [age](https://age-encryption.org) to every recipient, so `age --decrypt` recovers it without
 //! keyhost.
 
+mod encryption;
 mod identities;
 #[doc(hidden)]
 pub mod members;
 mod plugin;
 mod public_key;
 mod recipients;
+mod tagged;
 mod text;
 mod wrapped_key;
 

@@ -27,6 +27,14 @@ pub struct Recipient {
 }
 
 impl Recipient {
+    /// Whether the key has one of age's own post-quantum types. A plugin's key never counts.
+    pub fn is_post_quantum(&self) -> bool {
+        // An unrecorded recipient has the type of its stanza.
+        ["age1pq1", "age1tagpq1", "mlkem768"]
+            .iter()
+            .any(|prefix| self.key.starts_with(prefix))
+    }
+
     /// Whether `self` and `other` are known to describe the same public key.
     pub fn has_same_key(&self, other: &Self) -> bool {
         let (Some(left), Some(right)) = (&self.fingerprint, &other.fingerprint) else {

@@ -53,6 +53,8 @@ pub(crate) enum TeamCommand {
         other: Option<PathBuf>,
         #[command(flatten)]
         revoked: Revoked,
+        #[command(flatten)]
+        classical: Classical,
     },
     /// Show the members, recovery keys and generations
     List {
@@ -94,6 +96,8 @@ pub(crate) struct TeamAdd {
     /// or else the key's comment]
     #[arg(long)]
     pub(crate) name: Option<String>,
+    #[command(flatten)]
+    pub(crate) classical: Classical,
 }
 
 #[derive(Args)]
@@ -113,4 +117,11 @@ pub(crate) struct Revoked {
     /// itself a member
     #[arg(long)]
     pub(crate) revoked: bool,
+}
+
+#[derive(Args)]
+pub(crate) struct Classical {
+    /// Accept a classical key, such as an SSH key, in a team whose keys are all post-quantum
+    #[arg(long)]
+    pub(crate) allow_classical: bool,
 }

@@ -15,6 +15,7 @@ use keyhost::envelope::{Contents, Kind};
 use keyhost::ephemeral::EphemeralResources;
 use keyhost::key_provider::kms::visible_descriptor;
 use keyhost::key_provider::metadata::Purpose;
+use keyhost::readers::Readers;
 use keyhost::state::{Sealed, StateEncryption};
 use keyhost::team::{self, TeamKey};
 use keyhost::tofu::diagnosis::{self, Finding};
@@ -367,13 +368,22 @@ fn check_methods(global: &Global, config: &Config, report: &mut Report) {
 
     for (method, (target, names)) in methods {
         let names = names.join(" and ");
-        let result = try_method(global, config, target);
-        report.add(&method, result.map(|outcome| format!("{outcome} {names}")));
+        match try_method(global, config, target) {
+            Ok(Some(readers)) => {
+                report.add(&method, Ok(format!("encrypts and decrypts {names}")));
+                if let Some(advice) = readers.post_quantum_advice() {
+                    report.note(&method, &advice);
+                }
+            }
+            Ok(None) => report.add(&method, Ok(format!("does not encrypt {names}"))),
+            Err(error) => report.add(&method, Err(error)),
+        }
     }
 }
 
 /// Encrypts a sample state, and decrypts it with fresh key providers, as another process would.
-fn try_method(global: &Global, config: &Config, target: Target) -> anyhow::Result<&'static str> {
+/// Returns its readers, or `None` if the method does not encrypt.
+fn try_method(global: &Global, config: &Config, target: Target) -> anyhow::Result<Option<Readers>> {
     let target = Target {
         name: TargetName::State,
         ..target
@@ -382,15 +392,16 @@ fn try_method(global: &Global, config: &Config, target: Target) -> anyhow::Resul
     let sample = Secret::from(SAMPLE.to_owned());
     let sealed = StateEncryption::new(target.clone(), &providers).seal(sample, Kind::State)?;
     let Sealed::Envelope(envelope) = sealed else {
-        return Ok("does not encrypt");
+        return Ok(None);
     };
+    let readers = Readers::of_envelope(&envelope);
 
     let providers = global.key_providers(config);
     let contents = Contents::Encrypted(envelope);
     StateEncryption::new(target, &providers)
         .open(contents, Kind::State)
         .context("you can encrypt with this method, but not decrypt")?;
-    Ok("encrypts and decrypts")
+    Ok(Some(readers))
 }
 
 /// The configured storage or, if that is absent or empty, an in-memory one, so that the checks

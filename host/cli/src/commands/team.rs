@@ -72,7 +72,7 @@ pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
             })
         }
         TeamCommand::Rotate => edit(&|key| key.rotate()),
-        TeamCommand::Merge { other, revoked } => {
+        TeamCommand::Merge { other, revoked, .. } => {
             let other = other.as_deref().map(Version::read).transpose()?;
             let other = other.as_ref().map(Version::parts);
             edit(&|key| key.merge(other, &|shared| confirm(revoked, shared)))
@@ -98,6 +98,12 @@ fn with_key(
     let key = match team.command {
         TeamCommand::List { .. } | TeamCommand::Verify { .. } | TeamCommand::Retire(_) => key,
         _ => key.with_other_users(&global.config_path(), global.inputs()?, &global.workspace()),
+    };
+    let key = match &team.command {
+        TeamCommand::Add(TeamAdd { classical, .. }) | TeamCommand::Merge { classical, .. } => {
+            key.allow_classical(classical.allow_classical)
+        }
+        _ => key,
     };
     work(&key)
 }

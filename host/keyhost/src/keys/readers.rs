@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter;
 
+use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::shown_text::sanitize;
 use serde::Serialize;
 
@@ -214,6 +215,26 @@ impl Readers {
             .iter()
             .map(|recipient| format!("recovery key {recipient}"));
         recipients.chain(recovery).collect()
+    }
+
+    /// Names the classical keys, if they undo the protection of post-quantum ones.
+    #[doc(hidden)]
+    pub fn post_quantum_advice(&self) -> Option<Message> {
+        let keys = || self.recipients.iter().chain(&self.recovery);
+        let classical: Vec<_> = keys()
+            .zip(self.labels())
+            .filter(|(key, _)| !key.is_post_quantum())
+            .map(|(_, label)| label)
+            .collect();
+        if classical.is_empty() || !keys().any(Recipient::is_post_quantum) {
+            return None;
+        }
+
+        Some(message!(
+            "the list of keys is not post-quantum, because it also has classical ones",
+            causes = classical,
+            help = "to replace them, see docs/reference/post-quantum.md"
+        ))
     }
 
     /// Whether `new` is known to have different readers. Older metadata records only how many age

@@ -28,7 +28,7 @@ use crate::error::{Error, Result};
 use unavailable::{Identities, Recipients};
 
 /// The maximum size of the recovery entry in the metadata, in bytes. It fits a team of 500 RSA
-/// keys.
+/// keys, or about 350 post-quantum keys.
 pub(crate) const MAXIMUM_SIZE: usize = 768 << 10;
 
 /// The private key of a recovery recipient. Clones share the unlocked key.

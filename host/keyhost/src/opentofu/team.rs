@@ -10,6 +10,7 @@ mod history;
 mod key_files;
 mod merge;
 mod new_member;
+mod post_quantum;
 mod remove;
 mod retire;
 mod selector;
@@ -57,6 +58,7 @@ pub struct TeamKey<'a> {
     block: TeamBlock,
     /// The other configurations that use the key file, with their paths.
     others: Vec<(PathBuf, Config)>,
+    allows_classical: bool,
 }
 
 impl<'a> TeamKey<'a> {
@@ -105,6 +107,7 @@ impl<'a> TeamKey<'a> {
             providers,
             block,
             others: Vec::new(),
+            allows_classical: false,
         })
     }
 

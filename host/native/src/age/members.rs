@@ -11,9 +11,10 @@ use age_core::format::{FileKey, Stanza};
 use keyhost_secrets::secret::Secret;
 use zeroize::Zeroizing;
 
+use super::encryption::{encrypt, is_post_quantum};
 use super::identities::{Attempt, Identities, PrivateKey, Prompt, decrypt};
 use super::public_key::PublicKey;
-use super::recipients::{Recipients, encrypt};
+use super::recipients::Recipients;
 use super::text;
 use super::wrapped_key::{WrappedKey, damaged};
 use crate::prompter::{Prompter, default_prompter};
@@ -84,6 +85,11 @@ impl Key {
         &self.0.description
     }
 
+    /// Whether the key is known to be post-quantum. This runs the key's plugin, if it needs one.
+    pub fn is_post_quantum(&self, prompter: &Arc<dyn Prompter>) -> bool {
+        is_post_quantum(&self.0, prompter)
+    }
+
     /// The same key with another comment.
     #[must_use]
     pub fn with_comment(mut self, comment: &str) -> Self {
@@ -109,7 +115,7 @@ impl Key {
     /// `WrappedKey`, which is stored as the recovery entry in the state's metadata.
     ///
     /// # Errors
-    /// [`Error::Failed`] if a plugin fails or the key types cannot be combined.
+    /// [`Error::Failed`] if a plugin fails, or forbids the other keys.
     pub fn wrap_data_key(
         members: &[&Self],
         recovery: &[&Self],

@@ -1,9 +1,12 @@
 //! Parses one line of a recipients, `authorized_keys` or `known_hosts` file.
 
+#![expect(deprecated, reason = "age deprecates classical keys")]
+
 use age::ssh::{self, ParseRecipientKeyError};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use keyhost_secrets::sha256::Digest;
+use rsa::traits::PublicKeyParts;
 
 use crate::recipient::{ELLIPSIS, Recipient};
 
@@ -17,6 +20,13 @@ const ABBREVIATED_LENGTH: usize = 20;
 
 /// The maximum number of characters of a comment that the metadata records.
 const MAXIMUM_COMMENT_LENGTH: usize = 80;
+
+/// The size of the largest RSA key, in bytes. age accepts larger ones, but the limits on metadata
+/// assume this size, and earlier releases could not read a team key file with such a member.
+const MAXIMUM_RSA_SIZE: usize = 4096 / 8;
+
+pub(super) const UNSUPPORTED_RSA_SIZE: &str = "RSA keys must have 2048 to 4096 bits";
+pub(super) const MISTYPED_AGE_KEY: &str = "the age public key is truncated or mistyped";
 
 /// A public key that age can encrypt to.
 #[derive(Clone, Debug)]
@@ -83,15 +93,19 @@ impl PublicKey {
         Err(NOT_A_KEY)
     }
 
+    /// The `TYPE` of an `age1TYPE1…` key. X25519 and SSH keys have none.
+    pub(super) fn age_type(&self) -> Option<&str> {
+        let (name, _) = self.encoded.strip_prefix(AGE_PREFIX)?.rsplit_once('1')?;
+        Some(name)
+    }
+
     fn age(key: &str, comment: &str) -> Result<Self, Rejected> {
+        // Post-quantum and tagged keys have the same form and checksum as a plugin's.
         let is_valid = key.parse::<age::x25519::Recipient>().is_ok()
-            || key.parse::<age::tagpq::Recipient>().is_ok()
             || key.parse::<age::plugin::Recipient>().is_ok();
         if !is_valid {
             refuse_second_key(&format!("{} {comment}", &key[AGE_PREFIX.len()..]))?;
-            return Err(Rejected::Invalid(
-                "the age public key is truncated or mistyped",
-            ));
+            return Err(Rejected::Invalid(MISTYPED_AGE_KEY));
         }
 
         let label = format!("{key:.ABBREVIATED_LENGTH$}{ELLIPSIS}");
@@ -109,7 +123,7 @@ impl PublicKey {
                 .map_err(|error| match error {
                     ParseRecipientKeyError::RsaModulusTooLarge
                     | ParseRecipientKeyError::RsaModulusTooSmall => {
-                        Rejected::Unsupported("RSA keys must have 2048 to 4096 bits")
+                        Rejected::Unsupported(UNSUPPORTED_RSA_SIZE)
                     }
                     ParseRecipientKeyError::Unsupported(_)
                         if !matches!(kind, "ssh-ed25519" | "ssh-rsa") =>
@@ -118,6 +132,9 @@ impl PublicKey {
                     }
                     _ => Rejected::Invalid("the SSH public key is truncated or mistyped"),
                 })?;
+        if matches!(&key, ssh::Recipient::SshRsa(_, rsa) if rsa.size() > MAXIMUM_RSA_SIZE) {
+            return Err(Rejected::Unsupported(UNSUPPORTED_RSA_SIZE));
+        }
         Self::new(key.to_string(), kind.to_owned(), wire_format(&key), comment)
     }
 

@@ -1,20 +1,16 @@
 //! The public keys that data keys are encrypted to.
 
-use std::collections::BTreeSet;
-use std::io::Write;
 use std::path::Path;
 use std::sync::Arc;
 
-use age::armor::{ArmoredWriter, Format};
-use age::cli_common::{StdinGuard, UiCallbacks, read_recipients};
-use age::{Encryptor, plugin, tag, tagpq, x25519};
+use age::armor::Format;
 use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 
-use super::plugin::PluginCallbacks;
+use super::encryption::{encrypt, resolve};
 use super::public_key::{PublicKey, Rejected};
-use super::text::{self, one_line};
+use super::text;
 use super::wrapped_key::{MAXIMUM_RECIPIENTS, WrappedKey};
 use crate::files;
 use crate::prompter::{Prompter, default_prompter};
@@ -80,11 +76,6 @@ impl Recipients {
             }
             Ok(key) => match resolve(std::slice::from_ref(&key), &default_prompter()) {
                 Ok(_) => self.keys.push(key),
-                Err(_) if key.encoded.starts_with("age1pq1") => {
-                    self.skipped.push(format!(
-                        "{place}: post-quantum keys need age-plugin-pq in PATH"
-                    ));
-                }
                 Err(reason) => return Err(invalid(&reason)),
             },
         }
@@ -107,7 +98,7 @@ impl Recipients {
     /// Encrypts a data key to every recipient and returns the metadata to store.
     ///
     /// # Errors
-    /// [`Error::Failed`] if a plugin fails or the key types cannot be combined.
+    /// [`Error::Failed`] if a plugin fails, or forbids the other keys.
     pub fn wrap(&self, key: &Secret) -> Result<String> {
         self.wrap_with(key, &default_prompter())
     }
@@ -118,62 +109,4 @@ impl Recipients {
         let file = encrypt(&self.keys, key.expose(), Format::AsciiArmor, prompter)?;
         WrappedKey::serialize(&file, self.describe(), None)
     }
-}
-
-/// Encrypts `plaintext` to `keys`, and returns the age file.
-pub(super) fn encrypt(
-    keys: &[PublicKey],
-    plaintext: &[u8],
-    format: Format,
-    prompter: &Arc<dyn Prompter>,
-) -> Result<Vec<u8>> {
-    let encrypt = || -> std::result::Result<_, Box<dyn std::error::Error>> {
-        let recipients = resolve(keys, prompter)?;
-        let recipients = recipients
-            .iter()
-            .map(|recipient| &**recipient as &dyn age::Recipient);
-        let output = ArmoredWriter::wrap_output(Vec::new(), format)?;
-        let mut writer = Encryptor::with_recipients(recipients)?.wrap_output(output)?;
-        writer.write_all(plaintext)?;
-        Ok(writer.finish()?.finish()?)
-    };
-    encrypt().map_err(|error| Error::Failed(format!("age encryption failed: {}", one_line(error))))
-}
-
-/// Converts the keys to age recipients, and finds the plugins that they need.
-fn resolve(
-    keys: &[PublicKey],
-    prompter: &Arc<dyn Prompter>,
-) -> std::result::Result<Vec<Box<dyn age::Recipient + Send>>, String> {
-    let mut native = Vec::new();
-    let mut plugins = Vec::new();
-    for key in keys {
-        match plugin_recipient(&key.encoded) {
-            Some(recipient) => plugins.push(recipient),
-            None => native.push(key.encoded.clone()),
-        }
-    }
-
-    // Only keys without a plugin go through `read_recipients`, because it would connect plugins
-    // directly to the terminal and bypass `prompter`.
-    let mut recipients = read_recipients(native, vec![], vec![], None, &mut StdinGuard::new(true))
-        .map_err(one_line)?;
-
-    let names: BTreeSet<_> = plugins.iter().map(plugin::Recipient::plugin).collect();
-    for name in names {
-        let callbacks = PluginCallbacks::new(prompter, UiCallbacks);
-        let plugin =
-            plugin::RecipientPluginV1::new(name, &plugins, &[], callbacks).map_err(one_line)?;
-        recipients.push(Box::new(plugin));
-    }
-    Ok(recipients)
-}
-
-/// Parses `key` if it needs a plugin. Tagged recipients look like plugin recipients, but the `age`
-/// crate encrypts to them without a plugin.
-fn plugin_recipient(key: &str) -> Option<plugin::Recipient> {
-    let is_native = key.parse::<x25519::Recipient>().is_ok()
-        || key.parse::<tag::Recipient>().is_ok()
-        || key.parse::<tagpq::Recipient>().is_ok();
-    if is_native { None } else { key.parse().ok() }
 }

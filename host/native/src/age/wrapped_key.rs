@@ -72,7 +72,7 @@ impl WrappedKey {
         };
 
         let maximum = key.maximum_recipients();
-        // A plugin may write two stanzas for a recipient, and the `age` crate adds a grease stanza.
+        // A hardware key or a plugin's may have two stanzas, and the `age` crate adds grease.
         if key.stanzas().count() > 2 * maximum + 1 {
             return Err(damaged(format!("it has more than {maximum} recipients")));
         }
@@ -143,8 +143,8 @@ impl WrappedKey {
                         all.push(found);
                     }
                 }
-                "X25519" if age_keys > 0 => age_keys -= 1,
-                "X25519" => all.push(found),
+                "X25519" | "mlkem768x25519" if age_keys > 0 => age_keys -= 1,
+                "X25519" | "mlkem768x25519" => all.push(found),
                 // Plugins choose the number and names of their stanzas, so those cannot be matched
                 // to recorded recipients. Grease stanzas have no recipient.
                 _ if is_recorded || kind.ends_with("-grease") => {}

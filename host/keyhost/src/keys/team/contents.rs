@@ -1,10 +1,11 @@
 //! The contents of a team key file: generations, members and recovery keys.
 
+use std::collections::BTreeSet;
 use std::iter;
 use std::sync::Arc;
 
 use keyhost_native::Prompter;
-use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 
 use super::error::refused;
@@ -15,7 +16,6 @@ use super::notes::Notes;
 use super::trace::Trace;
 use crate::error::Result;
 use crate::keys::readers::Readers;
-use crate::keys::recovery;
 
 pub(crate) const MAXIMUM_MEMBERS: usize = 500;
 pub(crate) const MAXIMUM_RECOVERY_KEYS: usize = 20;
@@ -126,6 +126,14 @@ impl Contents {
         members.chain(self.recovery.iter().cloned().map(Holder::Key))
     }
 
+    /// Whether a member or recovery key is not in `old`, or has another name there.
+    pub(crate) fn has_new_holder(&self, old: &Self) -> bool {
+        let identify = |holder: Holder| (holder.id(), holder.name());
+        let known: BTreeSet<_> = old.holders().map(identify).collect();
+        self.holders()
+            .any(|holder| !known.contains(&identify(holder)))
+    }
+
     /// The IDs of all members and recovery keys.
     pub(crate) fn ids(&self) -> impl Iterator<Item = String> {
         let members = self.members.iter().map(|member| member.holder.id());
@@ -145,36 +153,34 @@ impl Contents {
         }
     }
 
-    /// The metadata entry that encrypts a data key to the recovery keys and, with
-    /// `include_members`, to the members' public keys. Returns `None` if it would have no
-    /// recipient.
+    /// The metadata entry that encrypts a data key to the recovery keys. With `include_members`, it
+    /// also encrypts it to the members' public keys, and records the providers. Returns `None` if
+    /// it would be empty. The caller checks its size.
     pub(crate) fn recovery_entry(
         &self,
         key: &Secret,
         include_members: bool,
         prompter: &Arc<dyn Prompter>,
     ) -> Result<Option<String>> {
-        let members = if include_members {
-            self.member_keys().map(|NamedKey(key)| key).collect()
-        } else {
-            Vec::new()
-        };
+        let mut members = Vec::new();
+        let mut traces = Vec::new();
+        if include_members {
+            members.extend(self.member_keys().map(|NamedKey(key)| key));
+            traces = Trace::of_members(self);
+        }
         let recovery: Vec<_> = self.recovery.iter().map(|NamedKey(key)| key).collect();
         if members.is_empty() && recovery.is_empty() {
-            return Ok(None);
+            return Trace::record(&traces, None);
         }
 
-        let failed = |cause: Message| {
+        let entry = Key::wrap_data_key(&members, &recovery, key, prompter).map_err(|error| {
             refused(message!(
                 "cannot encrypt a data key to the team's members and recovery keys",
-                cause = cause,
-                help = "install the age plugins of all keys, and do not mix post-quantum keys with others"
+                cause = error,
+                help = "install the age plugins of all keys"
             ))
-        };
-        let entry = Key::wrap_data_key(&members, &recovery, key, prompter)
-            .map_err(|error| failed(error.explain()))?;
-        recovery::check_size(&entry).map_err(failed)?;
-        Ok(Some(entry))
+        })?;
+        Trace::record(&traces, Some(entry))
     }
 
     /// Describes the first limit that the contents exceed, if any.

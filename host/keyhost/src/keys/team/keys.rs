@@ -43,6 +43,10 @@ mod unavailable {
             match self.0 {}
         }
 
+        pub(crate) fn is_post_quantum(&self, _: &Arc<dyn Prompter>) -> bool {
+            match self.0 {}
+        }
+
         pub(crate) fn with_comment(self, _: &str) -> Self {
             self
         }

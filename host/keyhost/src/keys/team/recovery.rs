@@ -5,10 +5,9 @@ use std::sync::Arc;
 use keyhost_config::Config;
 use keyhost_config::reference::Address;
 
-use super::error::TeamError;
+use super::error::{TeamError, refused};
 use super::keys::Key;
 use super::member::NamedKey;
-use super::trace::Trace;
 use super::{Team, TeamProvider};
 use crate::error::Result;
 use crate::keys::key_provider::KeyProviders;
@@ -45,13 +44,10 @@ pub(crate) fn add_entry(
     let include_members = includes_members(chain);
     let contents = &provider.team.file.contents;
     let key = &output.keys.encryption_key;
-    let mut recovery = contents.recovery_entry(key, include_members, &prompter)?;
-    if include_members {
-        recovery = Trace::record(&Trace::of_members(contents), recovery)?;
-    }
-    let Some(recovery) = recovery else {
+    let Some(recovery) = contents.recovery_entry(key, include_members, &prompter)? else {
         return Ok(());
     };
+    crate::keys::recovery::check_size(&recovery).map_err(refused)?;
 
     let (entry, position) = provider.entry(&output.metadata)?;
     let text = entry.serialize(&provider.secret(position)?, Some(&recovery))?;

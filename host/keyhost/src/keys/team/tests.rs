@@ -85,7 +85,7 @@ impl Callbacks for Prompts {
 /// Alice's checkout. Her private key is in the file `identity`.
 struct Checkout {
     directory: TempDir,
-    alice: age::x25519::Identity,
+    alice: age::pq::Identity,
     kms: Arc<Kms>,
     prompts: Arc<Prompts>,
 }
@@ -95,7 +95,7 @@ impl Checkout {
     fn new(members: &[&str]) -> Self {
         let checkout = Self {
             directory: TempDir::new().expect("directory"),
-            alice: age::x25519::Identity::generate(),
+            alice: age::pq::Identity::generate(),
             kms: Arc::default(),
             prompts: Arc::default(),
         };

@@ -10,7 +10,7 @@ use serde_json::{Map, Value};
 
 use super::contents::{Contents, MAXIMUM_MEMBERS};
 use super::member::Holder;
-use crate::error::{Result, failure, plain_failure};
+use crate::error::{Result, plain_failure};
 use crate::keys::recovery::check_size;
 
 /// The field of the recovery entry that holds the record.
@@ -56,13 +56,11 @@ impl Trace {
             return Ok(entry);
         }
 
-        let mut fields = entry.as_deref().map(fields).unwrap_or_default();
+        let mut fields: Map<_, _> =
+            serde_json::from_str(entry.as_deref().unwrap_or("{}")).map_err(plain_failure)?;
         let traces = serde_json::to_value(traces).map_err(plain_failure)?;
         fields.insert(FIELD.to_owned(), traces);
-
-        let entry = Value::Object(fields).to_string();
-        check_size(&entry).map_err(failure)?;
-        Ok(Some(entry))
+        Ok(Some(Value::Object(fields).to_string()))
     }
 
     /// Whether a recovery entry has the record, but no copy of the data key.

@@ -11,6 +11,7 @@ use super::changes::Outcome;
 use super::{TeamKey, history};
 use crate::error::{Error, Result};
 use crate::keys::file::{self, Access, LockedFile, Warning};
+use crate::keys::recovery;
 use crate::keys::team::contents::{Contents, Removal};
 use crate::keys::team::error::{TeamError, refused};
 use crate::keys::team::file::{KeyFile, MAXIMUM_SIZE, format, unreadable};
@@ -19,6 +20,10 @@ use crate::keys::team::metadata::GenerationRef;
 use crate::keys::team::secrets::{self, Secrets};
 use crate::keys::team::{Effort, copies};
 use crate::opentofu::paths::canonical;
+
+/// A bound on how much two recovery entries for the same keys differ, in bytes. age adds a stanza of
+/// random length to each.
+const SIZE_VARIATION: usize = 512;
 
 /// Keeps other `keyhost team` commands from writing the file.
 pub(super) struct Lock {
@@ -184,23 +189,31 @@ impl TeamKey<'_> {
     pub(super) fn commit(&self, lock: &Lock, old: &Contents, draft: &Draft) -> Result<Outcome> {
         let mut outcome = Outcome::new(old, &draft.contents);
         if !outcome.changes.is_empty() {
-            outcome.warnings = self.write(lock, draft)?;
+            outcome.warnings = self.write(lock, &[old], draft)?;
         }
         Ok(outcome)
     }
 
-    /// Replaces the file, after checking that this user can unlock the new version.
-    pub(super) fn write(&self, lock: &Lock, draft: &Draft) -> Result<Vec<Warning>> {
+    /// Replaces the file, after checking that this user can unlock the new version. `earlier` has
+    /// the versions that the draft is based on.
+    pub(super) fn write(
+        &self,
+        lock: &Lock,
+        earlier: &[&Contents],
+        draft: &Draft,
+    ) -> Result<Vec<Warning>> {
         let text = format(&draft.contents, &draft.secrets)?;
         let name = self.block.name();
         let file = KeyFile::parse(text.as_bytes(), &format!("the new {name}"))?;
 
-        // Every later state write needs a recovery entry, so check that one can be created.
-        file.contents.recovery_entry(
-            &secrets::generate()?,
-            true,
-            &self.providers.user.prompter(),
-        )?;
+        let has_grown = earlier.iter().any(|old| file.contents.has_new_holder(old));
+        self.check_recovery_entry(&file.contents, has_grown)?;
+        let upgrade = if has_grown {
+            self.check_key_types(earlier, &file.contents)?
+        } else {
+            None
+        };
+
         match self.block.unlock(self.providers, &file, Effort::Any) {
             Err(Error::Team(TeamError::Locked { causes, .. })) => {
                 return Err(refused(message!(
@@ -224,7 +237,27 @@ impl TeamKey<'_> {
         {
             warnings.push(Warning::NotCopied(error));
         }
+        if let Some(upgrade) = upgrade {
+            self.providers.user.warn_once(&upgrade);
+        }
         Ok(warnings)
+    }
+
+    /// Every later state write needs a recovery entry, so checks that one can be created.
+    fn check_recovery_entry(&self, contents: &Contents, has_grown: bool) -> Result<()> {
+        let prompter = self.providers.user.prompter();
+        let entry = contents.recovery_entry(&secrets::generate()?, true, &prompter)?;
+
+        let size = entry.map_or(0, |entry| entry.len());
+        if has_grown && size + SIZE_VARIATION > recovery::MAXIMUM_SIZE {
+            return Err(refused(message!(
+                "{} would have too many keys\n  each state's copy of its data key must fit in {} KiB, which holds about 350 post-quantum keys",
+                self.block.name(),
+                recovery::MAXIMUM_SIZE >> 10,
+                help = "remove keys that are not needed, or give some of the states their own team key"
+            )));
+        }
+        Ok(())
     }
 
     fn io_error(&self, action: &'static str, error: &io::Error) -> TeamError {

@@ -53,7 +53,7 @@ impl TeamKey<'_> {
         let is_ours = changes::describe(&ours.contents, &draft.contents).is_empty()
             && ours.contents.generations == draft.contents.generations;
         if other.is_none() || !is_ours {
-            outcome.warnings = self.write(&lock, &draft)?;
+            outcome.warnings = self.write(&lock, &[&ours.contents, &theirs.contents], &draft)?;
             if outcome.changes.is_empty() {
                 outcome
                     .changes

@@ -159,14 +159,16 @@ fn flattened_keys(text: &str) -> impl Iterator<Item = &str> {
 }
 
 fn age_key(line: &str, prompter: &Arc<dyn Prompter>) -> Result<Vec<PrivateKey>, String> {
-    if let Ok(file) = IdentityFile::from_buffer(line.as_bytes()) {
+    // The `age` crate requires capitals, but earlier releases of keyhost did not.
+    let capitals = Zeroizing::new(line.to_ascii_uppercase());
+    if let Ok(file) = IdentityFile::from_buffer(capitals.as_bytes()) {
         let keys = file
             .with_callbacks(PluginCallbacks::new(prompter, PluginPrompts))
             .into_identities()
             .map_err(|error| format!("needs a plugin: {}", one_line(error)))?;
         let key = |identity| PrivateKey {
             identity,
-            prompt: if line.starts_with("AGE-PLUGIN-") {
+            prompt: if capitals.starts_with("AGE-PLUGIN-") {
                 Prompt::Unknown
             } else {
                 Prompt::Never
@@ -175,9 +177,7 @@ fn age_key(line: &str, prompter: &Arc<dyn Prompter>) -> Result<Vec<PrivateKey>, 
         return Ok(keys.into_iter().map(key).collect());
     }
 
-    let reason = if line.starts_with("AGE-SECRET-KEY-PQ-") {
-        "is a post-quantum key; convert it with `age-plugin-pq -identity`"
-    } else if line.starts_with("AGE-") {
+    let reason = if line.starts_with("AGE-") {
         "is a truncated or mistyped age key"
     } else if matches!(PublicKey::parse(line), Err(Rejected::Invalid(_))) {
         "is not an age or SSH private key"

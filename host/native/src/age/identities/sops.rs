@@ -7,7 +7,7 @@ use std::env;
 use std::os::unix::ffi::OsStringExt;
 use std::path::PathBuf;
 
-use age::x25519;
+use age::{pq, x25519};
 use keyhost_secrets::{env_path, file};
 use zeroize::Zeroizing;
 
@@ -54,10 +54,17 @@ fn plain_keys(bytes: &[u8]) -> Vec<PrivateKey> {
     text::lines(&text::decode(bytes))
         // In its variable, sops accepts several keys on a line.
         .flat_map(|(_, line)| line.split_whitespace())
-        .filter_map(|word| word.parse::<x25519::Identity>().ok())
-        .map(|identity| PrivateKey {
-            identity: Box::new(identity),
-            prompt: Prompt::Never,
-        })
+        .filter_map(plain_key)
         .collect()
+}
+
+fn plain_key(word: &str) -> Option<PrivateKey> {
+    let capitals = Zeroizing::new(word.to_ascii_uppercase());
+    Some(PrivateKey {
+        identity: match capitals.parse::<pq::Identity>() {
+            Ok(identity) => Box::new(identity),
+            Err(_) => Box::new(capitals.parse::<x25519::Identity>().ok()?),
+        },
+        prompt: Prompt::Never,
+    })
 }

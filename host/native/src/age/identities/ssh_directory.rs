@@ -1,5 +1,7 @@
 //! Finds the user's SSH keys that data is encrypted to, by their public halves.
 
+#![expect(deprecated, reason = "age deprecates classical keys")]
+
 use std::fs;
 use std::io;
 use std::os::unix::process::CommandExt;

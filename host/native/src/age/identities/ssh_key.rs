@@ -1,5 +1,7 @@
 //! SSH private keys in OpenSSH, PKCS#1 and PKCS#8 format.
 
+#![expect(deprecated, reason = "age deprecates classical keys")]
+
 use std::io;
 use std::sync::Arc;
 
@@ -19,7 +21,7 @@ use super::key_file::{PrivateKey, Prompt};
 use super::prompt::Decrypted;
 use super::ssh_directory;
 use super::unusable::Unusable;
-use crate::age::public_key::unsupported_type;
+use crate::age::public_key::{UNSUPPORTED_RSA_SIZE, unsupported_type};
 use crate::prompter::Prompter;
 
 /// `rsaEncryption`, from RFC 8017, appendix A.1.
@@ -206,7 +208,9 @@ impl age::Identity for LockedKey {
 fn stanza_tag(key: Identity) -> Result<String, &'static str> {
     let public = Recipient::try_from(key).map_err(|error| match error {
         ParseRecipientKeyError::Unsupported(kind) => unsupported_type(&kind),
-        ParseRecipientKeyError::RsaModulusTooLarge => "RSA keys must have 2048 to 4096 bits",
+        ParseRecipientKeyError::RsaModulusTooLarge | ParseRecipientKeyError::RsaModulusTooSmall => {
+            UNSUPPORTED_RSA_SIZE
+        }
         _ => DAMAGED,
     })?;
     Ok(ssh_directory::tag(&public))

@@ -25,6 +25,7 @@ const PROVIDERS: [&str; 2] = ["key_provider.static.ci", "key_provider.static.job
 
 /// The first key is always a member. They are sorted, so that a seed does not depend on them.
 static KEYS: LazyLock<Vec<(Identity, Key)>> = LazyLock::new(|| {
+    #[expect(deprecated, reason = "classical keys keep the many key files small")]
     let identities = (0..6).map(|_| Identity::generate());
     let public = |it: &Identity| Key::parse(&it.to_public().to_string()).expect("key");
     let mut keys: Vec<_> = identities.map(|it| (it.clone(), public(&it))).collect();
