@@ -14,6 +14,7 @@ import keys
 import languages
 import modules
 import plans
+import post_quantum
 import rust_provider
 import setups
 import states
@@ -80,6 +81,7 @@ def run(context: Context, guests: Path, peers: Path) -> tuple[dict[str, str], st
     groups = {"Local state": plans.local(context, ways), "HTTP backend": plans.remote(context, ways)}
     plans.with_plugin(context, ways)
     plans.with_openbao(context)
+    post_quantum.compare(context, ways[setups.TEAM_SSH])
     sections["plans"] = report.take()
 
     go_provider.compare(context, go_project)
