@@ -85,7 +85,7 @@ impl Callbacks for Prompts {
 /// Alice's checkout. Her private key is in the file `identity`.
 struct Checkout {
     directory: TempDir,
-    alice: age::pq::Identity,
+    alice: age::x25519::Identity,
     kms: Arc<Kms>,
     prompts: Arc<Prompts>,
 }
@@ -95,7 +95,8 @@ impl Checkout {
     fn new(members: &[&str]) -> Self {
         let checkout = Self {
             directory: TempDir::new().expect("directory"),
-            alice: age::pq::Identity::generate(),
+            #[expect(deprecated, reason = "the tests add SSH keys to her team")]
+            alice: age::x25519::Identity::generate(),
             kms: Arc::default(),
             prompts: Arc::default(),
         };
