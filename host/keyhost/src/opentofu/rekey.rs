@@ -36,7 +36,8 @@ use super::runner::error::TofuError;
 use super::runner::messages::NO_MATCH;
 use super::runner::module::Module;
 use super::server::checks::check_own_block;
-use super::server::same_key::{NewKey, Run, check_rekey};
+use super::server::proof::Proof;
+use super::server::rewrites::{Run, check_rekey};
 use crate::error::{Error, Result, failure};
 use crate::keys::decision::{Circumstances, Key, decide};
 use crate::keys::key_provider::KeyProviders;
@@ -233,24 +234,16 @@ impl Module<'_> {
         let session = self.session(workspace)?;
         let providers = session.providers();
 
-        let new_key = match goal {
-            // A recovery key may decrypt the states of every environment.
-            Goal::Key(_) | Goal::Other(OtherMethod::OpenTofu)
-                if providers.has_recovery_identity() =>
-            {
-                NewKey::Other
+        let proof = match goal {
+            Goal::Key(new) if snapshot.has_own_key => {
+                let changes = access_changes(&snapshot.metadata, &new.metadata);
+                Some(Proof::for_write(providers, &changes))
             }
-            Goal::Key(new)
-                if snapshot.has_own_key
-                    && access_changes(&snapshot.metadata, &new.metadata).is_empty() =>
-            {
-                NewKey::Same
-            }
-            Goal::Key(_) => NewKey::Other,
-            Goal::Other(OtherMethod::OpenTofu) => NewKey::Same,
-            Goal::Other(_) => NewKey::Unused,
+            Goal::Key(_) => Some(Proof::Unreadable),
+            Goal::Other(OtherMethod::OpenTofu) => Some(Proof::for_write(providers, &[])),
+            Goal::Other(_) => None,
         };
-        check_rekey(self, providers, workspace, new_key, run)
+        check_rekey(self, providers, workspace, proof, run)
     }
 
     /// Fails if the backend is known not to lock. Call it before [`Module::rekey`], which

@@ -2,14 +2,17 @@
 
 pub(super) mod checks;
 pub(super) mod decrypt;
-pub(super) mod same_key;
+pub(super) mod proof;
+pub(super) mod rewrites;
 
 mod callback;
-mod confirmation;
 mod doubts;
 mod provide;
 mod request;
+mod same_key;
 mod terminal;
+mod verdict;
+mod writes;
 
 use std::ffi::OsString;
 use std::os::unix::net::{UnixListener, UnixStream};

@@ -17,7 +17,8 @@ use super::agent::Session;
 use super::encryption::Access;
 use super::runner::module::Module;
 use super::runner::process::Observed;
-use super::server::same_key::review_inputs;
+use super::server::proof::Proof;
+use super::server::rewrites::review_inputs;
 use super::unit::neighbour;
 use super::unit::passed_over::PassedOver;
 use crate::error::Result;
@@ -124,9 +125,9 @@ impl Module<'_> {
         let mut status = self.compare(workspace, &session)?;
         let providers = session.providers();
 
-        let needs_other_key = status.needs_other_key();
-        let variable = review_inputs(self, providers, workspace, !needs_other_key);
-        if needs_other_key {
+        let proof = status.proof(providers);
+        let variable = review_inputs(self, providers, workspace, proof)?;
+        if matches!(proof, Proof::Unreadable | Proof::OtherReaders) {
             status.instead_of_rekey = PassedOver::find(providers, unit.site.source()).advice();
         }
         if status.is_foreign {
@@ -334,11 +335,18 @@ impl Status {
         self.team.as_ref().is_some_and(|team| team.is_retired)
     }
 
-    /// Whether the configuration selects a first or another key for the state. A retired generation
-    /// belongs to the configured key.
-    fn needs_other_key(&self) -> bool {
+    /// What the state shows about the configured key.
+    fn proof(&self, providers: &KeyProviders<'_>) -> Proof {
         let has_own_key = self.is_retired() || self.method.is_some() && !self.has_other_key;
-        self.exists && (!has_own_key || self.changes_access)
+        if !self.exists {
+            Proof::Absent
+        } else if !has_own_key {
+            Proof::Unreadable
+        } else if self.changes_access {
+            Proof::OtherReaders
+        } else {
+            Proof::for_read(providers)
+        }
     }
 
     fn add_key_versions(&mut self, providers: &KeyProviders<'_>, stored: &StoredMetadata) {

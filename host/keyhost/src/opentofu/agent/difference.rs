@@ -49,7 +49,24 @@ pub(crate) struct Tofu<'a> {
     pub(crate) is_typed: bool,
 }
 
-impl Tofu<'_> {
+impl<'a> Tofu<'a> {
+    /// A command that the user ran.
+    pub(crate) fn typed(module: &'a Path, command: &'a CommandLine) -> Self {
+        Self {
+            module,
+            command,
+            is_typed: true,
+        }
+    }
+
+    /// A [usual command](Comparison::usual_command).
+    pub(crate) fn usual(module: &'a Path, command: &'a CommandLine) -> Self {
+        Self {
+            is_typed: false,
+            ..Self::typed(module, command)
+        }
+    }
+
     /// How to give keyhost the right value of a variable, without turning off the comparison.
     pub(crate) fn advice(self, name: &str) -> String {
         // `TF_VAR_…` would override a unit's `inputs`, and so change the resources.
@@ -243,6 +260,26 @@ impl<'a> Comparison<'a> {
                     theirs,
                     differs,
                 })
+            })
+            .collect()
+    }
+
+    /// The shared variables that may select the master key of an opaque block, each with that block.
+    pub(crate) fn opaque_variables<'b>(
+        &'b self,
+        tofu: Tofu<'b>,
+        addresses: &[Address],
+    ) -> Vec<(SharedVariable<'b>, Address)> {
+        let blocks = &self.providers.blocks;
+        let opaque = blocks.opaque_behind(addresses);
+
+        self.shared_variables(tofu, &opaque)
+            .into_iter()
+            .filter_map(|variable| {
+                let block = opaque
+                    .iter()
+                    .find(|block| blocks.visible_variables(block).contains(&variable.name))?;
+                Some((variable, block.clone()))
             })
             .collect()
     }

@@ -1,5 +1,7 @@
 //! Detects that a write would change who can read a state.
 
+use std::path::Path;
+
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::file;
@@ -9,7 +11,7 @@ use serde_json::Value;
 use super::Agent;
 use super::protocol::Call;
 use crate::error::Result;
-use crate::keys::envelope::Contents;
+use crate::keys::envelope::{Contents, Envelope};
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::selection::writer;
@@ -153,19 +155,26 @@ impl KeyProviders<'_> {
 
         // The block of an earlier release does not say whether a request is for the plan. So the
         // plan's stricter rule applies, unless the plan itself has the current generation.
-        let plan = command()
-            .words()
-            .last()
-            .and_then(|path| file::read(path.as_ref(), MAXIMUM_STATE_SIZE).ok());
-        let target = match plan.map(Contents::of) {
-            Some(Ok(Contents::Encrypted(plan)))
-                if Readers::of_envelope(&plan).generation == Readers::of(new).generation =>
-            {
+        let target = match saved_plan("".as_ref(), &command()) {
+            Some(plan) if Readers::of_envelope(&plan).generation == Readers::of(new).generation => {
                 TargetName::State
             }
             _ => TargetName::Plan,
         };
         check_saved_plan(self, &target, stored, new)
+    }
+}
+
+/// The saved plan that a `tofu` in `directory` applies, if it is encrypted.
+pub(crate) fn saved_plan(directory: &Path, command: &CommandLine) -> Option<Envelope> {
+    if !command.applies_saved_plan(directory) {
+        return None;
+    }
+
+    let bytes = file::read(&directory.join(command.words().last()?), MAXIMUM_STATE_SIZE).ok()?;
+    match Contents::of(bytes) {
+        Ok(Contents::Encrypted(plan)) => Some(plan),
+        _ => None,
     }
 }
 

@@ -169,6 +169,11 @@ impl CommandLine {
         )
     }
 
+    /// Whether the command works on the state alone, without the module's variables.
+    pub(crate) fn only_edits_state(&self) -> bool {
+        matches!(self.words()[..], ["state" | "taint" | "untaint", ..])
+    }
+
     /// Whether the command prints data from a state or plan, and so needs no key to encrypt.
     pub(crate) fn only_prints_state(&self) -> bool {
         matches!(

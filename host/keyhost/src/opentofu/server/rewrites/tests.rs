@@ -1,52 +1,14 @@
-//! Which writes keyhost refuses, given its doubts and what the state shows.
+//! Which rewrites keyhost refuses, given its doubts and what the state shows.
 
 use std::sync::{Arc, Mutex};
 
-use keyhost_secrets::message::Message;
-
-use super::{Obstacle, StoredMetadata, check_unconfirmed, lock};
+use super::StoredMetadata;
+use crate::keys::cache::lock;
 use crate::keys::callbacks::Callbacks;
-use crate::opentofu::server::doubts::tests::Verdict::{
+use crate::opentofu::server::verdict::tests::Verdict::{
     self, Allowed, Refused, RefusedIfStrict, Warned,
 };
-use crate::opentofu::server::doubts::tests::{OPAQUE, PBKDF2, Setup};
-
-/// The inputs, the `tofu` command and `strict`. Then whether the write is refused if the state has
-/// another key, and if the write would change its readers.
-#[rustfmt::skip]
-const UNCONFIRMED: [(&str, &str, bool, [bool; 2]); 10] = [
-    ("", "apply", true, [false, false]),
-    ("", "apply -var env=prod", false, [true, true]),
-    ("tfvars=prod", "apply", false, [true, true]),
-    ("TF_VAR_env=prod", "apply -var-file=/dev/stdin", false, [true, true]),
-    ("", "taint a.b", false, [false, true]),
-    ("", "state rm a.b", false, [false, true]),
-    ("", "apply saved.tfplan", false, [false, false]),
-    ("TF_VAR_env=prod", "taint a.b", true, [false, false]),
-    ("KEYHOST_VAR_env=prod", "taint a.b", false, [false, false]),
-    ("KEYHOST_VAR_env=prod", "taint a.b", true, [false, true]),
-];
-
-#[test]
-fn a_state_that_does_not_confirm_a_doubtful_key_is_not_written() {
-    for (inputs, line, is_strict, expected) in UNCONFIRMED {
-        let setup = Setup::new(PBKDF2, inputs, is_strict);
-        let command = setup.command(line);
-        let doubts = setup.doubts(Some(&command));
-
-        let obstacles = [
-            Obstacle::Unconfirmed(Message::new("another key")),
-            Obstacle::Changes(Message::new("other readers")),
-        ];
-        let refused = obstacles.map(|obstacle| {
-            check_unconfirmed(setup.module(), &command, &doubts, obstacle).is_err()
-        });
-        assert_eq!(
-            refused, expected,
-            "{inputs} tofu {line}, strict = {is_strict}"
-        );
-    }
-}
+use crate::opentofu::server::verdict::tests::{OPAQUE, PBKDF2, Setup};
 
 /// What a command of keyhost does to a state file.
 #[derive(Clone, Copy, Debug)]
@@ -101,7 +63,9 @@ fn a_variable_never_silently_gives_a_file_another_key() {
             let setup = Setup::new(provider, inputs, is_strict);
             let warnings = Arc::new(WarningCount::default());
             let providers = setup.providers().with_callbacks(warnings.clone());
-            providers.check_file(setup.module(), setup.doubts(None), variables, metadata)?;
+            let doubts =
+                providers.file_doubts(&setup.environment, setup.module(), variables, false);
+            providers.check_file(doubts, metadata)?;
             Ok(*lock(&warnings.0))
         });
         assert_eq!(verdict, expected, "{inputs} {rewrite:?}, with {provider}");

@@ -1,0 +1,298 @@
+//! The second step of the key decision: what a state or saved plan shows about keyhost's key.
+
+use std::collections::BTreeMap;
+use std::slice;
+use std::time::Duration;
+
+use keyhost_config::reference::Address;
+use keyhost_config::target::TargetName;
+use keyhost_secrets::message::{Explain, Message, message};
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+
+use super::Server;
+use crate::error::Result;
+use crate::keys::envelope::Envelope;
+use crate::keys::external_key_provider::metadata::unwrap;
+use crate::keys::key_provider::KeyProviders;
+use crate::keys::key_provider::key_version::CurrentVersions;
+use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::keys::key_provider::selection::{plain_variables, writer};
+use crate::keys::method;
+use crate::keys::migration::Migration;
+use crate::opentofu::agent::Agent;
+use crate::opentofu::agent::difference::Tofu;
+use crate::opentofu::agent::readers::{access_changes, saved_plan};
+use crate::opentofu::encryption::Encryption;
+use crate::opentofu::runner::messages::find_state;
+use crate::opentofu::runner::module::Module;
+use crate::opentofu::runner::{Launch, Runner};
+use crate::opentofu::unit::backend::Backend;
+use crate::opentofu::unit::command_line::CommandLine;
+use crate::opentofu::unit::environment::Environment;
+use crate::opentofu::unit::program;
+use crate::opentofu::unit::resolver::Unit;
+use crate::opentofu::unit::site::Location;
+
+/// What existing data shows about the key that a command would write it with.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Proof {
+    /// There is no such data, or it is an empty state.
+    Absent,
+    /// The key does not decrypt the data.
+    Unreadable,
+    /// The key decrypts the data, but a write would change its readers or context.
+    OtherReaders,
+    /// The data decrypts, but a recovery identity may decrypt that of every environment.
+    Recovered,
+    /// The data decrypts, but an opaque block may decrypt that of every environment.
+    MerelyDecrypts,
+    /// The data has this key, and a write would keep its readers and context.
+    Confirms,
+}
+
+impl Proof {
+    pub(super) const ALL: [Self; 6] = [
+        Self::Absent,
+        Self::Unreadable,
+        Self::OtherReaders,
+        Self::Recovered,
+        Self::MerelyDecrypts,
+        Self::Confirms,
+    ];
+
+    /// For data that the method which encrypts has decrypted, if the command does not write it.
+    pub(crate) fn for_read(providers: &KeyProviders<'_>) -> Self {
+        let address = writer(providers, &TargetName::State);
+        if providers
+            .blocks
+            .opaque_behind(address.as_slice())
+            .is_empty()
+        {
+            Self::Confirms
+        } else {
+            Self::MerelyDecrypts
+        }
+    }
+
+    /// Like [`Self::for_read`], before a write with these [`access_changes`].
+    pub(crate) fn for_write(providers: &KeyProviders<'_>, changes: &[String]) -> Self {
+        if !changes.is_empty() {
+            Self::OtherReaders
+        } else if providers.has_recovery_identity() {
+            Self::Recovered
+        } else {
+            Self::for_read(providers)
+        }
+    }
+
+    /// Whether the configured block decrypts the data, and keyhost can see no change of readers.
+    pub(super) fn fits_key(self) -> bool {
+        match self {
+            Self::MerelyDecrypts | Self::Confirms => true,
+            Self::Absent | Self::Unreadable | Self::OtherReaders | Self::Recovered => false,
+        }
+    }
+
+    /// Whether `tofu` could read the data, and then write it for other readers.
+    pub(super) fn may_change_readers(self) -> bool {
+        matches!(self, Self::OtherReaders | Self::Recovered)
+    }
+
+    fn because(self, cause: Message) -> Evidence {
+        Evidence {
+            proof: self,
+            cause: Some(cause),
+        }
+    }
+}
+
+/// A proof, and how a refusal describes it.
+pub(super) struct Evidence {
+    pub(super) proof: Proof,
+    pub(super) cause: Option<Message>,
+}
+
+impl From<Proof> for Evidence {
+    fn from(proof: Proof) -> Self {
+        Self { proof, cause: None }
+    }
+}
+
+/// The parts of a state that an apply fills.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Contents {
+    resources: Vec<IgnoredAny>,
+    outputs: BTreeMap<String, IgnoredAny>,
+}
+
+/// What the saved plan that `tofu` applies shows about the keys at `addresses`. An encrypted plan has
+/// the key that the variables selected when they were known.
+pub(super) fn of_plan(
+    providers: &KeyProviders<'_>,
+    tofu: Tofu<'_>,
+    addresses: &[Address],
+) -> Evidence {
+    let Some(address) = writer(providers, &TargetName::Plan) else {
+        return Proof::Absent.into();
+    };
+    let used = plain_variables(providers, slice::from_ref(&address));
+    let has_same_variables = plain_variables(providers, addresses)
+        .iter()
+        .all(|name| used.contains(name) || providers.config.is_set_by_location(name));
+    if !has_same_variables {
+        return Proof::Absent.into();
+    }
+
+    let Some(plan) = saved_plan(tofu.module, tofu.command) else {
+        return Proof::Absent.into();
+    };
+    let Ok(changes) = plan_changes(providers, &address, plan) else {
+        return Proof::Unreadable.into();
+    };
+
+    let proof = Proof::for_write(providers, &changes);
+    if changes.is_empty() {
+        return proof.into();
+    }
+    let cause = message!(
+        "the state would not get the saved plan's readers",
+        causes = changes
+    );
+    proof.because(cause.nested())
+}
+
+/// Decrypts a plan with the provider at `address`, and returns how its new key differs.
+fn plan_changes(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+    mut plan: Envelope,
+) -> Result<Vec<String>> {
+    let (stored, _) = unwrap(plan.metadata);
+    let own = &providers.config.target(&TargetName::Plan)?.methods[0].method;
+    let find = |address: &Address| providers.shared_provider_key(address, &stored);
+    method::open(providers.config, own, &mut plan.encrypted_data, &find)?;
+
+    let new = providers.session_key(address)?;
+    Ok(access_changes(&stored, &new.metadata))
+}
+
+/// What the state in `backend` shows about the key of a command. This runs `tofu state pull`.
+pub(super) fn of_state(
+    agent: &Agent,
+    unit: &Unit,
+    backend: &Backend,
+    environment: &Environment,
+    command: &CommandLine,
+) -> Evidence {
+    let workspace = &unit.workspace;
+    let lacks_key =
+        message!("the state of the workspace {workspace} does not have keyhost's key yet");
+    if backend.is_local() && !backend.has_local_state(workspace) {
+        return Proof::Absent.because(lacks_key);
+    }
+
+    read_with_own_key(agent, unit, backend, environment)
+        .and_then(|read| match read {
+            Some((state, stored)) => of_decrypted_state(agent, unit, command, &state, &stored),
+            None => Ok(Proof::Unreadable.because(lacks_key)),
+        })
+        .unwrap_or_else(|error| Proof::Unreadable.because(error.explain()))
+}
+
+fn of_decrypted_state(
+    agent: &Agent,
+    unit: &Unit,
+    command: &CommandLine,
+    state: &Contents,
+    stored: &StoredMetadata,
+) -> Result<Evidence> {
+    let workspace = &unit.workspace;
+    let session = agent.session(&unit.loaded);
+    let providers = session.providers();
+
+    if let Some(address) = writer(providers, &TargetName::State)
+        && command.stores_data()
+    {
+        let changes = access_changes(stored, &agent.encryption_key(&session, &address)?.metadata);
+        let proof = Proof::for_write(providers, &changes);
+        if providers.has_recovery_identity() {
+            return Ok(proof.because(message!(
+                "with --recovery-identity, keyhost cannot tell which key the state of the workspace {workspace} has"
+            )));
+        }
+        if !changes.is_empty() {
+            let cause = message!(
+                "the command would change who can read the state of the workspace {workspace}",
+                causes = changes
+            );
+            return Ok(proof.because(cause.nested()));
+        }
+    }
+
+    // `init` and `workspace new` can create an empty state, and rarely get the variables.
+    let adds_nothing = matches!(
+        command.words()[..],
+        ["destroy" | "force-unlock", ..] | ["state", "rm", ..]
+    ) || !command.plans_or_writes();
+    let is_empty = state.resources.is_empty() && state.outputs.is_empty();
+    if is_empty && !adds_nothing {
+        return Ok(Proof::Absent.because(message!(
+            "the state of the workspace {workspace} is empty, but already has keyhost's key",
+            help = "before you select another key, delete that state, for example with `tofu workspace delete`"
+        )));
+    }
+    Ok(Proof::for_read(providers).into())
+}
+
+/// The state and its metadata, if the method that encrypts also decrypts it. It is read with the
+/// `environment` of the calling `tofu`, which has the backend's credentials.
+fn read_with_own_key(
+    agent: &Agent,
+    unit: &Unit,
+    backend: &Backend,
+    environment: &Environment,
+) -> Result<Option<(Contents, StoredMetadata)>> {
+    if agent.socket.get().is_none() {
+        let server = Server::start(Agent::new(agent.options.clone())?)?;
+        return read_with_own_key(server.agent(), unit, backend, environment);
+    }
+
+    let encryption = match agent.callback_program.get() {
+        Some(program) => Encryption::new(program.clone()),
+        None => Encryption::with_current_exe()?,
+    };
+    let runner = Runner {
+        agent,
+        encryption,
+        migration: Migration::None,
+        program: None,
+        key_versions: CurrentVersions::default(),
+    };
+
+    let mut launch = Launch::direct(&runner);
+    launch.program = program::chosen(None, environment);
+    launch.environment = environment.clone();
+    let mut site = unit.site.clone();
+    site.backend = backend.clone();
+    site.next_backend = None;
+    let module = Module::at(runner, Location::new(site), launch)?;
+
+    let read = module.observe(
+        &unit.workspace,
+        &module.read_only(),
+        &["state", "pull"],
+        Duration::ZERO,
+    )?;
+
+    let output = &read.process.stdout;
+    let is_answered = read.process.succeeded || read.reached_agent();
+    match read.method {
+        Some((_, true)) => Ok(find_state(output)
+            .and_then(|state| serde_json::from_slice(&output[state]).ok())
+            .map(|contents| (contents, read.stored))),
+        _ if is_answered || read.has_no_state() || read.has_unencrypted_state() => Ok(None),
+        _ => Err(read.error("tofu failed to read the state").into()),
+    }
+}

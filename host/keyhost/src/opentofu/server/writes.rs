@@ -1,0 +1,69 @@
+//! What a `tofu` command writes, and where.
+
+use crate::opentofu::unit::backend::Backend;
+use crate::opentofu::unit::caller::Caller;
+use crate::opentofu::unit::command_line::CommandLine;
+use crate::opentofu::unit::resolver::Unit;
+
+/// Whether the command puts data into a state or plan.
+pub(super) fn writes(unit: &Unit, command: &CommandLine) -> bool {
+    let is_dry_run = command.flag("dry-run") == Some(true);
+    (command.stores_data() && !is_dry_run) || copies_local_state(unit, command)
+}
+
+/// The backend whose state a command may encrypt, or plans to. `None` if it encrypts nothing.
+pub(super) fn written_backend(unit: &Unit, caller: &Caller) -> Option<Backend> {
+    let site = &unit.site;
+    let command = &caller.command;
+    let next = site.next_backend.as_ref().unwrap_or(&site.backend);
+    let is_default = unit.workspace == keyhost_config::workspace::DEFAULT;
+
+    let writes = match command.words()[..] {
+        ["init", ..] => {
+            let saved = Backend::saved(&site.working, &caller.data_directory());
+            copies_local_state(unit, command) || site.next_backend.is_none() && saved.is_none()
+        }
+        ["workspace", ..] => command.has("state"),
+        _ => false,
+    };
+    if writes || command.plans_or_writes() {
+        return Some(state_file_backend(unit, command).unwrap_or_else(|| site.backend.clone()));
+    }
+
+    // Most backends write an empty state when they open a missing one.
+    match next.kind.as_str() {
+        "http" | "local" => None,
+        "consul" | "s3" if is_default => None,
+        _ => Some(next.clone()),
+    }
+}
+
+/// Whether the command is a `tofu init` that offers to copy the local state to a new backend.
+fn copies_local_state(unit: &Unit, command: &CommandLine) -> bool {
+    let site = &unit.site;
+    let next = site.next_backend.as_ref().unwrap_or(&site.backend);
+    command.words().first() == Some(&"init")
+        && !next.covers(&site.backend)
+        && site.backend.has_local_state(&unit.workspace)
+}
+
+/// The backend that `-state` or `-state-out` selects in place of a local one.
+fn state_file_backend(unit: &Unit, command: &CommandLine) -> Option<Backend> {
+    let site = &unit.site;
+    let file = [command.values("state"), command.values("state-out")]
+        .concat()
+        .pop()?;
+    if !site.backend.is_local() {
+        return None;
+    }
+
+    // Only the default workspace has a `path`. In another one, no state is found.
+    let is_default = unit.workspace == keyhost_config::workspace::DEFAULT;
+    let name = if is_default { "path" } else { "workspace_dir" };
+    let settings = [(name.to_owned(), file.into())];
+    Some(Backend::new(
+        "local",
+        settings.into_iter().collect(),
+        &site.working,
+    ))
+}
