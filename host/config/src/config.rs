@@ -23,6 +23,7 @@ use crate::blocks::storage::{ClientCertificate, StorageConfig, storage};
 use crate::blocks::target::{Encryption, NamedMethod, Target, TargetName, encryption};
 use crate::language::evaluate::{Evaluator, Scope};
 use crate::language::names::{Symbols, Uses, locals};
+use crate::language::origin::Origin;
 use crate::language::variable::variables;
 use crate::load::context::Context;
 use crate::load::inputs::Inputs;
@@ -94,6 +95,32 @@ impl Config {
         let mut sources = Sources::new(source.name().to_owned());
         let body = assemble::text(&mut sources, source, syntax)?;
         Self::assemble(sources, body, directory, &[], inputs)
+    }
+
+    /// Loads another configuration, to compare it with this one. It gets the same workspace and the
+    /// supplied values that are not secret. It may be untrusted, so it runs no variable's `command`.
+    ///
+    /// # Errors
+    /// [`ConfigError`] with the location of the problem.
+    #[doc(hidden)]
+    pub fn load_for_comparison(&self, path: &Path) -> Result<Self, ConfigError> {
+        let values = self.scope.variable_names().filter_map(|name| {
+            let variable = self.scope.variable(name)?;
+            if variable.is_sensitive || variable.origin == Origin::Default {
+                return None;
+            }
+
+            let value = serde_json::to_value(variable.value.as_ref()?.plain(false)).ok()?;
+            Some((name.to_owned(), value))
+        });
+        let inputs = Inputs {
+            read: Some(values.collect()),
+            ..Inputs::default()
+        };
+
+        let mut context = Context::default().beside(path);
+        context.workspace.clone_from(&self.context().workspace);
+        Self::read(&context, path, &inputs)
     }
 
     fn read(context: &Context, path: &Path, inputs: &Inputs) -> Result<Self, ConfigError> {

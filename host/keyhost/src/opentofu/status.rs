@@ -127,7 +127,7 @@ impl Module<'_> {
 
         let proof = status.proof(providers);
         let variable = review_inputs(self, providers, workspace, proof)?;
-        if matches!(proof, Proof::Unreadable | Proof::OtherReaders) {
+        if !matches!(proof, Proof::Absent | Proof::Confirms) {
             status.instead_of_rekey = PassedOver::find(providers, unit.site.source()).advice();
         }
         if status.is_foreign {

@@ -26,6 +26,8 @@ pub(super) enum Kind {
     Difference,
     /// A nearer file would select the key.
     PassedOver,
+    /// Like `PassedOver`, and that file lacks an opaque block of this key.
+    PassedOverOpaque,
     /// A variable selects the key of a rewrite, and has one value for all of the command's states.
     SelectingVariable,
     /// Another workspace's `var_files` select the master key of an opaque block.
@@ -76,7 +78,18 @@ impl Doubts {
             is_strict: passed_over.is_strict,
         };
 
-        doubts.add_warning(Kind::PassedOver, passed_over.warning);
+        let Some(warning) = passed_over.warning.clone() else {
+            return doubts;
+        };
+        match passed_over.other_opaque_block(providers) {
+            Some(block) => {
+                let warning = warning.cause(&format!(
+                    "the state cannot confirm the key, because {block} may decrypt it with another master key"
+                ));
+                doubts.add_warning(Kind::PassedOverOpaque, Some(warning));
+            }
+            None => doubts.add_warning(Kind::PassedOver, Some(warning)),
+        }
         doubts
     }
 

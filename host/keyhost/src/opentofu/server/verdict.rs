@@ -107,8 +107,13 @@ fn verdict(kind: Kind, command: Command, is_strict: bool, state: Proof, plan: Pr
         Kind::UncheckedAlias => warn_or_refuse,
 
         Kind::PassedOver if state.fits_key() => Allow,
-        Kind::PassedOver if state == Proof::Absent && action == Action::Reports => Allow,
-        Kind::PassedOver => warn_or_refuse,
+        Kind::PassedOverOpaque if state == Proof::Confirms => Allow,
+        Kind::PassedOver | Kind::PassedOverOpaque
+            if state == Proof::Absent && action == Action::Reports =>
+        {
+            Allow
+        }
+        Kind::PassedOver | Kind::PassedOverOpaque => warn_or_refuse,
 
         Kind::SelectingVariable if state.fits_key() => Allow,
         Kind::SelectingVariable | Kind::BorrowedValue => warn_or_refuse,

@@ -5,13 +5,16 @@ use std::path::{Path, PathBuf};
 use keyhost_config::Config;
 use keyhost_config::inputs::Inputs;
 use keyhost_config::lookup::{self, FILE_NAME};
+use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::message::{Message, message};
 
 use super::lookup::refuse_copy;
 use super::resolver::original_in_worktree;
 use super::tree::Tree;
+use crate::error::Result;
 use crate::keys::key_provider::KeyProviders;
+use crate::keys::key_provider::class::Class;
 use crate::keys::key_provider::selection::{
     before_rekey, command_variable, plain_variables, writer,
 };
@@ -24,6 +27,8 @@ pub(crate) struct PassedOver {
     pub(crate) warning: Option<Message>,
     /// Whether the configuration in use, or one that it passes over, sets `strict`.
     pub(crate) is_strict: bool,
+    /// The file that the warning is about, if it is a configuration.
+    config: Option<PathBuf>,
 }
 
 impl PassedOver {
@@ -40,6 +45,7 @@ impl PassedOver {
 
         let mut found = Self {
             warning: None,
+            config: None,
             is_strict: config.is_strict(),
         };
         for directory in module.ancestors().take_while(|path| path.starts_with(top)) {
@@ -57,6 +63,7 @@ impl PassedOver {
 
             if has_config && encrypts(&other) {
                 found.warning = Some(about_config(&module, &other));
+                found.config = Some(other);
                 break;
             }
             if key_file.is_file() && directory != own && found.warning.is_none() {
@@ -66,10 +73,51 @@ impl PassedOver {
         found
     }
 
+    /// An opaque block that encrypts the state, unless the nearer file has the same block.
+    pub(crate) fn other_opaque_block(&self, providers: &KeyProviders<'_>) -> Option<Address> {
+        let is_shared = |block: &Address| {
+            self.config
+                .as_ref()
+                .is_some_and(|path| has_same_block(providers, block, path).unwrap_or(false))
+        };
+
+        providers
+            .blocks
+            .opaque_behind(writer(providers, &TargetName::State).as_slice())
+            .into_iter()
+            .find(|block| !is_shared(block))
+    }
+
     /// How to use the nearer file.
     pub(crate) fn advice(self) -> Option<String> {
         self.warning?.advice().first().cloned()
     }
+}
+
+/// Whether the configuration at `path` encrypts states with a block that differs from `block` only in
+/// its secret attributes.
+fn has_same_block(providers: &KeyProviders<'_>, block: &Address, path: &Path) -> Result<bool> {
+    let own = providers.config;
+    let other = own.load_for_comparison(path)?;
+
+    let is_writer = other.target(&TargetName::State)?.methods[0]
+        .method
+        .key_provider()
+        .is_some_and(|address| other.providers_behind(address).contains(block));
+    let has_same_code = if providers.blocks.class(block) == Some(Class::Program) {
+        // A program runs in its configuration's directory, and may take the key's name from there.
+        canonical(own.directory()) == canonical(other.directory())
+    } else {
+        own.component(block)?.sha256 == other.component(block)?.sha256
+    };
+    // Otherwise `own` serves all workspaces, and `other` was evaluated for only one.
+    let has_same_workspace = own.depends_on_workspace() || !other.depends_on_workspace();
+    if !(is_writer && has_same_code && has_same_workspace) {
+        return Ok(false);
+    }
+
+    let descriptor = providers.blocks.descriptor(block)?;
+    Ok(own.decode_plain(block, &descriptor)? == other.decode_plain(block, &descriptor)?)
 }
 
 fn about_config(module: &Path, config: &Path) -> Message {
