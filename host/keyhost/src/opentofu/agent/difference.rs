@@ -6,6 +6,7 @@ use std::sync::Mutex;
 use std::thread;
 use std::time::Duration;
 
+use keyhost_config::inputs::OWN_PREFIX;
 use keyhost_config::module_values::declares;
 use keyhost_config::origin::Origin;
 use keyhost_config::reference::Address;
@@ -109,6 +110,17 @@ impl SharedVariable<'_> {
             Origin::File(_) => carries_variables || command.has("var-file"),
             _ => false,
         }
+    }
+
+    /// Whether a rewrite has a value from the environment, and the module's own files have another.
+    fn may_be_left_over(&self) -> bool {
+        let is_exported = match self.own {
+            Origin::Named(_) => true,
+            Origin::Given(source) => source.starts_with(OWN_PREFIX),
+            _ => false,
+        };
+        let is_contradicted = self.differs && matches!(self.theirs, Origin::File(_));
+        !self.tofu.is_typed && is_exported && is_contradicted
     }
 
     /// A value that was given to keyhost alone wins, although `tofu`'s differs.
@@ -285,10 +297,13 @@ impl<'a> Comparison<'a> {
     }
 
     /// Why keyhost's value is likely to be wrong: `tofu` is known to have another, or it is a default
-    /// that cannot be checked. A value that was given to keyhost alone has its own warning.
+    /// or a leftover. A value that was given to keyhost alone has its own warning if `tofu`'s is known.
     pub(crate) fn suspicion(&self, variable: &SharedVariable<'_>) -> Option<Message> {
+        let difference = || self.variable(Some(variable.tofu), variable.name);
         if variable.is_known() {
-            self.variable(Some(variable.tofu), variable.name)
+            difference()
+        } else if variable.may_be_left_over() {
+            difference().or_else(|| variable.given_value())
         } else {
             variable.unseen_default()
         }

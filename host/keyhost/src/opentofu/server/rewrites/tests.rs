@@ -20,7 +20,7 @@ enum Rewrite {
 
 /// The provider, the inputs, the variables that are not from `var_files`, the rewrite and the verdict.
 #[rustfmt::skip]
-const FILES: [(&str, &str, &[&str], Rewrite, Verdict); 13] = [
+const FILES: [(&str, &str, &[&str], Rewrite, Verdict); 16] = [
     (PBKDF2, "", &["env"], Rewrite::SameKey, Allowed),
     (PBKDF2, "", &["env"], Rewrite::FirstKey, RefusedIfStrict),
     (PBKDF2, "TF_VAR_env=prod", &["env"], Rewrite::OtherContext, RefusedIfStrict),
@@ -33,6 +33,9 @@ const FILES: [(&str, &str, &[&str], Rewrite, Verdict); 13] = [
     (OPAQUE, "TF_CLI_ARGS=-var=env=prod", &["env"], Rewrite::SameKey, RefusedIfStrict),
     (OPAQUE, "KEYHOST_VAR_env=prod", &["env"], Rewrite::SameKey, Warned),
     (OPAQUE, "TF_VAR_env=prod", &["env"], Rewrite::SameKey, Warned),
+    (OPAQUE, "TF_VAR_env=prod tfvars=prod", &["env"], Rewrite::SameKey, Warned),
+    (OPAQUE, "TF_VAR_env=dev tfvars=prod", &["env"], Rewrite::SameKey, RefusedIfStrict),
+    (OPAQUE, "KEYHOST_VAR_env=dev tfvars=prod", &["env"], Rewrite::SameKey, RefusedIfStrict),
     (OPAQUE, "KEYHOST_VAR_env=prod", &[], Rewrite::SameKey, Allowed),
 ];
 
