@@ -98,13 +98,13 @@ fn provide(
     if purpose.stored().is_none() {
         providers.check_override_for_tofu()?;
     }
+    let inputs = global.inputs()?;
+    let options = || global.agent_options_with("".as_ref(), inputs.clone());
     if is_first {
-        let inputs = global.inputs()?;
-        let options = || global.agent_options_with("".as_ref(), inputs);
         providers.check_inputs_for_tofu(address, options)?;
     }
 
-    let output = providers.confirmed(address, |address| {
+    let mut output = providers.confirmed(address, |address| {
         providers.provide_recoverable(address, purpose)
     })?;
     if data != Data::Remote {
@@ -114,6 +114,9 @@ fn provide(
         && let Some(stored) = purpose.stored()
     {
         providers.check_readers_for_tofu(address, stored, &output.metadata)?;
+    }
+    if purpose.stored().is_none() {
+        providers.record_location_for_tofu(&mut output.metadata, options)?;
     }
     Ok(output)
 }

@@ -7,6 +7,7 @@ pub(super) mod rewrites;
 
 mod callback;
 mod doubts;
+mod plan_location;
 mod provide;
 mod request;
 mod same_key;

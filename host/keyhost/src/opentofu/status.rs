@@ -25,7 +25,7 @@ use crate::error::Result;
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::class::Class;
 use crate::keys::key_provider::key_version::KeyVersion;
-use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::keys::key_provider::metadata::{LOCATION_KEY, StoredMetadata};
 use crate::keys::key_provider::selection::before_rekey;
 use crate::keys::migration::Migration;
 use crate::keys::overridden;
@@ -281,7 +281,10 @@ impl Module<'_> {
             return Err(read.error("tofu failed to read the state").into());
         }
 
-        let providers = read.stored.keys().filter(|key| *key != RECOVERY_KEY);
+        let providers = read
+            .stored
+            .keys()
+            .filter(|key| ![RECOVERY_KEY, LOCATION_KEY].contains(&key.as_str()));
         let status = Status {
             exists: true,
             encrypted: read.method.is_some() || read.failure.is_some(),

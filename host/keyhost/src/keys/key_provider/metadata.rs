@@ -13,6 +13,9 @@ use super::graph::weakness::{MINIMUM_ITERATIONS, Weakness};
 /// value is JSON, preserved byte for byte.
 pub type StoredMetadata = BTreeMap<String, String>;
 
+/// The entry of a plan that records its backend location. It belongs to no key provider.
+pub(crate) const LOCATION_KEY: &str = "keyhost.location";
+
 /// The field in which OpenTofu wraps the metadata of external programs. keyhost removes this
 /// wrapper when it reads a file, so a provider's own metadata must not use the name.
 const WRAPPER: &str = "external_data";

@@ -22,6 +22,8 @@ const OTHER_ENVIRONMENT: &str = "this command may give a state another environme
 /// The kinds of doubt, in the order in which they are reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Kind {
+    /// The saved plan records other `var_files` than the initialized location has.
+    OtherLocation,
     /// `tofu` has other inputs.
     Difference,
     /// A nearer file would select the key.
@@ -279,7 +281,7 @@ impl Doubts {
         }
     }
 
-    fn add_warning(&mut self, kind: Kind, warning: Option<Message>) {
+    pub(super) fn add_warning(&mut self, kind: Kind, warning: Option<Message>) {
         if let Some(warning) = warning {
             self.add(kind, warning.clone(), warning);
         }

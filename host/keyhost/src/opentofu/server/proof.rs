@@ -17,7 +17,7 @@ use crate::keys::external_key_provider::metadata::unwrap;
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::key_version::CurrentVersions;
 use crate::keys::key_provider::metadata::StoredMetadata;
-use crate::keys::key_provider::selection::{plain_variables, writer};
+use crate::keys::key_provider::selection::{self, plain_variables, writer};
 use crate::keys::method;
 use crate::keys::migration::Migration;
 use crate::opentofu::agent::Agent;
@@ -45,7 +45,7 @@ pub(crate) enum Proof {
     OtherReaders,
     /// The data decrypts, but a recovery identity may decrypt that of every environment.
     Recovered,
-    /// The data decrypts, but an opaque block may decrypt that of every environment.
+    /// The data decrypts, but the block may decrypt that of every environment, as an opaque one does.
     MerelyDecrypts,
     /// The data has this key, and a write would keep its readers and context.
     Confirms,
@@ -137,7 +137,7 @@ pub(super) fn of_plan(
     let Some(address) = writer(providers, &TargetName::Plan) else {
         return Proof::Absent.into();
     };
-    let used = plain_variables(providers, slice::from_ref(&address));
+    let used = selection::of(providers, slice::from_ref(&address)).variables;
     let has_same_variables = plain_variables(providers, addresses)
         .iter()
         .all(|name| used.contains(name) || providers.config.is_set_by_location(name));
@@ -152,15 +152,22 @@ pub(super) fn of_plan(
         return Proof::Unreadable.into();
     };
 
-    let proof = Proof::for_write(providers, &changes);
-    if changes.is_empty() {
-        return proof.into();
+    let ignores_location = selection::of(providers, addresses)
+        .variables
+        .difference(&used)
+        .any(|name| providers.config.is_set_by_location(name));
+    let is_opaque = !providers.blocks.opaque_behind(&[address]).is_empty();
+    match Proof::for_write(providers, &changes) {
+        Proof::Confirms if ignores_location || is_opaque => Proof::MerelyDecrypts.into(),
+        Proof::OtherReaders => {
+            let cause = message!(
+                "the state would not get the saved plan's readers",
+                causes = changes
+            );
+            Proof::OtherReaders.because(cause.nested())
+        }
+        proof => proof.into(),
     }
-    let cause = message!(
-        "the state would not get the saved plan's readers",
-        causes = changes
-    );
-    proof.because(cause.nested())
 }
 
 /// Decrypts a plan with the provider at `address`, and returns how its new key differs.

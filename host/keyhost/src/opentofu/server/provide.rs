@@ -11,6 +11,7 @@ use keyhost_secrets::threads::side_by_side;
 
 use super::checks::{check_backend, check_own_block};
 use super::decrypt::other_key;
+use super::plan_location;
 use super::request::Resolved;
 use crate::error::{Error, Result, failure, plain_failure};
 use crate::keys::cache::lock;
@@ -160,7 +161,7 @@ impl KeyRequest<'_> {
         };
         let new = new.inspect_err(|_| agent.suggest_workspace(unit, &caller.command));
         let old = old?;
-        let new = new?;
+        let mut new = new?;
 
         self.check_new_key(&address, &new.metadata)?;
         if let Some(stored) = stored
@@ -168,6 +169,11 @@ impl KeyRequest<'_> {
             && !matches!(decryption, Decryption::Never)
         {
             warn_about_readers(agent, unit, stored, &new.metadata);
+        }
+
+        if call.target == TargetName::Plan && caller.command.has("out") {
+            let lookup = self.resolved.lookup;
+            plan_location::record(session.providers(), lookup, &unit.site, &mut new.metadata);
         }
 
         agent.journal.emit(

@@ -18,6 +18,7 @@ use zeroize::Zeroizing;
 
 use super::checks::{check_dependency, check_plaintext};
 use super::decrypt::decrypt;
+use super::plan_location;
 use super::provide::provide;
 use super::same_key::{check_first_call, check_inputs};
 use super::writes::writes;
@@ -225,7 +226,12 @@ fn shared_key(
         check_inputs(agent, &unit, caller, slice::from_ref(address), None)?;
     }
 
-    let output = agent.encryption_key(session, address)?;
+    let mut output = agent.encryption_key(session, address)?;
+    if caller.command.has("out") {
+        let lookup = &agent.resolver.lookup;
+        let site = agent.resolver.site(lookup, caller)?;
+        plan_location::record(session.providers(), lookup, &site, &mut output.metadata);
+    }
     Ok(Response::Key(
         HexKey::new(&output.keys.encryption_key),
         output.metadata,

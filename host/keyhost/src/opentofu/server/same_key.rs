@@ -8,7 +8,8 @@ use std::slice;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 
-use super::doubts::Doubts;
+use super::doubts::{Doubts, Kind};
+use super::plan_location::{self, Record};
 use super::proof;
 use super::verdict::{Action, Case, Command};
 use super::writes::{writes, written_backend};
@@ -99,6 +100,8 @@ pub(super) fn check_inputs(
 
     let mut doubts = Doubts::new(providers, unit.site.source());
     doubts.add_inputs(&comparison, tofu, addresses);
+    let mismatch = plan_location::mismatch(providers, &agent.resolver.lookup, &unit.site, caller);
+    doubts.add_warning(Kind::OtherLocation, mismatch);
     if !is_own && command.action != Action::Opens {
         doubts.add_branch(providers, addresses);
     }
@@ -195,11 +198,12 @@ impl KeyProviders<'_> {
             Action::Writes
         };
         let case = Case::new(doubts, action).with_plan(|| proof::of_plan(self, tofu, addresses));
-        if case.is_clear() {
+        if case.is_clear() && Record::of_plan(&caller).is_none() {
             return Ok(());
         }
 
-        // The agent collects the doubts again, because only it knows a Terragrunt unit's source.
+        // The agent collects the doubts again, because only it knows the backend location, and a
+        // Terragrunt unit's source.
         let agent = Agent::new(options()?.context(self.config.context().clone()))?;
         check_inputs(&agent, &agent.resolve(&caller)?, &caller, addresses, None)
     }

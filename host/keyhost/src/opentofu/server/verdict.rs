@@ -57,6 +57,7 @@ enum Verdict {
 /// Why a doubt stops a command. If there are several grounds, the error names the first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Ground {
+    Location,
     Plan,
     Export,
     State,
@@ -78,6 +79,9 @@ fn verdict(kind: Kind, command: Command, is_strict: bool, state: Proof, plan: Pr
     let value_fits = state.fits_key() || plan.fits_key();
 
     match kind {
+        Kind::OtherLocation if plan == Proof::Confirms => Allow,
+        Kind::OtherLocation => Refuse(Ground::Location),
+
         Kind::Difference if command.is_export => Refuse(Ground::Export),
         Kind::Difference if action == Action::Previews => warn,
         Kind::Difference if state.fits_key() || action == Action::Reports => warn,
@@ -207,6 +211,7 @@ impl Case {
         let message = self.doubts.summary().causes(causes);
 
         UnitError::DifferentInputs(match ground {
+            Ground::Location => doubt.warning.clone(),
             Ground::Plan => message.causes(&self.plan.cause),
             Ground::Export => message.cause("the migration could use the wrong key"),
             Ground::State => message.causes(state.cause),

@@ -1,0 +1,150 @@
+//! Records in a plan which `var_files` selected its key.
+//!
+//! `tofu` applies a saved plan to the backend that the plan names, but keyhost selects the key for the
+//! backend that the module is initialized with. The record is not authenticated, so it can only
+//! cause a refusal.
+
+use std::path::Path;
+
+use keyhost_config::target::TargetName;
+use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::shown_text::sanitize;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use crate::error::Result;
+use crate::keys::external_key_provider::metadata::unwrap;
+use crate::keys::key_provider::KeyProviders;
+use crate::keys::key_provider::metadata::{LOCATION_KEY, StoredMetadata};
+use crate::keys::key_provider::selection::{self, writer};
+use crate::opentofu::agent::Options;
+use crate::opentofu::agent::readers::saved_plan;
+use crate::opentofu::unit::caller::Caller;
+use crate::opentofu::unit::environment::Environment;
+use crate::opentofu::unit::lookup::Lookup;
+use crate::opentofu::unit::site::Site;
+
+/// The most characters of a record that a message quotes.
+const MAXIMUM_SHOWN_LENGTH: usize = 200;
+
+/// What selects the key of a backend location.
+#[derive(PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Record {
+    /// The files that set a variable of the key, relative to the module.
+    var_files: Vec<String>,
+}
+
+impl Record {
+    /// `None` unless the key of the module's states depends on their location.
+    fn of_site(providers: &KeyProviders<'_>, lookup: &Lookup, site: &Site) -> Option<Self> {
+        let address = writer(providers, &TargetName::State)?;
+        let variables = selection::of(providers, &[address]).variables;
+        let context = providers.config.context().fork();
+        let selects_key = |file: &Path| {
+            let names = context.variables_in(file).unwrap_or_default();
+            names.iter().any(|name| variables.contains(name.as_str()))
+        };
+
+        let module = site.source();
+        let var_files: Vec<_> = site
+            .variables
+            .files
+            .iter()
+            .filter(|file| selects_key(file))
+            .map(|file| {
+                file.strip_prefix(module)
+                    .unwrap_or(file)
+                    .display()
+                    .to_string()
+            })
+            .collect();
+
+        // This location may use a default that the files of another one replace.
+        let declared = lookup.declared(module).ok()?.locations;
+        let mut all_files = declared.iter().flat_map(|location| &location.var_files);
+        let depends_on_location =
+            !var_files.is_empty() || all_files.any(|file| selects_key(&module.join(file)));
+        depends_on_location.then_some(Self { var_files })
+    }
+
+    /// The record in the saved plan that the caller applies. Plans of earlier releases have none.
+    pub(super) fn of_plan(caller: &Caller) -> Option<Self> {
+        let (stored, _) = unwrap(saved_plan(caller.directory(), &caller.command)?.metadata);
+        serde_json::from_str(stored.get(LOCATION_KEY)?).ok()
+    }
+
+    fn shown(&self) -> String {
+        if self.var_files.is_empty() {
+            return "no `var_files`".to_owned();
+        }
+
+        let names = sanitize(&self.var_files.join(", "));
+        names.chars().take(MAXIMUM_SHOWN_LENGTH).collect()
+    }
+}
+
+/// Adds the record to the `metadata` of a plan's new key.
+pub(super) fn record(
+    providers: &KeyProviders<'_>,
+    lookup: &Lookup,
+    site: &Site,
+    metadata: &mut StoredMetadata,
+) {
+    if let Some(record) = Record::of_site(providers, lookup, site) {
+        // A key provider's own entry must survive, even if its alias is this name.
+        metadata
+            .entry(LOCATION_KEY.to_owned())
+            .or_insert(json!(record).to_string());
+    }
+}
+
+/// The error for a caller that applies a plan which was saved with other `var_files` than `site` has.
+pub(super) fn mismatch(
+    providers: &KeyProviders<'_>,
+    lookup: &Lookup,
+    site: &Site,
+    caller: &Caller,
+) -> Option<Message> {
+    if !caller.command.applies_saved_plan(&site.working) {
+        return None;
+    }
+
+    let own = Record::of_site(providers, lookup, site)?;
+    let planned = Record::of_plan(caller)?;
+    (own != planned).then(|| {
+        message!(
+            "the plan belongs to another location than the module is initialized with",
+            cause = format!(
+                "the plan was saved with {}, but keyhost would select the key with {}",
+                planned.shown(),
+                own.shown()
+            ),
+            help = "run `keyhost exec -- tofu init -reconfigure` with the plan's backend settings; if you only renamed the files, create the plan again"
+        )
+    })
+}
+
+impl KeyProviders<'_> {
+    /// Adds the location to the `metadata` of a new key, if the `tofu` that started this process saves
+    /// a plan. `options` describe this configuration.
+    ///
+    /// # Errors
+    /// If the `states` block is invalid.
+    #[doc(hidden)]
+    pub fn record_location_for_tofu(
+        &self,
+        metadata: &mut StoredMetadata,
+        options: impl FnOnce() -> Result<Options>,
+    ) -> Result<()> {
+        let environment = Environment::current();
+        let caller = Caller::started_by_tofu(&environment);
+        if !caller.command.has("out") {
+            return Ok(());
+        }
+
+        let options = options()?;
+        let lookup = Lookup::new(environment, Some(&options.path), options.lookup);
+        record(self, &lookup, &Site::of(&lookup, &caller)?, metadata);
+        Ok(())
+    }
+}
