@@ -97,14 +97,15 @@ pub(super) fn for_credentials(scheme: Scheme) -> Vec<Attribute> {
     attributes
 }
 
-/// The attributes that only authenticate requests, and so select no key.
+/// The attributes that only authenticate requests, and so select no key. A service may have a key
+/// for each `username`.
 pub(super) fn credential_names(schemes: &[Scheme]) -> impl Iterator<Item = String> {
     let of_connection = ["secret_headers", "tls_certificate_file", "tls_key_file"];
     schemes
         .iter()
         .flat_map(|scheme| for_credentials(*scheme))
         .map(|attribute| attribute.name)
-        .filter(|name| name != "endpoint_override")
+        .filter(|name| !matches!(name.as_str(), "endpoint_override" | "username"))
         .chain(of_connection.map(str::to_owned))
 }
 
