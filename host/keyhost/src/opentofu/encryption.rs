@@ -136,7 +136,9 @@ impl Encryption {
     pub fn render(&self, agent: &Agent, invocation: &Invocation) -> Result<Zeroizing<String>> {
         let unit = invocation.unit(agent)?;
         // With an unencrypted method, `tofu` would never call the agent.
-        if invocation.mode == Mode::ReadWrite && invocation.stores_data() {
+        if invocation.mode == Mode::ReadWrite
+            && (invocation.stores_data() || invocation.creates_workspace())
+        {
             overridden::check(agent.session(&unit.loaded).providers())?;
         }
 

@@ -147,6 +147,11 @@ impl Invocation {
         self.command.stores_data()
     }
 
+    /// See [`CommandLine::creates_workspace`].
+    pub(crate) fn creates_workspace(&self) -> bool {
+        self.command.creates_workspace()
+    }
+
     /// Whether the command is `tofu`, needs all the module's variables, and has no option that sets
     /// any.
     pub(crate) fn needs_variables_from_module(&self) -> bool {

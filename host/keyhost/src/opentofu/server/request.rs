@@ -470,7 +470,8 @@ fn respond_to_tofu(
         call.role,
         Role::Write { .. } | Role::Export(_) | Role::Probe
     );
-    if may_write && writes(unit, &resolved.caller.command) {
+    let command = &resolved.caller.command;
+    if may_write && (writes(unit, command) || command.creates_workspace()) {
         overridden::check(agent.session(&unit.loaded).providers())?;
     }
 

@@ -165,10 +165,15 @@ impl KeyProviders<'_> {
     /// If that `tofu` writes, and the variable replaces a team key or a `strict` configuration's key.
     #[doc(hidden)]
     pub fn check_override_for_tofu(&self) -> Result<()> {
-        match overridden::check(self) {
-            Err(error) if CommandLine::of_tofu(&Environment::current()).stores_data() => Err(error),
-            _ => Ok(()),
+        let Err(error) = overridden::check(self) else {
+            return Ok(());
+        };
+
+        let command = CommandLine::of_tofu(&Environment::current());
+        if command.stores_data() || command.creates_workspace() {
+            return Err(error);
         }
+        Ok(())
     }
 
     /// Applies the agent's comparison of inputs to the `tofu` that started this process. `options`

@@ -161,6 +161,15 @@ impl CommandLine {
         }
     }
 
+    /// Whether the command may create a workspace, which gets an empty state in most backends.
+    pub(crate) fn creates_workspace(&self) -> bool {
+        match self.words()[..] {
+            ["workspace", "new", ..] => true,
+            ["workspace", "select", ..] => self.flag("or-create") == Some(true),
+            _ => false,
+        }
+    }
+
     /// Whether the command needs all the module's variables. Users rarely give them to any other.
     pub(crate) fn evaluates_module(&self) -> bool {
         matches!(
