@@ -25,7 +25,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::cli::team::{PROVIDER, TeamCommand};
 use crate::cli::values::{method_name, variable};
-use crate::cli::{Cli, Command, Exec, Global, Modules, Rekey, Status};
+use crate::cli::{Cli, Command, Exec, Global, Modules};
 use crate::operands::{in_shell, is_standard_stream, parent};
 use suggested::{Kind, PROGRAM, Suggested};
 
@@ -62,6 +62,8 @@ pub(crate) struct Advice {
     key: Option<String>,
     helper: Option<String>,
     key_file: Option<PathBuf>,
+    /// The value of `rekey --workspace`.
+    rekeyed_workspace: Option<String>,
     directories: Vec<PathBuf>,
     tofu: Option<PathBuf>,
     chdir: Option<PathBuf>,
@@ -108,8 +110,10 @@ pub(crate) fn start(Cli { global, command }: &Cli) {
             }
         }
         Command::Credentials(command) => advice.helper.clone_from(&command.helper),
-        Command::Status(Status { modules, .. }) | Command::Rekey(Rekey { modules, .. }) => {
-            advice.add_modules(modules);
+        Command::Status(status) => advice.add_modules(&status.modules),
+        Command::Rekey(rekey) => {
+            advice.add_modules(&rekey.modules);
+            advice.rekeyed_workspace.clone_from(&rekey.workspace);
         }
         Command::Exec(exec) => advice.add_exec(exec, global.allow_retired),
         _ => {}
@@ -595,6 +599,11 @@ impl Advice {
         let mut options = Vec::new();
         if let Some(path) = &self.key_file {
             options.push(format!("--key-file {}", self.path_word(path)));
+        }
+        if let Some(name) = &self.rekeyed_workspace
+            && command.name == "rekey"
+        {
+            options.push(format!("--workspace {}", in_shell(name.as_ref())));
         }
         if let Some(tofu) = self.tofu_word() {
             options.push(format!("--tofu {tofu}"));

@@ -405,6 +405,9 @@ pub(crate) struct Rekey {
     /// method.TYPE.NAME of the module
     #[arg(long, value_name = "METHOD", value_parser = parse_method, conflicts_with = "migrate_from")]
     pub(crate) migrate_to: Option<OtherMethod>,
+    /// Cover only the states of this workspace [default: all workspaces]
+    #[arg(long, value_name = "NAME")]
+    pub(crate) workspace: Option<String>,
     /// Decrypt each state and show what would change, but write nothing
     #[arg(long)]
     pub(crate) dry_run: bool,

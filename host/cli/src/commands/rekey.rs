@@ -1,8 +1,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
+use anyhow::bail;
 use keyhost::tofu::diagnosis::Finding;
 use keyhost::tofu::{Migration, Module, OtherMethod, Rekeyed, guard};
+use keyhost_secrets::message::message;
+use keyhost_secrets::shown_text::sanitize;
 
 use crate::advice::{self, Advice};
 use crate::cli::{Global, Rekey};
@@ -17,19 +20,33 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
         None => command.modules.migration(),
     };
     let encryption = global.tofu_encryption()?;
+    let mut inventory = modules::select(global, &command.modules, encryption, migration)?;
+    if let Some(name) = &command.workspace {
+        inventory = inventory.workspace(name.clone());
+    }
 
     let mut report = Report::default();
     let gaps = modules::visit(
         global,
         &command.modules,
         Purpose::Rewrite,
-        &mut modules::select(global, &command.modules, encryption, migration)?,
+        &mut inventory,
         |module, workspace| rekey(command, module, workspace),
         |place, result| {
             report.add(command, place, result);
             Ok(())
         },
     )?;
+
+    if let Some(name) = &command.workspace
+        && report.is_empty.is_empty()
+    {
+        bail!(message!(
+            "found no workspace \"{}\"",
+            sanitize(name),
+            help = "run `keyhost status` to list the states"
+        ));
+    }
 
     report.warn_about_leftovers();
     report.note_totals(command);
@@ -134,7 +151,8 @@ impl Report {
             }
         }
 
-        if command.migrate_to.is_some() && !command.dry_run {
+        // The other workspaces may still need the guard file.
+        if command.migrate_to.is_some() && !command.dry_run && command.workspace.is_none() {
             self.guards.insert(place.directory.join(guard::FILE_NAME));
         }
     }

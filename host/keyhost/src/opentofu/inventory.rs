@@ -63,6 +63,8 @@ pub struct Inventory<'a> {
     key_versions: CurrentVersions,
     /// Limits the inventory to the states of this team key file.
     key_file: Option<PathBuf>,
+    /// Limits [`Inventory::visit`] to the states of this workspace.
+    workspace: Option<String>,
     jobs: NonZeroUsize,
 }
 
@@ -146,6 +148,7 @@ impl<'a> Inventory<'a> {
             servers: Vec::new(),
             key_versions: CurrentVersions::default(),
             key_file: None,
+            workspace: None,
             jobs: NonZeroUsize::MIN,
         }
     }
@@ -155,6 +158,14 @@ impl<'a> Inventory<'a> {
     #[must_use]
     pub fn jobs(mut self, jobs: NonZeroUsize) -> Self {
         self.jobs = jobs;
+        self
+    }
+
+    /// Skips the states of all other workspaces.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn workspace(mut self, name: String) -> Self {
+        self.workspace = Some(name);
         self
     }
 

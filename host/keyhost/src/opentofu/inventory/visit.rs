@@ -17,7 +17,7 @@ use crate::error::{Error, Result};
 use crate::keys::cache::lock;
 use crate::opentofu::runner::Runner;
 use crate::opentofu::runner::error::TofuError;
-use crate::opentofu::runner::module::Module;
+use crate::opentofu::runner::module::{Coverage, Module};
 
 /// The settings of [`Inventory::visit`].
 pub struct Schedule<'a> {
@@ -68,11 +68,18 @@ impl Inventory<'_> {
             .iter()
             .any(|runner| runner.agent().options.callbacks.can_prompt());
 
+        let locations = entries
+            .iter()
+            .filter(|entry| matches!(entry.verdict, Verdict::Covered(_)))
+            .count();
+
         let visit = Visit {
             slots: Slots::new(jobs),
             runners,
             jobs,
             key_file: self.key_file.as_deref().map(SelectedFile::at),
+            workspace: self.workspace.as_deref(),
+            locations,
             is_cancelled: AtomicBool::new(false),
             output: Mutex::new((InOrder::new(), &mut report)),
             work: &work,
@@ -130,6 +137,9 @@ struct Visit<'a, T> {
     jobs: usize,
     slots: Slots,
     key_file: Option<SelectedFile<'a>>,
+    workspace: Option<&'a str>,
+    /// How many backend locations are visited.
+    locations: usize,
     is_cancelled: AtomicBool,
     work: &'a Work<'a, T>,
     output: Mutex<Output<'a, T>>,
@@ -191,12 +201,25 @@ impl<'a, T: Send> Visit<'a, T> {
 
         let runner = self.runners[location.server].clone();
         let module = Module::at(runner, location.inner, location.launch);
-        Some(module.and_then(|module| {
+        Some(module.and_then(|mut module| {
             let (mut workspaces, gap) = module.list_workspaces()?;
+            if let Some(selected) = self.workspace {
+                workspaces.retain(|name| name == selected);
+            }
             if let Some(file) = self.key_file {
                 let usage = |unit| file.use_by(module.runner.agent(), &unit, false);
                 workspaces.retain(|name| module.unit(name).map_or(Use::Own, usage) == Use::Own);
             }
+
+            let backend = &module.location.site.backend;
+            let states = workspaces
+                .iter()
+                .filter(|name| !backend.is_local() || backend.has_local_state(name))
+                .count();
+            module.coverage = Coverage {
+                has_other_locations: self.locations > 1,
+                has_other_workspaces: states > 1,
+            };
             Ok(Opened {
                 module: module.lock_timeout(self.schedule.lock_timeout),
                 workspaces,

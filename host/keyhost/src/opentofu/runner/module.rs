@@ -57,12 +57,21 @@ pub struct Module<'a> {
     pub(crate) location: Location,
     pub(crate) launch: Launch,
     pub(crate) lock_timeout: Duration,
+    pub(crate) coverage: Coverage,
     /// `None` if `tofu` runs in the module itself.
     pub(super) scratch: Option<Scratch>,
     /// Empty unless `tofu` reads the real module's files.
     variables: Arc<Variables>,
     /// Why the backend lacks the credentials and options that `tofu init` saved.
     unconfirmed: Option<Message>,
+}
+
+/// Which other states a command covers, seen from one of them.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Coverage {
+    pub(crate) has_other_locations: bool,
+    /// Those of the same location.
+    pub(crate) has_other_workspaces: bool,
 }
 
 /// The result of `tofu workspace list`.
@@ -90,6 +99,7 @@ impl<'a> Module<'a> {
             variables: Arc::default(),
             unconfirmed: None,
             lock_timeout: Duration::from_secs(60),
+            coverage: Coverage::default(),
             runner,
             location,
             launch,
@@ -141,6 +151,7 @@ impl<'a> Module<'a> {
             location: Location::new(site),
             launch: self.launch.clone(),
             lock_timeout: self.lock_timeout,
+            coverage: self.coverage,
             scratch: Some(scratch),
             variables: self.variables.clone(),
             unconfirmed: None,

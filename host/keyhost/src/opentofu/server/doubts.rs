@@ -3,18 +3,21 @@
 
 use std::path::{Path, PathBuf};
 
+use keyhost_config::Config;
 use keyhost_config::origin::Origin;
 use keyhost_config::reference::Address;
+use keyhost_config::target::TargetName;
 use keyhost_secrets::message::{Message, message};
 
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::selection::{
-    self, BAO_NAMESPACE, NO_SELECTION, SELECT_BY_STATE, plain_variables,
+    self, BAO_NAMESPACE, NO_SELECTION, SELECT_BY_STATE, is_secret, plain_variables, writer,
 };
 use crate::keys::team::branch;
 use crate::opentofu::agent::difference::{Comparison, SharedVariable, Tofu, effective};
 use crate::opentofu::paths::module_name;
 use crate::opentofu::runner::alias::is_same_key;
+use crate::opentofu::runner::module::Coverage;
 use crate::opentofu::unit::passed_over::PassedOver;
 
 const OTHER_ENVIRONMENT: &str = "this command may give a state another environment's key";
@@ -52,6 +55,8 @@ pub(super) enum Kind {
     OutdatedBranch,
     /// A rewrite has an explicit value for an opaque block, which may be another environment's.
     ExplicitOpaqueValue,
+    /// A recovery gives one value to several states, which may have had their own.
+    SharedRecovery,
 }
 
 /// One reason why the key may be wrong.
@@ -201,6 +206,36 @@ impl Doubts {
         }
     }
 
+    /// Call this before a rewrite of several states. Without a recovery identity, a value that is
+    /// right for only one of them would fail to decrypt the others.
+    pub(super) fn add_recovery(&mut self, providers: &KeyProviders<'_>, coverage: Coverage) {
+        if !providers.has_recovery_identity() {
+            return;
+        }
+
+        let config = providers.config;
+        let address = writer(providers, &TargetName::State);
+        for name in selection::of(providers, address.as_slice()).variables {
+            let cause = if config.is_set_by_location(name) && coverage.has_other_workspaces {
+                format!("the `var_files` give var.{name} one value for all workspaces")
+            } else if is_given_secret(config, name)
+                && (coverage.has_other_workspaces || coverage.has_other_locations)
+            {
+                format!("var.{name} has one value for all states that the command covers")
+            } else {
+                continue;
+            };
+
+            let warning = message!(
+                "{OTHER_ENVIRONMENT}",
+                cause = cause,
+                cause = "with --recovery-identity, keyhost cannot tell which key each state has",
+                help = "if the states need different values, recover each with its own: give `rekey` one DIRECTORY and `--workspace NAME`"
+            );
+            self.add_warning(Kind::SharedRecovery, Some(warning));
+        }
+    }
+
     /// This runs Git, so it is only for commands that would show the warning.
     pub(super) fn add_branch(&mut self, providers: &KeyProviders<'_>, addresses: &[Address]) {
         self.add_warning(Kind::OutdatedBranch, branch::warning(providers, addresses));
@@ -295,6 +330,18 @@ impl Doubts {
         });
         self.list.sort_by_key(|doubt| doubt.kind);
     }
+}
+
+/// Whether a secret comes from the command, and not from its own source or the state's `var_files`.
+fn is_given_secret(config: &Config, name: &str) -> bool {
+    if config.variable_source(name).is_some() {
+        let secrets = config.key_secrets_of(|_| true).unwrap_or_default();
+        return secrets
+            .iter()
+            .any(|secret| secret.variable == name && secret.is_given);
+    }
+
+    is_secret(config, name) && !config.is_set_by_location(name)
 }
 
 /// What to say if the saved plan turns out to have other readers.

@@ -15,7 +15,7 @@ use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::selection::{self, writer};
 use crate::opentofu::agent::difference::{Comparison, Tofu};
 use crate::opentofu::agent::readers::access_changes;
-use crate::opentofu::runner::module::Module;
+use crate::opentofu::runner::module::{Coverage, Module};
 use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::program;
 use crate::opentofu::unit::state_paths::StatePaths;
@@ -55,6 +55,7 @@ pub(crate) fn check_rekey(
     if proof.is_some() {
         let variables = selecting_variables(module, providers, workspace);
         doubts.add_rewrite(&comparison, tofu, &addresses, &variables);
+        doubts.add_recovery(providers, module.coverage);
     }
     doubts.add_branch(providers, &addresses);
 
@@ -157,7 +158,12 @@ impl KeyProviders<'_> {
         let variables: Vec<_> = selection::command_variables(self)
             .filter(|name| !states.declares_value(file, self.config, name))
             .collect();
-        let doubts = self.file_doubts(&Environment::current(), module, &variables, is_named);
+        let mut doubts = self.file_doubts(&Environment::current(), module, &variables, is_named);
+        let coverage = Coverage {
+            has_other_locations: states.has_several_files,
+            has_other_workspaces: states.has_several_files,
+        };
+        doubts.add_recovery(self, coverage);
         self.check_file(doubts, metadata)
     }
 

@@ -131,6 +131,9 @@ fn verdict(kind: Kind, command: Command, is_strict: bool, state: Proof, plan: Pr
         // If `strict` refused this, such a state could never be rekeyed.
         Kind::ExplicitOpaqueValue => warn,
 
+        // A correct recovery looks the same.
+        Kind::SharedRecovery => warn,
+
         Kind::OutdatedBranch => warn_or_refuse,
     }
 }

@@ -23,6 +23,8 @@ use crate::opentofu::paths::{canonical, directory_of, module_name, shown, target
 pub struct StatePaths {
     lookup: Lookup,
     sites: Vec<Site>,
+    /// Whether the command writes more than one file.
+    pub(crate) has_several_files: bool,
 }
 
 /// A state that must have another key than the one that is about to encrypt it.
@@ -83,6 +85,7 @@ impl StatePaths {
                 .flat_map(|module| local_sites(lookup, module))
                 .collect(),
             lookup: lookup.clone(),
+            has_several_files: files.len() > 1,
         }
     }
 
