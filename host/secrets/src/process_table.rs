@@ -11,16 +11,16 @@ mod macos;
 mod procfs;
 
 #[cfg(target_os = "macos")]
-pub use macos::{arguments, environment, ids, parent};
+pub use macos::{arguments, environment, ids, parent, start_time};
 #[cfg(not(target_os = "macos"))]
-pub use procfs::{arguments, environment, ids, parent};
+pub use procfs::{arguments, environment, ids, parent, start_time};
 
 #[cfg(test)]
 mod tests {
     use std::io::Read;
     use std::process::{self, Command, Stdio};
 
-    use super::{arguments, environment, ids, parent};
+    use super::{arguments, environment, ids, parent, start_time};
 
     #[test]
     fn a_child_has_the_arguments_that_it_was_given() {
@@ -36,6 +36,8 @@ mod tests {
 
         assert_eq!(*arguments(child.id()).expect("arguments"), words);
         assert_eq!(parent(child.id()), Some(process::id()));
+        let own_start = start_time(process::id()).expect("a time");
+        assert!(own_start > 0 && start_time(child.id()) >= Some(own_start));
         assert!(ids().expect("processes").contains(&child.id()));
         child.wait().expect("the shell ends with its input");
     }
@@ -44,6 +46,7 @@ mod tests {
     fn a_missing_process_has_no_data() {
         let id = i32::MAX.unsigned_abs();
         assert_eq!(parent(id), None);
+        assert_eq!(start_time(id), None);
         assert_eq!(arguments(id), None);
         assert_eq!(environment(id), None);
     }

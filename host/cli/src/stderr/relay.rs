@@ -11,7 +11,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use keyhost::tofu::Invocation;
 use keyhost_config::program::show_on_terminal;
 use keyhost_secrets::sha256::Digest;
-use keyhost_secrets::shown_text;
+use keyhost_secrets::{process_table, shown_text};
 use rustix::process::geteuid;
 
 /// How many of a user's latest warnings are remembered.
@@ -97,13 +97,8 @@ fn open_history(directory: &Path) -> io::Result<File> {
 
 /// Process IDs are reused, so this adds the parent's start time or, without `/proc`, the hour.
 fn parent_identity() -> String {
-    /// The position of `starttime` among the fields after the program's name. See proc_pid_stat(5).
-    const START_TIME: usize = 19;
-
     let id = parent_id();
-    let stat = fs::read_to_string(format!("/proc/{id}/stat")).unwrap_or_default();
-    let (_, fields) = stat.rsplit_once(") ").unwrap_or_default();
-    if let Some(start) = fields.split(' ').nth(START_TIME) {
+    if let Some(start) = process_table::start_time(id) {
         return format!("{id} {start}");
     }
 

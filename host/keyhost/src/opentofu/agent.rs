@@ -7,6 +7,7 @@ pub(super) mod journal;
 pub(super) mod protocol;
 pub(super) mod readers;
 pub(super) mod relatives;
+pub(super) mod running;
 pub(super) mod secrets;
 
 mod client;
@@ -48,6 +49,7 @@ use crate::keys::key_provider::output::{DecryptionKey, Output};
 use difference::Comparison;
 use invocation::Invocation;
 use journal::{Event, Journal};
+use running::Running;
 use secrets::{enclosing, secret_variables};
 
 pub use client::Client;
@@ -69,6 +71,7 @@ pub struct Agent {
     /// command are meant for this configuration.
     pub(crate) named: Mutex<Option<PathBuf>>,
     pub(crate) journal: Journal,
+    pub(super) running: Running,
     pub(super) was_used: AtomicBool,
     /// The configurations for which the agent has already warned that a file has changed.
     pub(super) outdated: Mutex<BTreeSet<PathBuf>>,
@@ -109,6 +112,7 @@ impl Agent {
             callback_program: OnceLock::new(),
             named: Mutex::default(),
             journal: Journal::default(),
+            running: Running::default(),
             was_used: AtomicBool::new(false),
             outdated: Mutex::default(),
             without_workspaces: Mutex::default(),
@@ -160,6 +164,9 @@ impl Agent {
         let is_same = |session: &&Arc<Session>| Arc::ptr_eq(session.loaded(), loaded);
         if let Some(session) = known.chain([&self.root]).find(is_same) {
             return Arc::clone(session);
+        }
+        if let Some(session) = self.running.session(loaded) {
+            return session;
         }
 
         let session = Arc::new(new_session(

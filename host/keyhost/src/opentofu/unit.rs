@@ -3,6 +3,7 @@
 #[doc(hidden)]
 pub mod program;
 
+pub(super) mod ancestors;
 pub(super) mod backend;
 pub(super) mod caller;
 pub(super) mod command_check;
@@ -23,7 +24,6 @@ pub(super) mod state_paths;
 pub(super) mod survey;
 pub(super) mod tree;
 
-mod ancestors;
 mod fallback;
 mod sparse;
 

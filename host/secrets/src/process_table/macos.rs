@@ -35,6 +35,16 @@ pub fn ids() -> Option<Vec<u32>> {
 
 /// The ID of a process's parent, or 0 if it has none.
 pub fn parent(id: u32) -> Option<u32> {
+    Some(bsd_info(id)?.pbi_ppid)
+}
+
+/// When a process started, in the system's own unit. It tells apart two processes with one ID.
+pub fn start_time(id: u32) -> Option<u64> {
+    let info = bsd_info(id)?;
+    Some(info.pbi_start_tvsec * 1_000_000 + info.pbi_start_tvusec)
+}
+
+fn bsd_info(id: u32) -> Option<libc::proc_bsdinfo> {
     let id = c_int::try_from(id).ok()?;
     let mut info = MaybeUninit::<libc::proc_bsdinfo>::zeroed();
     let size = c_int::try_from(size_of_val(&info)).ok()?;
@@ -51,7 +61,7 @@ pub fn parent(id: u32) -> Option<u32> {
     };
     // SAFETY: the structure was zeroed, and has only integers, for which any bytes are valid.
     let info = unsafe { info.assume_init() };
-    (written == size).then_some(info.pbi_ppid)
+    (written == size).then_some(info)
 }
 
 /// A process's program name and arguments. Bytes that are not UTF-8 are replaced.

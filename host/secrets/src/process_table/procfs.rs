@@ -20,6 +20,15 @@ pub fn parent(id: u32) -> Option<u32> {
         .find_map(|field| field.strip_prefix("PPid:")?.trim().parse().ok())
 }
 
+/// When a process started, in the system's own unit. It tells apart two processes with one ID.
+pub fn start_time(id: u32) -> Option<u64> {
+    let bytes = read(id, "stat")?;
+    let text = String::from_utf8_lossy(&bytes);
+    // The time is field 22. Field 2 is the name in parentheses, which may contain any character.
+    let (_, from_third) = text.rsplit_once(") ")?;
+    from_third.split(' ').nth(19)?.parse().ok()
+}
+
 /// A process's program name and arguments. Bytes that are not UTF-8 are replaced.
 pub fn arguments(id: u32) -> Option<Zeroizing<Vec<String>>> {
     let words = String::from_utf8_lossy(&read(id, "cmdline")?)

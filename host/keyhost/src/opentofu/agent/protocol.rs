@@ -240,7 +240,7 @@ pub(crate) enum Decryption {
     Never,
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(crate) enum Response {
     /// The caller has another configuration, or other variables, and must derive its keys itself.
     Declined,
@@ -285,7 +285,7 @@ impl Response {
     }
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct HexKey(Zeroizing<String>);
 
 impl HexKey {

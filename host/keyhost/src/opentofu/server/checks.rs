@@ -1,4 +1,4 @@
-//! Checks that run at `tofu`'s first key request, before `tofu` has changed anything.
+//! Checks that run at `tofu`'s first key requests, before `tofu` has changed anything.
 
 use std::sync::Arc;
 
@@ -6,15 +6,22 @@ use keyhost_config::inputs::Inputs;
 use keyhost_config::outline::Outline;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
+use keyhost_secrets::message::message;
 
+use super::proof::Proof;
+use super::writes::writes;
 use crate::error::Result;
-use crate::opentofu::agent::protocol::{Call, NewPlans, Plaintext, RemoteDefault};
+use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::keys::key_provider::selection::writer;
+use crate::opentofu::agent::protocol::{Call, NewPlans, Plaintext, RemoteDefault, Role};
+use crate::opentofu::agent::readers::access_changes;
 use crate::opentofu::agent::{Agent, Session};
+use crate::opentofu::paths::shown;
 use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::caller::Caller;
 use crate::opentofu::unit::loader::Loaded;
 use crate::opentofu::unit::lookup::Origin;
-use crate::opentofu::unit::resolver::Unit;
+use crate::opentofu::unit::resolver::{Unit, module_suffix};
 use crate::opentofu::unit::survey::Survey;
 
 /// Refuses to read the state of an unidentified Terragrunt dependency if the configuration
@@ -30,6 +37,51 @@ pub(super) fn check_dependency(agent: &Agent, unit: &Unit) -> Result<()> {
         return Err(UnitError::UnknownDependency.into());
     }
     Ok(())
+}
+
+/// Refuses a state that may have been rekeyed while `tofu` waited for its lock, because `tofu` would
+/// write it with the key from before. `stored` is the state's metadata.
+pub(super) fn check_waiting(
+    agent: &Agent,
+    unit: &Unit,
+    caller: &Caller,
+    call: &Call,
+    stored: Option<&StoredMetadata>,
+) -> Result<()> {
+    let stored = stored.filter(|stored| !stored.is_empty());
+    let reads_state = call.target == TargetName::State
+        && (stored.is_some() || matches!(call.role, Role::Decrypt));
+    let command = &caller.command;
+    if !reads_state || !writes(unit, command) || command.writes_without_lock() {
+        return Ok(());
+    }
+    let config = &unit.loaded.config;
+    if !config.is_stale() && !config.context().has_changed() {
+        return Ok(());
+    }
+
+    // If the key for writing does not decrypt the state, `tofu` calls again with another role.
+    let session = agent.session(&unit.loaded);
+    if matches!(call.role, Role::Write { .. } | Role::Copy)
+        && let Some(stored) = stored
+        && let Some(address) = writer(session.providers(), &TargetName::State)
+    {
+        let changes = access_changes(stored, &agent.encryption_key(&session, &address)?.metadata);
+        if Proof::for_write(session.providers(), &changes) == Proof::Confirms {
+            return Ok(());
+        }
+    }
+
+    let message = message!(
+        "tofu would write the state{} with a key that may be outdated",
+        module_suffix(unit),
+        cause = format!(
+            "{} or a file that it uses changed after tofu started",
+            shown(&unit.loaded.path)
+        ),
+        help = "run the command again"
+    );
+    Err(UnitError::DifferentInputs(message).into())
 }
 
 pub(super) fn check_backend(agent: &Agent, unit: &Unit) -> Result<()> {

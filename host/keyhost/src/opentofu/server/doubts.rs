@@ -57,6 +57,8 @@ pub(super) enum Kind {
     ExplicitOpaqueValue,
     /// A recovery gives one value to several states, which may have had their own.
     SharedRecovery,
+    /// `tofu` will request the key again before it saves the state, and no agent keeps that key.
+    UnkeptKey,
 }
 
 /// One reason why the key may be wrong.
@@ -234,6 +236,16 @@ impl Doubts {
             );
             self.add_warning(Kind::SharedRecovery, Some(warning));
         }
+    }
+
+    /// Call this for an unlocked write of a local state, if each request reads the files again.
+    pub(super) fn add_unkept_key(&mut self) {
+        let warning = message!(
+            "tofu may not save the state if you switch branches or change the key while it runs",
+            cause = "with -lock=false, tofu decrypts a local state again before it writes, and ignores a failure",
+            help = "remove -lock=false"
+        );
+        self.add_warning(Kind::UnkeptKey, Some(warning));
     }
 
     /// This runs Git, so it is only for commands that would show the warning.

@@ -16,7 +16,7 @@ use keyhost_secrets::message::{Explain, message};
 use keyhost_secrets::secret::Secret;
 use zeroize::Zeroizing;
 
-use super::checks::{check_dependency, check_plaintext};
+use super::checks::{check_dependency, check_plaintext, check_waiting};
 use super::decrypt::decrypt;
 use super::plan_location;
 use super::provide::provide;
@@ -31,6 +31,7 @@ use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::{overridden, storage};
 use crate::opentofu::agent::journal::Overridden;
 use crate::opentofu::agent::protocol::{Call, HexKey, Operation, Payload, Request, Response, Role};
+use crate::opentofu::agent::running::Run;
 use crate::opentofu::agent::secrets::{check_hidden, enclosing};
 use crate::opentofu::agent::{Agent, Client, Session};
 use crate::opentofu::paths::{identity, shown};
@@ -95,6 +96,12 @@ fn respond(agent: &Agent, request: Request, payload: &mut Payload) -> Result<Res
         && let Some(response) = check_expected(agent, call, &request.caller)?
     {
         return Ok(response);
+    }
+
+    if let Operation::Tofu(call, stored) = &request.operation
+        && let Some(run) = agent.running.of(&request.caller)
+    {
+        return serve_run(agent, &run, &request.caller, call, stored.clone(), payload);
     }
 
     let loaded = served_config(agent, &request);
@@ -190,13 +197,34 @@ fn serve_call(
     };
     lock(&agent.outdated).remove(&unit.loaded.variant.identity);
 
+    let session = agent.session(&unit.loaded);
+    let run = Arc::new(Run::new(lookup, unit, session));
+    // A command that only reads is better served by the newest files.
+    if writes(&run.unit, &caller.command) {
+        agent.running.keep(caller, &run);
+    }
+    serve_run(agent, &run, caller, call, stored, payload)
+}
+
+fn serve_run(
+    agent: &Agent,
+    run: &Run,
+    caller: &Caller,
+    call: &Call,
+    stored: Option<StoredMetadata>,
+    payload: &mut Payload,
+) -> Result<Response> {
     let resolved = Resolved {
         call,
         caller,
-        lookup: &lookup,
-        unit,
+        lookup: &run.lookup,
+        unit: run.unit.clone(),
     };
-    let response = respond_to_tofu(agent, &resolved, stored, payload);
+    let response = run.respond_once(call, stored, |stored| {
+        check_waiting(agent, &run.unit, caller, call, stored.as_ref())?;
+        respond_to_tofu(agent, &resolved, stored, payload)
+    });
+
     if let Err(error) = &response {
         agent.journal.record(caller, |activity| {
             activity.source = Some(resolved.unit.site.source().to_owned());

@@ -105,6 +105,14 @@ pub(super) fn check_inputs(
     if !is_own && command.action != Action::Opens {
         doubts.add_branch(providers, addresses);
     }
+    // Only the calls of a generated `TF_ENCRYPTION` that reach the agent are kept.
+    if !is_own
+        && backend.is_local()
+        && line.writes_without_lock()
+        && agent.running.of(caller).is_none()
+    {
+        doubts.add_unkept_key();
+    }
     if let Some(exported) = exported {
         doubts.add_export(&comparison, addresses, *exported == unit.loaded.variant);
     }
@@ -203,7 +211,9 @@ impl KeyProviders<'_> {
             Action::Writes
         };
         let case = Case::new(doubts, action).with_plan(|| proof::of_plan(self, tofu, addresses));
-        if case.is_clear() && Record::of_plan(&caller).is_none() {
+        let needs_location =
+            caller.command.writes_without_lock() || Record::of_plan(&caller).is_some();
+        if case.is_clear() && !needs_location {
             return Ok(());
         }
 

@@ -134,6 +134,8 @@ fn verdict(kind: Kind, command: Command, is_strict: bool, state: Proof, plan: Pr
         // A correct recovery looks the same.
         Kind::SharedRecovery => warn,
 
+        Kind::UnkeptKey => warn,
+
         Kind::OutdatedBranch => warn_or_refuse,
     }
 }

@@ -4,20 +4,39 @@ use std::iter;
 use std::os::unix::process::parent_id;
 
 use keyhost_secrets::process_table;
+use serde::{Deserialize, Serialize};
 
-/// The program and the arguments of each ancestor, nearest first. A process that cannot be read is
-/// `None`, and ends the list.
-pub(super) fn ancestors() -> impl Iterator<Item = Option<(String, Vec<String>)>> {
+/// Identifies a process, even after another one has got its ID.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Process {
+    id: u32,
+    start_time: u64,
+}
+
+impl Process {
+    pub(super) fn with_id(id: u32) -> Option<Self> {
+        let start_time = process_table::start_time(id)?;
+        Some(Self { id, start_time })
+    }
+
+    pub(crate) fn is_running(self) -> bool {
+        Self::with_id(self.id) == Some(self)
+    }
+}
+
+/// The ID of each ancestor, nearest first, with its program and arguments. A process that cannot be
+/// read has `None` for those, and ends the list.
+pub(super) fn ancestors() -> impl Iterator<Item = (u32, Option<(String, Vec<String>)>)> {
     // The parent's ID is 0, and unreadable, if it is outside this process's namespace.
     let mut next = Some(parent_id());
     iter::from_fn(move || {
         let process = next.take()?;
         let Some((parent, line)) = process_table::parent(process).zip(command_line(process)) else {
-            return Some(None);
+            return Some((process, None));
         };
 
         next = (parent != 0).then_some(parent);
-        Some(Some(line))
+        Some((process, Some(line)))
     })
 }
 

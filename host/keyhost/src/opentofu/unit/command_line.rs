@@ -10,7 +10,7 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-use super::ancestors::ancestors;
+use super::ancestors::{Process, ancestors};
 use super::environment::Environment;
 use super::program::is_tofu;
 
@@ -29,6 +29,9 @@ pub(crate) struct CommandLine {
     /// Why these two lists may be wrong.
     #[serde(default)]
     doubt: Option<String>,
+    /// The running `tofu` from which the arguments were read.
+    #[serde(default)]
+    pub(crate) process: Option<Process>,
 }
 
 /// Omits the arguments, which can contain secrets.
@@ -68,7 +71,17 @@ impl CommandLine {
 
     /// The command line of the `tofu` that started this process, directly or through wrappers.
     pub(crate) fn of_tofu(environment: &Environment) -> Self {
-        Self::among(ancestors(), environment)
+        let mut last_read = None;
+        let lines = ancestors().map(|(id, line)| {
+            last_read = Some(id);
+            line
+        });
+
+        let mut line = Self::among(lines, environment);
+        if !line.arguments.is_empty() {
+            line.process = last_read.and_then(Process::with_id);
+        }
+        line
     }
 
     /// `ancestors` has `None` for a process that cannot be read.
@@ -159,6 +172,11 @@ impl CommandLine {
             ["workspace", "new", ..] => self.has("state"),
             _ => self.has("out") || !self.only_reads_state(),
         }
+    }
+
+    /// Whether the command may write the state, and has `-lock=false`.
+    pub(crate) fn writes_without_lock(&self) -> bool {
+        !self.only_reads_state() && self.flag("lock") == Some(false)
     }
 
     /// Whether the command may create a workspace, which gets an empty state in most backends.

@@ -146,7 +146,7 @@ pub(super) fn is_in_shared_download(directory: &Path, environment: &Environment)
     }
 
     ancestors()
-        .flatten()
+        .filter_map(|(_, line)| line)
         .take(MAXIMUM_ANCESTORS)
         .any(|(_, arguments)| {
             directory_option(&arguments).is_some_and(|named| is_parent(Path::new(named)))

@@ -26,6 +26,7 @@ use crate::opentofu::paths::{canonical, directory_of, identity, repository, show
 const MAXIMUM_CONFIG_SIZE: usize = 16 << 20;
 
 /// A state: where it is, and which configuration encrypts it.
+#[derive(Clone)]
 pub(crate) struct Unit {
     pub(crate) site: Site,
     pub(crate) workspace: String,
