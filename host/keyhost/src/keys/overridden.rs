@@ -2,15 +2,16 @@
 
 use keyhost_config::source::ConfigError;
 use keyhost_config::target::TargetName;
-use keyhost_secrets::message::{message, shell_word};
+use keyhost_secrets::message::{Message, message, shell_word};
 
 use super::key_provider::KeyProviders;
+use super::key_provider::selection::{selects_key, writer};
 use crate::error::{Result, strictly};
 
 pub(crate) const UNSET: &str = "run `unset TF_ENCRYPTION`";
 
 /// Call this before a state or plan is written. Without `strict` or a team key, the variable takes
-/// precedence, as in OpenTofu. It may always supply a provider's attributes, such as a passphrase.
+/// precedence, as in OpenTofu. For a provider's attributes, see [`replaced_attribute`].
 pub(crate) fn check(providers: &KeyProviders<'_>) -> Result<()> {
     let config = providers.config;
     for name in [TargetName::State, TargetName::Plan] {
@@ -36,6 +37,37 @@ pub(crate) fn check(providers: &KeyProviders<'_>) -> Result<()> {
         return Err(ConfigError::from(message.help(UNSET)).into());
     }
     Ok(())
+}
+
+/// Describes an attribute that selects the state's key, if `TF_ENCRYPTION` replaces the file's value
+/// with another. The variable may always supply a secret, or an attribute that the file omits.
+pub(crate) fn replaced_attribute(providers: &KeyProviders<'_>) -> Option<Message> {
+    let config = providers.config;
+    let file = config.without_override()?;
+    let blocks = config.providers_behind(&writer(providers, &TargetName::State)?);
+
+    // Only secrets select a key that is derived locally.
+    let mut blocks = blocks
+        .iter()
+        .filter(|block| !providers.blocks.is_offline(block));
+    blocks.find_map(|block| {
+        let mut descriptor = providers.blocks.descriptor(block).ok()?;
+        for attribute in &mut descriptor.attributes {
+            attribute.required = false;
+        }
+        let used = config.decode_plain(block, &descriptor).ok()?;
+        let written = file.decode_plain(block, &descriptor).ok()?;
+
+        let name = written.keys().find(|name| {
+            used.get(*name) != written.get(*name)
+                && file.has_value(block, name)
+                && selects_key(providers, block, name)
+        })?;
+        Some(message!(
+            "TF_ENCRYPTION replaces `{name}` in {block}, which may select another key",
+            help = "{UNSET}; if the variable is meant to set `{name}`, remove that attribute from the file"
+        ))
+    })
 }
 
 /// Whether the target would have a team key without `TF_ENCRYPTION`.

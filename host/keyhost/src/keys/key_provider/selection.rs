@@ -85,7 +85,7 @@ pub(crate) fn of<'a>(providers: &KeyProviders<'a>, addresses: &[Address]) -> Sel
 
     let mut selection = Selection::default();
     for address in all {
-        let (attributes, mut settings) = selectors(providers, &address);
+        let (_, mut settings) = selectors(providers, &address);
         if is_alias(providers, &address) {
             let has_identity = AWS_IDENTITY
                 .iter()
@@ -98,14 +98,7 @@ pub(crate) fn of<'a>(providers: &KeyProviders<'a>, addresses: &[Address]) -> Sel
             }
         }
 
-        let credentials = match providers.blocks.provider_type(&address) {
-            Ok(Implementation::Native(native)) => native.credentials,
-            _ => Arc::default(),
-        };
-        let selects = |name: &str| {
-            (attributes.is_empty() || attributes.contains(&name))
-                && !credentials.iter().any(|credential| credential == name)
-        };
+        let selects = |name: &str| selects_key(providers, &address, name);
         selection
             .variables
             .extend(config.variables_of(&address, selects));
@@ -122,6 +115,18 @@ pub(crate) fn of<'a>(providers: &KeyProviders<'a>, addresses: &[Address]) -> Sel
     }
 
     selection
+}
+
+/// Whether an attribute of a block may select its key, and is not only a credential.
+pub(crate) fn selects_key(providers: &KeyProviders<'_>, address: &Address, name: &str) -> bool {
+    let (attributes, _) = selectors(providers, address);
+    let credentials = match providers.blocks.provider_type(address) {
+        Ok(Implementation::Native(native)) => native.credentials,
+        _ => Arc::default(),
+    };
+
+    (attributes.is_empty() || attributes.contains(&name))
+        && !credentials.iter().any(|credential| credential == name)
 }
 
 /// Names the providers of a key, with the key file or the service of each that has one.

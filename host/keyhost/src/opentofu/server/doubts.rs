@@ -13,6 +13,7 @@ use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::selection::{
     self, BAO_NAMESPACE, NO_SELECTION, SELECT_BY_STATE, is_secret, plain_variables, writer,
 };
+use crate::keys::overridden::replaced_attribute;
 use crate::keys::team::branch;
 use crate::opentofu::agent::difference::{Comparison, SharedVariable, Tofu, effective};
 use crate::opentofu::paths::module_name;
@@ -29,6 +30,8 @@ pub(super) enum Kind {
     OtherLocation,
     /// `tofu` has other inputs.
     Difference,
+    /// `TF_ENCRYPTION` replaces an attribute that selects the key.
+    ReplacedAttribute,
     /// A nearer file would select the key.
     PassedOver,
     /// Like `PassedOver`, and that file lacks an opaque block of this key.
@@ -78,7 +81,7 @@ pub(super) struct Doubts {
 }
 
 impl Doubts {
-    /// Starts with the doubt whether the right configuration encrypts `module`.
+    /// Starts with the doubts whether the right configuration encrypts `module`.
     pub(super) fn new(providers: &KeyProviders<'_>, module: &Path) -> Self {
         let passed_over = PassedOver::find(providers, module);
         let mut doubts = Self {
@@ -86,6 +89,8 @@ impl Doubts {
             module: module.to_owned(),
             is_strict: passed_over.is_strict,
         };
+
+        doubts.add_warning(Kind::ReplacedAttribute, replaced_attribute(providers));
 
         let Some(warning) = passed_over.warning.clone() else {
             return doubts;

@@ -71,7 +71,8 @@ fn verdict(kind: Kind, command: Command, is_strict: bool, state: Proof, plan: Pr
     let action = command.action;
     let is_rewrite = matches!(action, Action::Rewrites | Action::Previews);
     let warn = if action == Action::Opens { Allow } else { Warn };
-    let warn_or_refuse = if is_strict && (action == Action::Writes || is_rewrite) {
+    let is_strict_write = is_strict && (action == Action::Writes || is_rewrite);
+    let warn_or_refuse = if is_strict_write {
         Refuse(Ground::Strict)
     } else {
         warn
@@ -137,6 +138,12 @@ fn verdict(kind: Kind, command: Command, is_strict: bool, state: Proof, plan: Pr
         Kind::UnkeptKey => warn,
 
         Kind::OutdatedBranch => warn_or_refuse,
+
+        Kind::ReplacedAttribute if is_strict_write && state != Proof::Confirms => {
+            Refuse(Ground::Strict)
+        }
+        // Loading the configuration has already caused a warning.
+        Kind::ReplacedAttribute => Allow,
     }
 }
 
