@@ -90,7 +90,8 @@ fn verdict(kind: Kind, command: Command, is_strict: bool, state: Proof, plan: Pr
 
         Kind::Override => warn_or_refuse,
 
-        Kind::PossibleOverride if value_fits => Allow,
+        Kind::PossibleOverride if state == Proof::Confirms || plan == Proof::Confirms => Allow,
+        Kind::PossibleOverride if value_fits => warn,
         Kind::PossibleOverride => warn_or_refuse,
 
         Kind::UncheckedValue if is_strict && !value_fits && state.may_change_readers() => {

@@ -149,7 +149,7 @@ const TABLE: [(&str, &str, &str, [Verdict; 3]); 23] = [
     // In these three, tofu's value only may differ.
     (OPAQUE, "TF_VAR_env=prod", "apply -var-file=/dev/stdin", [Refused, Refused, Warned]),
     (OPAQUE, "TF_VAR_env=prod tfvars=dev", "taint a.b", [Refused, Refused, Warned]),
-    (OPAQUE, "KEYHOST_VAR_env=prod tfvars=dev", "taint a.b", [RefusedIfStrict, RefusedIfStrict, Allowed]),
+    (OPAQUE, "KEYHOST_VAR_env=prod tfvars=dev", "taint a.b", [RefusedIfStrict, RefusedIfStrict, Warned]),
     (CONSTANT, "", "apply -var env=prod", [Allowed; 3]),
 ];
 
