@@ -59,12 +59,8 @@ pub(crate) fn check_rekey(
     }
     doubts.add_branch(providers, &addresses);
 
-    let action = match run {
-        Run::Real => Action::Rewrites,
-        Run::Preview => Action::Previews,
-    };
     let proof = proof.unwrap_or(Proof::Confirms);
-    for warning in Case::new(doubts, action).decide(|| proof.into())? {
+    for warning in Case::new(doubts, Action::Rewrites).decide(|| proof.into())? {
         agent.warn_about_key(&warning);
     }
     Ok(())

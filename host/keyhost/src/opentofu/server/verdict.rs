@@ -21,8 +21,6 @@ pub(super) enum Action {
     Writes,
     /// `rekey` or `keyhost state` encrypts a state again.
     Rewrites,
-    /// `rekey --dry-run`.
-    Previews,
     /// `status` reviews the user's usual commands.
     Reports,
 }
@@ -69,7 +67,7 @@ enum Ground {
 #[deny(clippy::wildcard_enum_match_arm)]
 fn verdict(kind: Kind, command: Command, is_strict: bool, state: Proof, plan: Proof) -> Verdict {
     let action = command.action;
-    let is_rewrite = matches!(action, Action::Rewrites | Action::Previews);
+    let is_rewrite = action == Action::Rewrites;
     let warn = if action == Action::Opens { Allow } else { Warn };
     let is_strict_write = is_strict && (action == Action::Writes || is_rewrite);
     let warn_or_refuse = if is_strict_write {
@@ -84,7 +82,6 @@ fn verdict(kind: Kind, command: Command, is_strict: bool, state: Proof, plan: Pr
         Kind::OtherLocation => Refuse(Ground::Location),
 
         Kind::Difference if command.is_export => Refuse(Ground::Export),
-        Kind::Difference if action == Action::Previews => warn,
         Kind::Difference if state.fits_key() || action == Action::Reports => warn,
         Kind::Difference => Refuse(Ground::State),
 
