@@ -190,6 +190,8 @@ fn warn_about_relative(agent: &Agent, resolved: &Resolved<'_>, session: &Session
         shown_text::path(other.path())
     } else if other.config().depends_on_workspace() {
         "another workspace".to_owned()
+    } else if other.loaded().variant.variables != unit.loaded.variant.variables {
+        "other values than those in its `var_files`".to_owned()
     } else {
         "an earlier secret".to_owned()
     };
