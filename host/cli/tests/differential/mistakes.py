@@ -311,6 +311,13 @@ def sample():
         "network/tfvars/saved-plan/strict/forgotten",
         "team/TF_VAR/saved-plan/strict-recovery/forgotten",
         "team-program/var_files/saved-plan/lenient/switched",
+        "program/var_files/saved-plan/lenient/switched",
+        "program/directory-name/taint/strict/config",
+        "program/directory/apply/strict/attributes",
+        "program/tfvars/rekey/strict/TF_VAR",
+        "username/TF_VAR/first-apply/strict/forgotten",
+        "team/TF_VAR/rekey-all/strict-recovery/one-var-file",
+        "team/workspace/workspace-new/lenient/method",
     )
     mistaken = [Row(*name.split("/")) for name in names]
     return list(dict.fromkeys(each for row in mistaken for each in (row.twin(), row)))

@@ -80,7 +80,9 @@ def for_wrong_value(row):
         return doubt(row) if shows_change or command.gives_first_key or selection.has_tfvars else ONLY_A_WARNING
     if mistake == "KEYHOST_VAR":
         # keyhost cannot see tofu's value.
-        return SAFE if shows_change and row.is_strict else LIMIT
+        if shows_change and row.is_strict:
+            return SAFE
+        return ONLY_A_WARNING if selection.has_tfvars else LIMIT
     if selection.has_tfvars:
         return SAFE if shows_change else ONLY_A_WARNING
     # Both programs have the same wrong value.
