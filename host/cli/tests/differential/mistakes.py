@@ -313,6 +313,7 @@ def sample():
         "team-program/var_files/saved-plan/lenient/switched",
         "program/var_files/saved-plan/lenient/switched",
         "program/directory-name/taint/strict/config",
+        "network/var_files/rekey/strict/config",
         "program/directory/apply/strict/attributes",
         "program/tfvars/rekey/strict/TF_VAR",
         "username/TF_VAR/first-apply/strict/forgotten",

@@ -5,7 +5,9 @@ use std::path::{Path, PathBuf};
 use keyhost_config::Config;
 use keyhost_config::inputs::Inputs;
 use keyhost_config::lookup::{self, FILE_NAME};
+use keyhost_config::origin::Origin;
 use keyhost_config::reference::Address;
+use keyhost_config::states::States;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::message::{Message, message};
 
@@ -117,7 +119,22 @@ fn has_same_block(providers: &KeyProviders<'_>, block: &Address, path: &Path) ->
     }
 
     let descriptor = providers.blocks.descriptor(block)?;
-    Ok(own.decode_plain(block, &descriptor)? == other.decode_plain(block, &descriptor)?)
+    let attributes = other.decode_plain(block, &descriptor)?;
+
+    // `other` was loaded without its `var_files`, which may replace a default.
+    let has_var_files = States::read(path)?
+        .modules
+        .iter()
+        .any(|module| !module.var_files.is_empty());
+    let uses_default = other
+        .variables_of(block, |name| attributes.contains_key(name))
+        .iter()
+        .any(|name| matches!(own.variable_origin(name), None | Some(Origin::Default)));
+    if has_var_files && uses_default {
+        return Ok(false);
+    }
+
+    Ok(own.decode_plain(block, &descriptor)? == attributes)
 }
 
 fn about_config(module: &Path, config: &Path) -> Message {
