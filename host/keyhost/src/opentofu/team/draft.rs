@@ -208,7 +208,8 @@ impl TeamKey<'_> {
 
         let has_grown = earlier.iter().any(|old| file.contents.has_new_holder(old));
         self.check_recovery_entry(&file.contents, has_grown)?;
-        let upgrade = if has_grown {
+        // A provider that is added again may have other recipients.
+        let upgrade = if has_grown || file.contents.providers().next().is_some() {
             self.check_key_types(earlier, &file.contents)?
         } else {
             None

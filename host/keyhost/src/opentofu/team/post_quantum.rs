@@ -1,17 +1,21 @@
 //! The rules for a key file that has post-quantum keys.
 
+use keyhost_config::reference::Address;
 use keyhost_secrets::message::{Message, message};
 
 use super::TeamKey;
 use crate::error::Result;
+use crate::keys::readers::Readers;
 use crate::keys::team::contents::Contents;
 use crate::keys::team::error::refused;
 use crate::keys::team::member::NamedKey;
 
-/// The public keys of one version of a key file. Members that are key providers do not count.
+/// The public keys of one version of a key file.
 struct KeyTypes<'a> {
     post_quantum: Vec<&'a NamedKey>,
     classical: Vec<&'a NamedKey>,
+    /// The members that are `age` providers with a classical recipient. Other providers do not count.
+    classical_providers: Vec<&'a Address>,
 }
 
 impl TeamKey<'_> {
@@ -35,13 +39,18 @@ impl TeamKey<'_> {
         let new = self.key_types(new);
 
         let was_post_quantum = earlier.iter().any(KeyTypes::is_post_quantum);
-        if was_post_quantum && !new.classical.is_empty() && !self.allows_classical {
-            let causes = new.classical.iter().map(|key| {
+        if was_post_quantum && new.has_classical() && !self.allows_classical {
+            let keys = new.classical.iter().map(|key| {
                 format!("{key} is a classical key, and Git would keep its entry for good")
+            });
+            let providers = new.classical_providers.iter().map(|address| {
+                format!(
+                    "{address} has a classical recipient, and Git would keep its entry for good"
+                )
             });
             return Err(refused(message!(
                 "{name} would no longer be post-quantum",
-                causes = causes,
+                causes = keys.chain(providers),
                 help = "use a key from `age-keygen -pq` instead, or pass --allow-classical"
             )));
         }
@@ -65,16 +74,30 @@ impl TeamKey<'_> {
             .member_keys()
             .chain(&contents.recovery)
             .partition(|NamedKey(key)| key.is_post_quantum(&prompter));
+        let classical_providers = contents
+            .providers()
+            .filter(|provider| {
+                let readers = Readers::of(&provider.metadata);
+                readers.recipients.iter().any(|key| !key.is_post_quantum())
+            })
+            .map(|provider| &provider.address)
+            .collect();
+
         KeyTypes {
             post_quantum,
             classical,
+            classical_providers,
         }
     }
 }
 
 impl KeyTypes<'_> {
     fn is_post_quantum(&self) -> bool {
-        !self.post_quantum.is_empty() && self.classical.is_empty()
+        !self.post_quantum.is_empty() && !self.has_classical()
+    }
+
+    fn has_classical(&self) -> bool {
+        !self.classical.is_empty() || !self.classical_providers.is_empty()
     }
 
     fn is_mixed(&self) -> bool {
