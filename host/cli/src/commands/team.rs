@@ -261,7 +261,8 @@ fn members(arguments: &[PathBuf]) -> anyhow::Result<Vec<NewMember>> {
 }
 
 fn is_key(text: &str) -> bool {
-    text.contains(" AAAA") || text.starts_with("age1") && !text.contains('.')
+    let first_word = text.split_whitespace().next().unwrap_or_default();
+    text.contains(" AAAA") || first_word.starts_with("age1") && !first_word.contains('.')
 }
 
 /// Tells public keys and `.pub` files from names.
