@@ -95,7 +95,7 @@ impl Doubts {
         let Some(warning) = passed_over.warning.clone() else {
             return doubts;
         };
-        match passed_over.other_opaque_block(providers) {
+        match passed_over.other_opaque_block(providers, module) {
             Some(block) => {
                 let warning = warning.cause(&format!(
                     "the state cannot confirm the key, because {block} may decrypt it with another master key"

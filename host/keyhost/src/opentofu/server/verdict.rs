@@ -110,6 +110,7 @@ fn verdict(kind: Kind, command: Command, is_strict: bool, state: Proof, plan: Pr
         Kind::UncheckedAlias => warn_or_refuse,
 
         Kind::PassedOver if state.fits_key() => Allow,
+        // This is a migration to a method that does not use the block.
         Kind::PassedOverOpaque if state == Proof::Confirms => Allow,
         Kind::PassedOver | Kind::PassedOverOpaque
             if state == Proof::Absent && action == Action::Reports =>

@@ -5,13 +5,12 @@ use std::path::{Path, PathBuf};
 use keyhost_config::Config;
 use keyhost_config::inputs::Inputs;
 use keyhost_config::lookup::{self, FILE_NAME};
-use keyhost_config::origin::Origin;
 use keyhost_config::reference::Address;
-use keyhost_config::states::States;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::message::{Message, message};
 
-use super::lookup::refuse_copy;
+use super::environment::Environment;
+use super::lookup::{Lookup, refuse_copy};
 use super::resolver::original_in_worktree;
 use super::tree::Tree;
 use crate::error::Result;
@@ -76,11 +75,15 @@ impl PassedOver {
     }
 
     /// An opaque block that encrypts the state, unless the nearer file has the same block.
-    pub(crate) fn other_opaque_block(&self, providers: &KeyProviders<'_>) -> Option<Address> {
+    pub(crate) fn other_opaque_block(
+        &self,
+        providers: &KeyProviders<'_>,
+        module: &Path,
+    ) -> Option<Address> {
         let is_shared = |block: &Address| {
             self.config
                 .as_ref()
-                .is_some_and(|path| has_same_block(providers, block, path).unwrap_or(false))
+                .is_some_and(|path| has_same_block(providers, block, path, module).unwrap_or(false))
         };
 
         providers
@@ -96,9 +99,14 @@ impl PassedOver {
     }
 }
 
-/// Whether the configuration at `path` encrypts states with a block that differs from `block` only in
-/// its secret attributes.
-fn has_same_block(providers: &KeyProviders<'_>, block: &Address, path: &Path) -> Result<bool> {
+/// Whether the configuration at `path` encrypts `module` with a block that differs from `block` only
+/// in its secret attributes.
+fn has_same_block(
+    providers: &KeyProviders<'_>,
+    block: &Address,
+    path: &Path,
+    module: &Path,
+) -> Result<bool> {
     let own = providers.config;
     let other = own.load_for_comparison(path)?;
 
@@ -121,17 +129,19 @@ fn has_same_block(providers: &KeyProviders<'_>, block: &Address, path: &Path) ->
     let descriptor = providers.blocks.descriptor(block)?;
     let attributes = other.decode_plain(block, &descriptor)?;
 
-    // `other` was loaded without its `var_files`, which may replace a default.
-    let has_var_files = States::read(path)?
-        .modules
+    // `other` has the values of `own`, which its `var_files` would replace.
+    let mut variables = other.variables_of(block, |name| attributes.contains_key(name));
+    variables.retain(|name| !own.is_set_by_location(name));
+    let declared = Lookup::new(Environment::current(), Some(path), true).declared(module)?;
+    for file in declared
+        .locations
         .iter()
-        .any(|module| !module.var_files.is_empty());
-    let uses_default = other
-        .variables_of(block, |name| attributes.contains_key(name))
-        .iter()
-        .any(|name| matches!(own.variable_origin(name), None | Some(Origin::Default)));
-    if has_var_files && uses_default {
-        return Ok(false);
+        .flat_map(|location| &location.var_files)
+    {
+        let names = other.context().variables_in(&module.join(file))?;
+        if names.iter().any(|name| variables.contains(&name.as_str())) {
+            return Ok(false);
+        }
     }
 
     Ok(own.decode_plain(block, &descriptor)? == attributes)
