@@ -20,7 +20,7 @@ use crate::keys::envelope::{Contents, Envelope, EnvelopeError, Identity, Kind, i
 use crate::keys::external_key_provider::metadata::{Wrapping, unwrap};
 use crate::keys::external_key_provider::names;
 use crate::keys::key_provider::KeyProviders;
-use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::keys::key_provider::metadata::{LOCATION_KEY, StoredMetadata};
 use crate::keys::key_provider::output::{DecryptionKey, Output};
 use crate::keys::method::{self, NewKey};
 use crate::keys::readers::{RECOVERY_KEY, Readers};
@@ -318,7 +318,9 @@ impl<'a> StateEncryption<'a> {
         kind: Kind,
         mut new_key: NewKey,
         Source {
-            identity, wrapping, ..
+            identity,
+            wrapping,
+            mut metadata,
         }: Source,
     ) -> Result<Sealed> {
         let identity = match kind {
@@ -339,6 +341,12 @@ impl<'a> StateEncryption<'a> {
             // A recovery identity is never used to decrypt the store, so a recovery copy of its key
             // would only expose the tokens to the recovery recipients.
             new_key.metadata.remove(RECOVERY_KEY);
+        }
+        if kind == Kind::Plan
+            && let Some((name, record)) = metadata.remove_entry(LOCATION_KEY)
+        {
+            // A rotated plan still names the same backend.
+            new_key.metadata.entry(name).or_insert(record);
         }
         let encrypted_data = method::seal(named, plaintext, &new_key)?;
 
