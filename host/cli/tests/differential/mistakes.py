@@ -99,7 +99,7 @@ SELECTIONS = {
     # Both configurations have the same text.
     "directory-name": Selection(MODULES, "basename(abspath(path.module))", ("config",), has_own_configurations=True),
     "workspace": Selection(
-        WORKSPACES, '(terraform.workspace == "prod" ? "prod" : "dev")', ("config", "method", "switched")
+        WORKSPACES, '(terraform.workspace == "prod" ? "prod" : "dev")', ("config", "method", "attributes", "switched")
     ),
     "var_files": Selection(
         LOCATIONS,
@@ -319,6 +319,7 @@ def sample():
         "username/TF_VAR/first-apply/strict/forgotten",
         "team/TF_VAR/rekey-all/strict-recovery/one-var-file",
         "team/workspace/workspace-new/lenient/method",
+        "team/workspace/workspace-new/strict/attributes",
     )
     mistaken = [Row(*name.split("/")) for name in names]
     return list(dict.fromkeys(each for row in mistaken for each in (row.twin(), row)))

@@ -39,7 +39,7 @@ def for_mistake(row):
     mistake, command, provider = row.mistake_name, row.command, row.provider
     if mistake == "method":
         return SAFE if provider.type == "team" else doubt(row)
-    if S3 in command.before:
+    if S3 in command.before and mistake != "attributes":
         # A new workspace's empty state gets no other check.
         return LIMIT
     if mistake == "ignored-value":

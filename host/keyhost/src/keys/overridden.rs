@@ -56,13 +56,16 @@ pub(crate) fn replaced_attribute(providers: &KeyProviders<'_>) -> Option<Message
             attribute.required = false;
         }
         let used = config.decode_plain(block, &descriptor).ok()?;
-        let written = file.decode_plain(block, &descriptor).ok()?;
+        let written = file.decode_plain(block, &descriptor);
+        let is_replaced = |name: &str| match &written {
+            Ok(written) => file.has_value(block, name) && used.get(name) != written.get(name),
+            // The file's value may need a variable that is not set.
+            Err(_) => file.has_attribute(block, name) && !file.has_value(block, name),
+        };
 
-        let name = written.keys().find(|name| {
-            used.get(*name) != written.get(*name)
-                && file.has_value(block, name)
-                && selects_key(providers, block, name)
-        })?;
+        let name = used
+            .keys()
+            .find(|name| is_replaced(name) && selects_key(providers, block, name))?;
         Some(message!(
             "TF_ENCRYPTION replaces `{name}` in {block}, which may select another key",
             help = "{UNSET}; if the variable is meant to set `{name}`, remove that attribute from the file"

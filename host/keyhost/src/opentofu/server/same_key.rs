@@ -85,6 +85,7 @@ pub(super) fn check_inputs(
     let command = Command {
         action: action(unit, line),
         only_edits: line.only_edits_state(),
+        creates_workspace: line.creates_workspace(),
         is_export: exported.is_some(),
     };
     let comparison = Comparison {

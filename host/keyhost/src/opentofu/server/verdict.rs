@@ -31,6 +31,7 @@ pub(super) struct Command {
     pub(super) action: Action,
     /// Whether it changes the state without evaluating the module, as `taint` does.
     pub(super) only_edits: bool,
+    pub(super) creates_workspace: bool,
     /// Whether it moves the state to OpenTofu's own key provider.
     pub(super) is_export: bool,
 }
@@ -40,6 +41,7 @@ impl From<Action> for Command {
         Self {
             action,
             only_edits: false,
+            creates_workspace: false,
             is_export: false,
         }
     }
@@ -138,7 +140,8 @@ fn verdict(kind: Kind, command: Command, is_strict: bool, state: Proof, plan: Pr
 
         Kind::OutdatedBranch => warn_or_refuse,
 
-        Kind::ReplacedAttribute if is_strict_write && state != Proof::Confirms => {
+        Kind::ReplacedAttribute if state == Proof::Confirms => Allow,
+        Kind::ReplacedAttribute if is_strict_write || is_strict && command.creates_workspace => {
             Refuse(Ground::Strict)
         }
         // Loading the configuration has already caused a warning.
