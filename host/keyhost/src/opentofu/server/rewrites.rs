@@ -7,12 +7,13 @@ use keyhost_config::target::TargetName;
 
 use super::doubts::Doubts;
 use super::proof::Proof;
-use super::verdict::{Action, Case};
+use super::verdict::{Action, Case, Command};
 use crate::error::Result;
 use crate::keys::external_key_provider::metadata::unwrap;
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::selection::{self, writer};
+use crate::keys::migration::{Migration, OtherMethod};
 use crate::opentofu::agent::difference::{Comparison, Tofu};
 use crate::opentofu::agent::readers::access_changes;
 use crate::opentofu::runner::module::{Coverage, Module};
@@ -60,7 +61,11 @@ pub(crate) fn check_rekey(
     doubts.add_branch(providers, &addresses);
 
     let proof = proof.unwrap_or(Proof::Confirms);
-    for warning in Case::new(doubts, Action::Rewrites).decide(|| proof.into())? {
+    let command = Command {
+        is_export: module.runner.migration == Migration::To(OtherMethod::OpenTofu),
+        ..Action::Rewrites.into()
+    };
+    for warning in Case::new(doubts, command).decide(|| proof.into())? {
         agent.warn_about_key(&warning);
     }
     Ok(())
