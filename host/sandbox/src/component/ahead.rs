@@ -68,7 +68,7 @@ fn unwritable(entry: &Entry<'_>, reason: &io::Error) -> Refused {
     let directory = shown_text::path(entry.directory);
     let message = message!(
         "the compile cache {directory} cannot be written\n  {reason}",
-        help = "pass a writable --cache-dir"
+        help = "pass a --cache-dir that only you can write to, or a new one for keyhost to create"
     );
     Refused::Cache(message.to_string())
 }

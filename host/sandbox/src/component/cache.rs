@@ -11,6 +11,7 @@ use std::io::{self, Read, Seek};
 use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 
+use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::shown_text;
 use sha2::{Digest as _, Sha256};
@@ -21,6 +22,9 @@ use super::cost;
 use crate::engine::{Engine, is_address_space_small};
 pub(crate) use entry::Entry;
 use entry::{FOOTER_LENGTH, MAGIC};
+
+/// Wasmtime's error if `mprotect` fails. It has no type of its own.
+const NOT_EXECUTABLE: &str = "unable to make memory executable";
 
 /// Receives a warning when the cache cannot be used. Loading continues without the cache.
 pub type Warn = Box<dyn Fn(&str) + Send + Sync>;
@@ -96,7 +100,7 @@ impl Cache {
         let Some(Lookup { entry, file }) = lookup else {
             return load(engine, &self.compile_anew(name, wasm)?);
         };
-        if let Some(cached) = self.load_entry(engine, &entry, file) {
+        if let Some(cached) = self.load_entry(engine, &entry, file)? {
             return Ok(cached);
         }
 
@@ -111,33 +115,30 @@ impl Cache {
         load(engine, &code)
     }
 
-    /// Loads an entry's code. Warns if the entry exists but cannot be used.
+    /// Loads an entry's code. Warns if the entry exists but cannot be used, and fails if
+    /// compiling it again would not help.
     fn load_entry(
         &self,
         engine: &Engine,
         entry: &Entry<'_>,
         file: io::Result<File>,
-    ) -> Option<Component> {
+    ) -> wasmtime::Result<Option<Component>> {
         // The whole path would be redacted, because the entry's name looks like a key.
         let file_name = entry.path.file_name().unwrap_or_default().display();
         let path = format!("{}/{file_name}", shown_text::path(entry.directory));
 
-        let warning = match file {
+        let reason = match file {
             Ok(file) => match load_file(engine, &entry.path, &file) {
-                Ok(component) => return Some(component),
-                Err(error) => match error.root_cause().downcast_ref::<io::Error>() {
-                    Some(reason) => format!("ignoring the compile cache {path}: {reason}"),
-                    None => format!(
-                        "ignoring the cache entry {path}, which is for another version or CPU"
-                    ),
-                },
+                Ok(component) => return Ok(Some(component)),
+                Err(error) if error.is::<Message>() => return Err(error),
+                Err(error) => message!("{error:#}").sanitized_line(),
             },
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return None,
-            Err(reason) => format!("ignoring the compile cache {path}: {reason}"),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            Err(error) => error.to_string(),
         };
 
-        (self.warn)(&warning);
-        None
+        (self.warn)(&format!("ignoring the compile cache {path}: {reason}"));
+        Ok(None)
     }
 
     /// Returns the bytes that [`Self::set_note`] stored under `name`, which must not be a
@@ -214,7 +215,18 @@ fn compile(_: &[u8]) -> wasmtime::Result<Vec<u8>> {
 #[allow(unsafe_code)]
 fn load(engine: &Engine, code: &[u8]) -> wasmtime::Result<Component> {
     // SAFETY: the caller has just compiled this code, or has read it from a verified entry.
-    unsafe { Component::deserialize(engine.native(), code) }
+    let loaded = unsafe { Component::deserialize(engine.native(), code) };
+
+    loaded.map_err(|error| {
+        if !format!("{error:#}").contains(NOT_EXECUTABLE) {
+            return error;
+        }
+        wasmtime::Error::new(message!(
+            "the system refused to make its compiled code executable: {}",
+            error.root_cause(),
+            help = "let keyhost create executable memory, as with systemd's MemoryDenyWriteExecute=no; only bundled components need none"
+        ))
+    })
 }
 
 #[allow(unsafe_code)]
