@@ -30,6 +30,19 @@ pub(crate) fn replace(path: &Path, bytes: &[u8], access: Access) -> anyhow::Resu
     replace_with(path, &|writer| writer.write_all(bytes), access)
 }
 
+/// Saves an edit of a file that contained `old`, unless someone else has changed the file since.
+pub(crate) fn save_edit(path: &Path, old: &str, new: &str) -> anyhow::Result<()> {
+    ensure!(
+        *read(path)? == old.as_bytes(),
+        message!(
+            "{} changed in the meantime",
+            shown(path),
+            help = "run the command again"
+        )
+    );
+    replace(path, new.as_bytes(), Access::Kept(0o600))
+}
+
 /// Writes a world-readable file, such as a report. Refuses a symbolic link outside `/dev`, because
 /// it may have come with a repository and could point anywhere.
 pub(crate) fn publish(path: &Path, bytes: &[u8]) -> anyhow::Result<()> {

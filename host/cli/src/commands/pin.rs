@@ -9,7 +9,7 @@ use keyhost_sandbox::plugins::component::Component;
 
 use crate::cli::{Global, Pin};
 use crate::error::UsageError;
-use crate::files::{self, Access};
+use crate::files;
 
 /// Writes digests and `kms` grants into the configuration, and reports what changed.
 pub(crate) fn run(global: &Global, command: &Pin) -> anyhow::Result<()> {
@@ -65,7 +65,7 @@ pub(crate) fn run(global: &Global, command: &Pin) -> anyhow::Result<()> {
         report.push_str("nothing to pin: no component block names a file\n");
     }
     if text != old {
-        files::replace(&path, text.as_bytes(), Access::Kept(0o600))?;
+        files::save_edit(&path, old, &text)?;
     }
     files::print(report)
 }

@@ -6,7 +6,7 @@ use anyhow::{Context, ensure};
 use keyhost_config::syntax::Syntax;
 use keyhost_secrets::message::message;
 
-use crate::files::{self, Access};
+use crate::files;
 
 /// A configuration file that keyhost can edit.
 pub(super) struct Editable<'a> {
@@ -37,14 +37,6 @@ impl<'a> Editable<'a> {
     }
 
     pub(super) fn replace(&self, text: &str) -> anyhow::Result<()> {
-        ensure!(
-            *files::read(self.path)? == self.text.as_bytes(),
-            message!(
-                "{} changed in the meantime",
-                files::shown(self.path),
-                help = "run the command again"
-            )
-        );
-        files::replace(self.path, text.as_bytes(), Access::Kept(0o644))
+        files::save_edit(self.path, &self.text, text)
     }
 }
