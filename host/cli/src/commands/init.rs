@@ -4,6 +4,7 @@ pub(super) mod guard;
 pub(super) mod passphrase;
 pub(super) mod strict;
 
+use std::fs;
 use std::path::{self, Path, PathBuf};
 
 use anyhow::{Context, ensure};
@@ -52,7 +53,7 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
         );
     } else if config.exists() {
         ensure!(
-            has_no_key_options,
+            has_no_key_options || is_repeated(command, &config),
             message!(
                 "{name} already exists",
                 help = "to change keys, add a new method, keep the old one as a fallback, and run `keyhost rekey`; remove the file only if nothing is encrypted yet"
@@ -152,15 +153,39 @@ fn write_config(
     advice: &Advice,
     strict: InheritedStrict,
 ) -> anyhow::Result<String> {
+    let text = strict.add_to(config_text(command, config)?);
+    let needs_passphrase = command.recipients.is_none() && command.command.is_empty();
+
     let mut report = format!("wrote {}\n", files::shown(config));
+    if needs_passphrase {
+        report += &passphrase::create(config, advice)?;
+    } else if command.recipients.is_none() {
+        // The command may read an existing passphrase file, so keep that file out of Git.
+        report += &passphrase::ignore_if_present(config)?;
+    }
+
+    let created = files::create(config, text.as_bytes(), 0o644);
+    if created.is_err() && needs_passphrase && !config.exists() {
+        // Nothing can have used the new passphrase, and the next attempt would refuse it.
+        let _ = fs::remove_file(config.with_file_name(passphrase::FILE));
+    }
+    created.map(|()| report)
+}
+
+/// Whether `config` is what this command writes, so that an interrupted run can be finished.
+fn is_repeated(command: &Init, config: &Path) -> bool {
+    let (Ok(found), Ok(text)) = (files::read(config), config_text(command, config)) else {
+        return false;
+    };
+    *found == text.as_bytes() || *found == strict::append(&text).as_bytes()
+}
+
+fn config_text(command: &Init, config: &Path) -> anyhow::Result<String> {
     let source = if let Some(file) = &command.recipients {
         quote(&recipients_path(file, files::parent(config))?)
     } else if command.command.is_empty() {
-        report += &passphrase::create(config, advice)?;
         format!("file = {}", quote(passphrase::FILE))
     } else {
-        // The command may read an existing passphrase file, so keep that file out of Git.
-        report += &passphrase::ignore_if_present(config)?;
         let words: Vec<_> = command.command.iter().map(|word| quote(word)).collect();
         format!("command = [{}]", words.join(", "))
     };
@@ -173,10 +198,7 @@ fn write_config(
         None | Some(Kdf::Pbkdf2) => "pbkdf2",
         Some(Kdf::Argon2id) => "argon2id",
     };
-    let text = template.replace("KDF", kdf).replace("SOURCE", &source);
-
-    files::create(config, strict.add_to(text).as_bytes(), 0o644)?;
-    Ok(report)
+    Ok(template.replace("KDF", kdf).replace("SOURCE", &source))
 }
 
 /// The path of a valid recipients file, for a configuration in `directory`.

@@ -16,12 +16,7 @@ impl InheritedStrict {
     }
 
     pub(crate) fn add_to(self, text: String) -> String {
-        if !self.0 {
-            return text;
-        }
-
-        let newline = if text.contains("\r\n") { "\r\n" } else { "\n" };
-        format!("{text}{newline}strict = true{newline}")
+        if self.0 { append(&text) } else { text }
     }
 
     pub(crate) fn report(self) -> &'static str {
@@ -31,6 +26,11 @@ impl InheritedStrict {
             ""
         }
     }
+}
+
+pub(super) fn append(text: &str) -> String {
+    let newline = if text.contains("\r\n") { "\r\n" } else { "\n" };
+    format!("{text}{newline}strict = true{newline}")
 }
 
 fn has_setting(config: &Path) -> bool {
