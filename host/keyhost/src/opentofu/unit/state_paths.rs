@@ -1,7 +1,7 @@
 //! Finds the module whose local state a file is. That module's configuration governs every write
 //! to the file, wherever the command runs.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use keyhost_config::states::Declaration;
@@ -23,6 +23,8 @@ use crate::opentofu::paths::{canonical, directory_of, module_name, shown, target
 pub struct StatePaths {
     lookup: Lookup,
     sites: Vec<Site>,
+    /// The positions in `sites`, by each of their [`known_paths`].
+    index: BTreeMap<PathBuf, Vec<usize>>,
     /// Whether the command writes more than one file.
     pub(crate) has_several_files: bool,
 }
@@ -79,11 +81,20 @@ impl StatePaths {
             }
         }
 
+        let sites: Vec<_> = modules
+            .iter()
+            .flat_map(|module| local_sites(lookup, module))
+            .collect();
+        let mut index = BTreeMap::<_, Vec<_>>::new();
+        for (position, site) in sites.iter().enumerate() {
+            for path in known_paths(&site.backend) {
+                index.entry(path).or_default().push(position);
+            }
+        }
+
         Self {
-            sites: modules
-                .iter()
-                .flat_map(|module| local_sites(lookup, module))
-                .collect(),
+            sites,
+            index,
             lookup: lookup.clone(),
             has_several_files: files.len() > 1,
         }
@@ -180,15 +191,25 @@ impl StatePaths {
     /// The sites that have this file as the state of a workspace, or as its backup.
     fn owners(&self, file: &Path) -> impl Iterator<Item = (&Site, String)> + use<'_> {
         let file = target(file);
-        self.sites.iter().filter_map(move |site| {
+        // `tofu state` puts the time before a backup's extension.
+        let stem = file.with_extension("");
+        let without_time = stem.with_extension("");
+        let workspace_directory = file.ancestors().nth(2);
+        let positions: BTreeSet<_> = [&*file, &stem, &without_time]
+            .into_iter()
+            .chain(workspace_directory)
+            .filter_map(|path| self.index.get(path))
+            .flatten()
+            .collect();
+
+        positions.into_iter().filter_map(move |position| {
+            let site = &self.sites[*position];
             let parent = file.parent()?.file_name().unwrap_or_default();
             let has_file = |workspace: &&str| {
                 let state = site.backend.state_path(workspace).unwrap_or_default();
-                // `tofu state` puts the time before the extension.
-                let stem = file.with_extension("");
                 state == file
                     || file.extension() == Some("backup".as_ref())
-                        && (state == stem || state == stem.with_extension(""))
+                        && (state == stem || state == without_time)
                     || state.canonicalize().is_ok_and(|target| target == file)
             };
 
@@ -199,6 +220,18 @@ impl StatePaths {
             Some((site, workspace.to_owned()))
         })
     }
+}
+
+/// The paths of a backend's states, their targets if they are links, and the directory in which it
+/// creates workspaces.
+fn known_paths(backend: &Backend) -> BTreeSet<PathBuf> {
+    backend
+        .local_workspaces()
+        .iter()
+        .filter_map(|workspace| backend.state_path(workspace))
+        .flat_map(|state| [canonical(&state), state])
+        .chain(backend.workspace_directory().map(Path::to_owned))
+        .collect()
 }
 
 /// A module's declared locations, the initialized one, and that of its `backend` block. Errors are
