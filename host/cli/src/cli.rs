@@ -337,8 +337,8 @@ pub(crate) struct Exec {
     /// for a parent `keyhost exec`
     #[arg(long, hide = true)]
     pub(crate) keep: bool,
-    /// Internal: run as the signal probe, which exits on its first signal, so that a parent
-    /// `keyhost exec` can detect signals sent to the whole process group
+    /// Internal: run as the signal probe of an earlier release's `keyhost exec`, whose program was
+    /// replaced while it ran
     #[arg(long, hide = true)]
     pub(crate) witness: bool,
     /// The command and its arguments

@@ -1,6 +1,7 @@
 //! Runs the commands that keyhost and `tofu` start many times, without building the whole
 //! command-line parser.
 
+use std::env;
 use std::ffi::OsString;
 
 use clap::Parser;
@@ -11,6 +12,12 @@ use crate::commands::{self, exec, external};
 
 /// Returns `None` for other commands, help and errors, which the full parser handles.
 pub(crate) fn run(arguments: &[OsString]) -> Option<anyhow::Result<()>> {
+    // The probe's arguments are those of another program.
+    if let Some(socket) = env::var_os(exec::PROBE_VARIABLE) {
+        let socket = (!socket.is_empty()).then(|| socket.into());
+        return Some(exec::run_signal_probe(socket));
+    }
+
     let words = arguments
         .iter()
         .skip(1)
@@ -18,7 +25,6 @@ pub(crate) fn run(arguments: &[OsString]) -> Option<anyhow::Result<()>> {
         .collect::<Option<Vec<_>>>()?;
 
     match words[..] {
-        ["exec", "--witness", "--", socket] => Some(exec::run_signal_probe(Some(socket.into()))),
         // The agent answers almost every call, so parse the global options only if it does not.
         ["external", "--keyhost-call", call] => {
             let callback = call.parse::<Callback>().ok()?;

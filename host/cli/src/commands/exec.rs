@@ -41,7 +41,7 @@ use orphans::Mark;
 use signals::SignalProbe;
 use supervisor::Update;
 
-pub(crate) use signals::run_signal_probe;
+pub(crate) use signals::{PROBE_VARIABLE, run_signal_probe};
 
 /// The interval between checks for leases that are due for renewal.
 const TICK: Duration = Duration::from_millis(250);
@@ -108,7 +108,7 @@ fn run_prepared(
         Some(Server::start(Arc::clone(&setup.agent))?)
     };
     // The signal probe also removes the socket if this process is killed.
-    let mut probe = SignalProbe::start(server.as_ref().map(Server::socket));
+    let mut probe = SignalProbe::start(server.as_ref().map(Server::socket), &command.command);
 
     let mut leases = LeaseManager::start(global, config, command, events.clone(), &variables)?;
     let values = match leases.wait_for_values(&received) {

@@ -346,7 +346,7 @@ fn a_signal_is_delivered_only_once() {
         let mut child = fixture.hold("trap 'echo TERM >> received' TERM; trap 'rm hold' USR1");
         if stalls && cfg!(target_os = "linux") {
             // A busy machine can take a long time to run the signal probe.
-            kill_process(helper(&child, "--witness"), Signal::STOP).expect("stop");
+            kill_process(helper(&child, "signal-probe"), Signal::STOP).expect("stop");
         }
         send(Pid::from_child(&child), Signal::TERM).expect("sent");
         fixture.wait_until(|| received.exists());

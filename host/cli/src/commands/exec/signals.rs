@@ -1,6 +1,8 @@
 //! Handles the signals that are forwarded to the command.
 
+use std::ffi::{CStr, OsStr, OsString};
 use std::io::{self, Read, Write};
+use std::os::unix::ffi::OsStrExt;
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
@@ -17,6 +19,12 @@ use crate::signals::{FATAL, intercept};
 
 /// How long to wait for a sender that signals keyhost before the rest of its group.
 const DELIVERY_TIMEOUT: Duration = Duration::from_millis(200);
+
+/// Makes this program the [`SignalProbe`]. The value is the agent's socket, or empty.
+pub(crate) const PROBE_VARIABLE: &str = "KEYHOST_RUN_PROBE";
+
+/// The probe's name in the process table. A search for `keyhost` or `tofu` must not match it.
+const PROBE_NAME: &CStr = c"signal-probe";
 
 /// Sends each intercepted signal to `events`.
 pub(super) fn listen(events: Sender<Event>) -> anyhow::Result<()> {
@@ -40,6 +48,9 @@ pub(super) fn ignore() -> anyhow::Result<()> {
 /// keyhost received is pending there, it was sent to the whole group. keyhost waits for the probe's
 /// answer, so the result does not depend on how soon a busy machine runs the probe.
 ///
+/// Its arguments are the command's words. A sender that selects processes by their command lines, as
+/// in `pkill -f 'tofu apply'`, therefore reaches the probe along with the command.
+///
 /// The probe also removes the agent's socket if `keyhost exec` is killed.
 ///
 /// Signals from the terminal, and others sent to the whole process group (as `timeout` does), reach
@@ -49,25 +60,30 @@ pub(super) struct SignalProbe {
     /// `None` if the probe failed to start, in which case every signal is forwarded.
     process: Option<Child>,
     socket: Option<PathBuf>,
+    words: Vec<OsString>,
 }
 
 impl SignalProbe {
-    pub(super) fn start(socket: Option<PathBuf>) -> Self {
+    pub(super) fn start(socket: Option<PathBuf>, words: &[OsString]) -> Self {
         let process = std::env::current_exe()
             .and_then(|program| {
                 let mut command = Command::new(program);
                 block_signals(&mut command);
                 command
-                    .args(["exec", "--witness"])
-                    .arg("--")
-                    .args(&socket)
+                    .arg0(OsStr::from_bytes(PROBE_NAME.to_bytes()))
+                    .args(words)
+                    .env(PROBE_VARIABLE, socket.clone().unwrap_or_default())
                     .stdin(Stdio::piped())
                     .stdout(Stdio::piped())
                     .stderr(Stdio::null())
                     .spawn()
             })
             .ok();
-        Self { process, socket }
+        Self {
+            process,
+            socket,
+            words: words.to_vec(),
+        }
     }
 
     /// Sends a signal that this process received to those `processes` that it has not reached.
@@ -95,7 +111,7 @@ impl SignalProbe {
                 Some(false) if is_last => return false,
                 Some(false) => thread::sleep(Duration::from_millis(1)),
                 None => {
-                    *self = Self::start(self.socket.take());
+                    *self = Self::start(self.socket.take(), &self.words);
                     return false;
                 }
             }
@@ -126,6 +142,8 @@ fn ask(probe: &mut Child, signal: Signal) -> Option<bool> {
 /// The entry point of the probe process. It answers [`ask`] until its pipes close. The parent has
 /// then died, so it removes `socket`.
 pub(crate) fn run_signal_probe(socket: Option<PathBuf>) -> anyhow::Result<()> {
+    #[cfg(target_os = "linux")]
+    rename_process();
     let _ = answer_parent();
 
     if let Some(socket) = &socket
@@ -136,6 +154,15 @@ pub(crate) fn run_signal_probe(socket: Option<PathBuf>) -> anyhow::Result<()> {
         let _ = fs::remove_dir(directory);
     }
     Ok(())
+}
+
+/// Linux names a process after its file, so `killall keyhost` would reach the probe too, and keyhost
+/// would not forward that signal.
+#[cfg(target_os = "linux")]
+#[allow(unsafe_code)]
+fn rename_process() {
+    // SAFETY: the call only reads the name, which ends in a null byte.
+    unsafe { libc::prctl(libc::PR_SET_NAME, PROBE_NAME.as_ptr()) };
 }
 
 fn answer_parent() -> io::Result<()> {
