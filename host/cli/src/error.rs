@@ -12,7 +12,7 @@ use keyhost_compliance::runner::UnknownName;
 use keyhost_config::source::ConfigError;
 use keyhost_policy::host_name::InvalidHost;
 use keyhost_sandbox::component::Refused;
-use keyhost_secrets::message::{Explain, Message};
+use keyhost_secrets::message::{Explain, Message, message};
 
 /// A usage error that the argument parser cannot detect.
 #[derive(Debug, thiserror::Error)]
@@ -37,10 +37,16 @@ impl Explain for UsageError {
 
 /// A program could not be started.
 #[derive(Debug, thiserror::Error)]
-#[error("failed to run {program}\n  {cause}")]
+#[error("{}", self.explain())]
 pub(crate) struct StartFailed {
     pub(crate) program: String,
     pub(crate) cause: io::Error,
+}
+
+impl Explain for StartFailed {
+    fn explain(&self) -> Message {
+        message!("failed to run {}", self.program, cause = self.cause)
+    }
 }
 
 /// Makes keyhost exit with this code and print nothing. Either the code comes from a child process,
@@ -177,6 +183,7 @@ fn explain_one(error: &(dyn Error + 'static)) -> Message {
     try_types!(
         Message,
         UsageError,
+        StartFailed,
         io::Error,
         keyhost::Error,
         keyhost::TeamError,

@@ -49,6 +49,9 @@ const TICK: Duration = Duration::from_millis(250);
 /// How long the leases stay open for a `tofu` that outlives the command.
 const ORPHAN_MINUTES: u64 = 5;
 
+/// Linux's `MAX_ARG_STRLEN` with pages of 4 KiB, in bytes.
+const MAXIMUM_VARIABLE_SIZE: usize = 128 << 10;
+
 /// An event for the process that runs the command.
 enum Event {
     Signal(Signal),
@@ -298,10 +301,27 @@ fn start(
     };
 
     let started = child.spawn().map_err(|cause| StartFailed {
-        cause: not_started(program.as_ref(), cause),
+        cause: oversized_settings(&child, &cause)
+            .unwrap_or_else(|| not_started(program.as_ref(), cause)),
         program: files::shown(program.as_ref()),
     })?;
     Ok(started)
+}
+
+/// Explains the failure to start `child`, if its `TF_ENCRYPTION` is the reason.
+fn oversized_settings(child: &Command, cause: &io::Error) -> Option<io::Error> {
+    let (name, value) = child.get_envs().find(|(name, _)| *name == TF_ENCRYPTION)?;
+    let size = name.len() + "=".len() + value?.len();
+    if cause.kind() != io::ErrorKind::ArgumentListTooLong || size < MAXIMUM_VARIABLE_SIZE {
+        return None;
+    }
+
+    Some(io::Error::other(message!(
+        "TF_ENCRYPTION needs {} KiB for this many methods and remote states, and Linux limits a variable to {} KiB",
+        size.div_ceil(1024),
+        MAXIMUM_VARIABLE_SIZE / 1024,
+        help = "save the output of `keyhost init --print hcl` in a .tf file as a committed block, and run tofu without `exec`"
+    )))
 }
 
 /// Waits for the command, while forwarding signals to it and keeping the leases renewed.

@@ -6,7 +6,7 @@ mod blocks;
 mod targets;
 mod writer;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::env;
 use std::ffi::OsString;
 use std::path::Path;
@@ -253,6 +253,7 @@ impl Encryption {
                 _ => Keys::Usual,
             },
             blocks: Blocks::default(),
+            shared_recorders: BTreeMap::new(),
         };
         if self.scope == Scope::Backend {
             writer.inaccessible_state()?;

@@ -138,8 +138,7 @@ pub(crate) struct Activity {
 impl Activity {
     /// The metadata that may belong to the data of a target, most likely first.
     pub(crate) fn candidates(&self, target: &TargetName) -> Vec<StoredMetadata> {
-        // A data source that only another configuration names sends its metadata through the key
-        // providers of the default.
+        // A named data source also sends metadata through the key providers of the default.
         let default = TargetName::Remote(String::new());
         let is_named = matches!(target, TargetName::Remote(_)) && *target != default;
         let of = |name: &TargetName| -> Vec<_> {
@@ -150,11 +149,13 @@ impl Activity {
                 .collect()
         };
 
-        let own = of(target);
-        if own.is_empty() && is_named {
-            return of(&default);
+        let mut candidates = of(target);
+        if is_named {
+            let mut shared = of(&default);
+            shared.retain(|metadata| !candidates.contains(metadata));
+            candidates.extend(shared);
         }
-        own
+        candidates
     }
 }
 

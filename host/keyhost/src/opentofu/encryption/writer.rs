@@ -39,6 +39,8 @@ pub(super) struct Writer<'a> {
     pub(super) plaintext: Plaintext,
     pub(super) keys: Keys,
     pub(super) blocks: Blocks,
+    /// The recorders that all remote states share, by their metadata keys.
+    pub(super) shared_recorders: BTreeMap<String, Expression>,
 }
 
 /// The metadata keys that no key provider of a target has taken yet.
@@ -186,7 +188,10 @@ impl Writer<'_> {
             self.add_other_sources(methods, recorders.as_ref())?;
         }
 
-        let refuse = self.command(name, Role::Encrypt)?;
+        let refuse = match name {
+            TargetName::Remote(_) => fail(),
+            _ => self.command(name, Role::Encrypt)?,
+        };
         let method = self.agent_method(name, refuse, recorders)?;
         if self.access == Access::ReadOnly {
             methods.insert(0, method);
@@ -203,7 +208,6 @@ impl Writer<'_> {
         default: &[Expression],
         recorders: Option<&Expression>,
     ) -> Result<()> {
-        let fail = || Expression::from(vec!["false"]);
         for name in self.other_sources.iter().cloned().map(TargetName::Remote) {
             // When `tofu` starts, it runs the key provider of each target's first method. This
             // method has none.
@@ -284,9 +288,26 @@ impl Writer<'_> {
     ) -> Result<Option<Expression>> {
         let providers = keys
             .iter()
-            .map(|key| self.provider(target, Role::Record, key))
+            .map(|key| self.recorder(target, key))
             .collect::<Result<Vec<_>>>()?;
         Ok((!providers.is_empty()).then(|| first_of(providers)))
+    }
+
+    /// Data sources share the recorders of the default, or else `TF_ENCRYPTION` would need one for
+    /// each pair of a data source and a method. Each keeps its own for [`COMMON_KEY`], which most
+    /// states have, so that the agent knows which metadata to try first and to explain in an error.
+    fn recorder(&mut self, target: &TargetName, key: &str) -> Result<Expression> {
+        if !matches!(target, TargetName::Remote(_)) || key == COMMON_KEY {
+            return self.provider(target, Role::Record, key);
+        }
+        if let Some(recorder) = self.shared_recorders.get(key) {
+            return Ok(recorder.clone());
+        }
+
+        let recorder = self.provider(&TargetName::Remote(String::new()), Role::Record, key)?;
+        self.shared_recorders
+            .insert(key.to_owned(), recorder.clone());
+        Ok(recorder)
     }
 
     /// Declares the external method through which the agent decrypts.
@@ -371,6 +392,12 @@ impl Writer<'_> {
         };
         command(self.encryption, self.agent, call)
     }
+}
+
+/// The shortest command that fails, for a method that nobody expects to work. For example, `tofu`
+/// never encrypts a remote state.
+fn fail() -> Expression {
+    vec!["false"].into()
 }
 
 fn command(encryption: &Encryption, agent: &Agent, call: Call) -> Result<Expression> {
