@@ -191,6 +191,15 @@ impl Agent {
         }
     }
 
+    /// Warns if the checks so far have relied on an incomplete search of the repository.
+    #[doc(hidden)]
+    pub fn warn_about_search(&self) {
+        let lookup = &self.resolver.lookup;
+        if let Some(warning) = lookup.used_tree().and_then(|tree| lookup.omissions(&tree)) {
+            self.warn_once(&warning.to_string());
+        }
+    }
+
     /// Shows a warning about the choice of a key once, and keeps it for the end of the command.
     pub(crate) fn warn_about_key(&self, warning: &Message) {
         let text = warning.to_string();

@@ -179,7 +179,7 @@ impl Encryption {
         let resolver = &agent.resolver;
         let lookup = &resolver.lookup;
         let is_needed = resolver.all().iter().any(|loaded| loaded.has_targets())
-            || lookup.is_enabled && !lookup.tree().is_complete;
+            || lookup.is_enabled && lookup.tree().is_cut_off;
         if !is_needed {
             return Ok(None);
         }

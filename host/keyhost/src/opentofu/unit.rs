@@ -23,6 +23,7 @@ pub(super) mod standalone;
 pub(super) mod state_paths;
 pub(super) mod survey;
 pub(super) mod tree;
+pub(super) mod unreadable;
 
 mod fallback;
 mod sparse;

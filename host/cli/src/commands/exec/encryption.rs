@@ -277,6 +277,7 @@ pub(super) fn warn_before(command: &Exec, setup: &Setup) {
     for warning in config.warnings() {
         setup.agent.warn_once(warning);
     }
+    setup.agent.warn_about_search();
 
     if !setup.expects_tofu(command) {
         return;
@@ -325,6 +326,7 @@ pub(super) fn warn_after(command: &Exec, setup: &Setup, exit_code: u8) {
     let mut findings = diagnosis::after_command(&setup.agent, &setup.migration, succeeded);
     findings.retain(|finding| !matches!(finding, Finding::Unreadable(_)));
     show(setup, findings);
+    setup.agent.warn_about_search();
     setup.agent.repeat_key_warnings();
 
     for failure in diagnosis::failures(&setup.agent) {

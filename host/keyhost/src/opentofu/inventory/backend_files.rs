@@ -10,6 +10,7 @@ use super::discovery::Candidate;
 use crate::opentofu::paths::absolute;
 use crate::opentofu::unit::backend::{is_any_option, is_ever_required};
 use crate::opentofu::unit::tree::Listing;
+use crate::opentofu::unit::unreadable::Unreadable;
 
 /// Leaves each module with the backend files that none of its declarations uses or excludes. Besides
 /// its own `*.tfbackend` files, those are the files beside a declared one that look like it. Only
@@ -90,10 +91,15 @@ fn location_settings(file: &Path) -> BTreeSet<String> {
         .collect()
 }
 
-/// The files beside `file` that set its `names`, and otherwise only settings of a backend.
+/// The files beside `file` that set its `names`, and otherwise only settings of a backend. A file
+/// that cannot be read may be one.
 fn look_alikes(file: &Path, names: &BTreeSet<String>) -> Vec<PathBuf> {
     let mut others = siblings(file);
     others.retain(|other| {
+        if Unreadable::at(other).is_some() {
+            return !names.is_empty();
+        }
+
         let own = location_settings(other);
         !names.is_empty()
             && own.is_superset(names)

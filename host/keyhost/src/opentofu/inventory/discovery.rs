@@ -15,12 +15,13 @@ use crate::error::{Error, Result};
 use crate::opentofu::paths::{canonical, directory_of};
 use crate::opentofu::runner::Runner;
 use crate::opentofu::runner::terragrunt::Terragrunt;
-use crate::opentofu::unit::backend::Backend;
+use crate::opentofu::unit::backend::{Backend, STATE_FILE};
 use crate::opentofu::unit::download::to_logical_path;
 use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::error::UnitError;
 use crate::opentofu::unit::lookup::{Declared, Lookup};
 use crate::opentofu::unit::tree::Listing;
+use crate::opentofu::unit::unreadable::Unreadable;
 
 /// Why keyhost skips a directory when it searches for states.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -132,7 +133,7 @@ impl Search<'_> {
                 return self.skip(path, Skipped::Repository);
             }
             Ok(listing) => listing,
-            Err(_) if self.lookup.declared(&source)?.is_excluded => {
+            Err(_) if self.lookup.excludes(&source) => {
                 return self.skip(path, Skipped::Excluded);
             }
             Err(error) => return Err(UnitError::unreadable(path, &error).into()),
@@ -308,10 +309,12 @@ impl Candidate {
     /// or the `states` block declares a location for it.
     pub(crate) fn is_in_use(&self, environment: &Environment) -> bool {
         let local = Backend::implicit(&self.source);
+        let data = environment.data_directory(&self.source);
         !self.declared.locations.is_empty()
             || local.local_workspaces().len() > 1
             || local.has_local_state("default")
-            || Backend::saved(&self.source, &environment.data_directory(&self.source)).is_some()
+            || Backend::saved(&self.source, &data).is_some()
+            || Unreadable::at(data.join(STATE_FILE)).is_some()
     }
 
     /// Whether the module is set up to encrypt a state, which only a root module can have.

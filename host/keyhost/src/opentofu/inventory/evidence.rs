@@ -14,12 +14,13 @@ use keyhost_secrets::shown_text::sanitize;
 use super::backend_files::siblings;
 use crate::error::{Error, Result};
 use crate::opentofu::paths::{absolute, directory_of, shown};
-use crate::opentofu::unit::backend::Backend;
+use crate::opentofu::unit::backend::{Backend, STATE_FILE};
 use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::error::UnitError;
 use crate::opentofu::unit::gap::{Block, FileKind, Gap, Sign, Suggestion, pattern_of};
 use crate::opentofu::unit::lookup::{Declared, Origin};
 use crate::opentofu::unit::site::{Location, Module, Site, StateVariables};
+use crate::opentofu::unit::unreadable::Unreadable;
 
 /// Stands for a file that keyhost cannot name.
 const PLACEHOLDER: &str = "FILE";
@@ -99,6 +100,7 @@ impl Evidence<'_> {
         }
 
         gaps.extend(missing_backend);
+        gaps.extend(self.unreadable_files());
         locations.extend(unmigrated);
         Ok((locations, gaps))
     }
@@ -313,6 +315,29 @@ impl Evidence<'_> {
         Ok(gaps)
     }
 
+    /// A gap for each file that should have been searched for a location, but cannot be read.
+    fn unreadable_files(&self) -> Vec<Gap> {
+        let module = &self.module;
+        let saved = self
+            .environment
+            .data_directory(module.working)
+            .join(STATE_FILE);
+
+        let mut files = BTreeSet::from([saved]);
+        if let Some(first) = self.declared.locations.first()
+            && self.has_backend_variables()
+        {
+            files.extend(self.beside_var_files(first));
+        }
+
+        files
+            .iter()
+            .filter(|file| !self.declared.excludes(file))
+            .filter_map(Unreadable::at)
+            .map(|file| self.gap(Sign::UnreadableFile(file, self.suggest(Block::Empty))))
+            .collect()
+    }
+
     /// A gap for each unused file that, added to the `first` declaration, does not lead to a declared
     /// location. A file with only credentials or options causes none.
     fn unused_files(&self, first: &Declaration, locations: &[Location]) -> Vec<Gap> {
@@ -408,8 +433,16 @@ impl Evidence<'_> {
     }
 
     fn unused_file(&self, file: &str, kind: FileKind, suggestion: Suggestion) -> Gap {
+        let file = absolute(self.module.source, file);
+        // The name of a `*.tfbackend` file is evidence enough.
+        if file.extension() != Some("tfbackend".as_ref())
+            && let Some(unreadable) = Unreadable::at(&file)
+        {
+            return self.gap(Sign::UnreadableFile(unreadable, suggestion));
+        }
+
         self.gap(Sign::UnusedFile {
-            file: absolute(self.module.source, file),
+            file,
             kind,
             suggestion,
         })

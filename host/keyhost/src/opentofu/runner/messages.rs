@@ -11,6 +11,9 @@ pub(super) const NO_STATE: &str = "No state file was found";
 pub(crate) const NO_MATCH: &str = "Invalid target address No matching objects found";
 
 pub(crate) const UNENCRYPTED: &str = "encountered unencrypted payload";
+
+/// A method was called, and failed to decrypt or to encrypt.
+pub(crate) const METHOD_FAILED: [&str; 2] = ["decryption failed", "encryption failed"];
 pub(super) const NO_WORKSPACES: &str = "workspaces not supported";
 pub(super) const NOT_INITIALIZED: &str = "Backend initialization required";
 

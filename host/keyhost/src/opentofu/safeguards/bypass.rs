@@ -9,8 +9,9 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime};
 
 use keyhost_config::{lookup, workspace};
+use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::file;
-use keyhost_secrets::message::{Explain, message, shell_word};
+use keyhost_secrets::message::{Explain, Message, message, shell_word};
 use serde_json::Value;
 
 use super::diagnosis::{self, Finding};
@@ -28,6 +29,7 @@ use crate::opentofu::server::Server;
 use crate::opentofu::unit::backend::{Backend, MAXIMUM_STATE_SIZE, STATE_FILE, is_file_encrypted};
 use crate::opentofu::unit::download::{MARKER, directory_option};
 use crate::opentofu::unit::tree::{Listing, Tree};
+use crate::opentofu::unit::unreadable::Unreadable;
 
 /// The words with which a command asks Terragrunt or `tofu` to write a state.
 const WRITING_WORDS: [&str; 5] = ["apply", "destroy", "import", "push", "refresh"];
@@ -67,13 +69,18 @@ impl Check {
         let option = directory_option(&words);
         let variable = server.agent().environment().get("TG_DOWNLOAD_DIR");
 
+        // Files get their times from a clock that lags the system's.
+        let start = server
+            .socket()
+            .metadata()
+            .and_then(|socket| socket.modified());
+
         Some(Self {
             may_write: is_script || has_writing_word,
             downloads: option.map(OsStr::new).or(variable).map(PathBuf::from),
             is_migration: *migration != Migration::None,
             invocation,
-            // Files get their times from a clock that lags the system's.
-            start: server.socket().metadata().ok()?.modified().ok()?,
+            start: start.unwrap_or_else(|_| SystemTime::now()),
         })
     }
 
@@ -95,6 +102,7 @@ impl Check {
 
             self.warn_about_test_state(agent, &directory);
             self.warn_about_other_key(agent, &directory, &backend);
+            self.warn_about_unreadable(agent, &directory, &data, &backend);
             if self.invocation.is_test()
                 || !self.has_plaintext(agent, &directory, &data, backend, deadline)
             {
@@ -170,6 +178,33 @@ impl Check {
         agent.warn_once(&warning.to_string());
     }
 
+    /// Warns about a state or a saved backend that the command may have written as another user, as
+    /// in a container.
+    fn warn_about_unreadable(
+        &self,
+        agent: &Agent,
+        directory: &Path,
+        data: &Path,
+        backend: &Backend,
+    ) {
+        let lookup = &agent.resolver.lookup;
+        // If a file's time is unknown too, that of the nearest visible directory stands for it.
+        let may_be_new = |path: &Path| {
+            path.ancestors()
+                .find(|visible| visible.exists())
+                .is_some_and(|visible| self.is_new(visible))
+        };
+
+        let unreadable = backend
+            .unreadable_states()
+            .into_iter()
+            .chain(Unreadable::at(data.join(STATE_FILE)))
+            .find(|file| may_be_new(&file.path) && !lookup.excludes(&file.path));
+        if let Some(file) = unreadable {
+            warn_unchecked(agent, directory, &message!("{file}"));
+        }
+    }
+
     /// The files of a local backend that the command wrote.
     fn new_states(&self, backend: &Backend) -> impl Iterator<Item = PathBuf> {
         backend
@@ -190,13 +225,28 @@ impl Check {
             return vec![canonical(&self.invocation.directory)];
         }
 
+        let lookup = &agent.resolver.lookup;
+        let repository = Tree::read(&lookup.top());
+
+        // The command may have started in a directory that the tree leaves out, such as a hidden one.
+        let start = canonical(&self.invocation.directory);
+        let is_left_out = start.starts_with(&repository.top)
+            && repository
+                .listings
+                .iter()
+                .all(|listing| listing.path != start);
         let downloads = self.downloads.as_deref().map(canonical);
-        iter::once(agent.resolver.lookup.top())
-            .chain(downloads)
-            .flat_map(|top| Tree::read(&top).listings)
-            .filter(Listing::is_module)
-            .map(|listing| listing.path)
-            .collect()
+        let others = is_left_out.then_some(start).into_iter().chain(downloads);
+
+        let mut modules = Vec::new();
+        for tree in iter::once(repository).chain(others.map(|top| Tree::read(&top))) {
+            if let Some(warning) = lookup.omissions(&tree) {
+                agent.warn_once(&warning.to_string());
+            }
+            let listings = tree.listings.into_iter().filter(Listing::is_module);
+            modules.extend(listings.map(|listing| listing.path));
+        }
+        modules
     }
 
     /// Whether the command used the module, and left it with a state that should be encrypted.
@@ -226,15 +276,23 @@ impl Check {
             directory == canonical(&self.invocation.directory)
                 || directory.join(guard::FILE_NAME).exists() && is_from_terraform(data)
         };
-        let was_used = self.is_new(&data.join(STATE_FILE))
-            || self.may_write
-                && (self.is_refreshed_copy(directory) || !agent.was_used() && is_suspect());
+        let has_sign = self.is_new(&data.join(STATE_FILE))
+            || self.may_write && self.is_refreshed_copy(directory);
+        let was_used = has_sign || self.may_write && !agent.was_used() && is_suspect();
+
+        if !was_used || was_served(agent, directory) || !is_required() {
+            return false;
+        }
 
         let workspace = workspace::selected(agent.environment().get("TF_WORKSPACE"), data);
-        was_used
-            && !was_served(agent, directory)
-            && is_required()
-            && plaintext::is_in(agent, directory, backend, &workspace, deadline)
+        plaintext::is_in(agent, directory, backend, &workspace, deadline).unwrap_or_else(|error| {
+            // A command such as `psql` needs only a lease. The backend may need that lease too, which
+            // is closed by now.
+            if (has_sign || !has_leases(agent)) && !agent.resolver.lookup.excludes(directory) {
+                warn_unchecked(agent, directory, &error.explain().without_help());
+            }
+            false
+        })
     }
 
     /// The directory in which the command saved the module's backend, or else the usual one. A script
@@ -271,6 +329,24 @@ impl Check {
             .and_then(|file| file.modified())
             .is_ok_and(|time| time > self.start)
     }
+}
+
+fn warn_unchecked(agent: &Agent, directory: &Path, cause: &Message) {
+    let warning = message!(
+        "cannot check whether the command left an unencrypted state in {}",
+        module_name(&lookup::outside_caches(directory)),
+        cause = cause,
+        help = "run `keyhost status --check` with access to that state"
+    );
+    agent.warn_once(&warning.to_string());
+}
+
+fn has_leases(agent: &Agent) -> bool {
+    let config = agent.root().config();
+    config
+        .addresses(PluginKind::EphemeralResource)
+        .next()
+        .is_some()
 }
 
 fn was_served(agent: &Agent, directory: &Path) -> bool {

@@ -9,9 +9,10 @@ use std::time::Instant;
 
 use keyhost_config::inputs::TF_ENCRYPTION;
 
+use crate::error::{Result, failure};
 use crate::opentofu::agent::Agent;
 use crate::opentofu::runner::command;
-use crate::opentofu::runner::messages::UNENCRYPTED;
+use crate::opentofu::runner::messages::{METHOD_FAILED, UNENCRYPTED};
 use crate::opentofu::runner::process::{self, Finished};
 use crate::opentofu::runner::scratch::Scratch;
 use crate::opentofu::unit::backend::Backend;
@@ -36,19 +37,31 @@ pub(super) fn is_in_backend(
     deadline: Instant,
 ) -> bool {
     let backend = Backend::current(agent.environment(), directory);
-    is_in(agent, directory, backend, workspace, deadline)
+    // This only explains a failure that `tofu` has already reported.
+    is_in(agent, directory, backend, workspace, deadline).unwrap_or(false)
 }
 
-/// Like [`is_in_backend`], for any `backend` of the module.
+/// Like [`is_in_backend`], for any `backend` of the module. Fails if the backend cannot be read.
 pub(super) fn is_in(
     agent: &Agent,
     directory: &Path,
     backend: Backend,
     workspace: &str,
     deadline: Instant,
-) -> bool {
-    run_init(agent, directory, backend, workspace, deadline)
-        .is_some_and(|init| init.failed_with(UNENCRYPTED))
+) -> Result<bool> {
+    if backend.is_local() || backend.receives_plaintext() {
+        return Ok(false);
+    }
+
+    let init = run_init(agent, directory, backend, workspace, deadline)?;
+    if init.failed_with(UNENCRYPTED) {
+        return Ok(true);
+    }
+    if init.succeeded || METHOD_FAILED.iter().any(|phrase| init.failed_with(phrase)) {
+        return Ok(false);
+    }
+    // `tofu`'s own message may quote the backend's credentials.
+    Err(failure("tofu failed to read the backend"))
 }
 
 fn run_init(
@@ -57,15 +70,16 @@ fn run_init(
     backend: Backend,
     workspace: &str,
     deadline: Instant,
-) -> Option<Finished> {
-    if backend.is_local() || backend.receives_plaintext() || Instant::now() >= deadline {
-        return None;
+) -> Result<Finished> {
+    let too_slow = || failure("the time for reading backends ran out");
+    if Instant::now() >= deadline {
+        return Err(too_slow());
     }
 
     let caller = agent.caller(directory).in_workspace(workspace);
-    let mut site = agent.resolve(&caller).ok()?.site;
+    let mut site = agent.resolve(&caller)?.site;
     site.backend = backend;
-    let scratch = Scratch::new(&site).ok()?;
+    let scratch = Scratch::new(&site)?;
 
     let program = program::chosen(None, agent.environment());
     let mut command = command::tofu(&program, agent.environment(), &site.working, Some(&scratch));
@@ -76,7 +90,7 @@ fn run_init(
         .args(["init", "-no-color", "-get=false", "-plugin-dir"])
         .arg(scratch.empty_directory());
 
-    process::start(&mut command, Stdio::null())
-        .ok()?
+    process::start(&mut command, Stdio::null())?
         .finish_by(deadline)
+        .ok_or_else(too_slow)
 }

@@ -7,7 +7,9 @@
 use std::ffi::{OsStr, OsString};
 use std::os::unix::fs::symlink;
 use std::process::{Command, Stdio};
-use std::{env, iter};
+use std::{env, io, iter};
+
+use keyhost_secrets::message::message;
 
 use super::guard;
 use crate::error::Result;
@@ -74,10 +76,18 @@ pub fn intercepting_path(server: &Server) -> Option<OsString> {
     }
 
     let link = server.socket().with_file_name(NAME);
-    symlink(env::current_exe().ok()?, &link).ok()?;
-
     let own = iter::once(link.parent()?.to_owned());
-    env::join_paths(own.chain(env::split_paths(&path))).ok()
+    let intercepting = env::current_exe()
+        .and_then(|keyhost| symlink(keyhost, &link))
+        .and_then(|()| {
+            env::join_paths(own.chain(env::split_paths(&path))).map_err(io::Error::other)
+        });
+
+    if let Err(error) = &intercepting {
+        let warning = message!("cannot keep Terraform from writing unencrypted states\n  {error}");
+        server.agent().warn_once(&warning.to_string());
+    }
+    intercepting.ok()
 }
 
 /// `PATH` without the links of [`intercepting_path`], which a version manager would find again.

@@ -31,6 +31,7 @@ use crate::opentofu::unit::lookup::Lookup;
 use crate::opentofu::unit::neighbour::is_neighbour;
 use crate::opentofu::unit::resolver::file_metadata;
 use crate::opentofu::unit::state_paths::StatePaths;
+use crate::opentofu::unit::unreadable::Unreadable;
 
 /// A retirement in progress. It holds the key file's write lock.
 pub struct Retirement<'a> {
@@ -163,6 +164,11 @@ impl Retirement<'_> {
             let files = key_files::search(&lookup, top).state_files;
             let states = LazyCell::new(|| StatePaths::read(&lookup, &files));
             for path in &files {
+                if let Some(file) = Unreadable::at(path) {
+                    self.add_unreadable(&lookup, &states, &file);
+                    continue;
+                }
+
                 let generation = file_metadata(path).and_then(|stored| GenerationRef::of(&stored));
                 if let Some(generation) = generation.filter(|own| self.retires(own)) {
                     let blocker = self.loose_file(&lookup, &states, path, generation.number);
@@ -233,6 +239,35 @@ impl Retirement<'_> {
         accepted.any(|generation| generation.reference == *reference)
     }
 
+    /// The module whose state a file is, if that module has another configuration.
+    fn other_module<'s>(
+        &self,
+        lookup: &Lookup,
+        states: &'s StatePaths,
+        path: &Path,
+    ) -> Option<&'s Path> {
+        let module = states.module_of(path)?;
+        let config = lookup.state_config(module, None).ok()??;
+        (directory_of(&config) != canonical(self.key.providers.config.directory()))
+            .then_some(module)
+    }
+
+    /// Another team's state may be private, so it causes only a warning.
+    fn add_unreadable(&mut self, lookup: &Lookup, states: &StatePaths, file: &Unreadable) {
+        let directory = directory_of(&file.path);
+        let declared = lookup.declared(&directory).unwrap_or_default();
+        let message = message!(
+            "{file}",
+            help = "make it readable; if it does not need this key, {}",
+            Suggestion::new(&declared, &directory).exclude_file(&file.path)
+        );
+
+        match self.other_module(lookup, states, &file.path) {
+            Some(_) => self.key.providers.user.warn_once(&message),
+            None => self.blockers.push(message),
+        }
+    }
+
     /// The blocker for a state file that no examined backend has.
     fn loose_file(
         &self,
@@ -241,15 +276,9 @@ impl Retirement<'_> {
         path: &Path,
         generation: u32,
     ) -> Message {
-        let own = canonical(self.key.providers.config.directory());
-        let has_other_config = |module: &&Path| {
-            let config = lookup.state_config(module, None).ok().flatten();
-            config.is_some_and(|config| directory_of(&config) != own)
-        };
-
         // `state rotate` would refuse to give another configuration's state this key.
         let name = shown(path);
-        let command = match states.module_of(path).filter(has_other_config) {
+        let command = match self.other_module(lookup, states, path) {
             Some(module) => format!("rekey --migrate-from parent {}", shell_word(&shown(module))),
             None => format!("state rotate {}", shell_word(&name)),
         };

@@ -13,6 +13,7 @@ use serde_json::Value;
 use url::Url;
 
 use super::environment::Environment;
+use super::unreadable::{Unreadable, is_absent};
 use crate::error::{Result, failure};
 use crate::keys::envelope::{Contents, is_encrypted};
 use crate::keys::file::{Access, replace};
@@ -270,16 +271,33 @@ impl Backend {
     }
 
     /// Whether a workspace has a local state. An empty file does not count, because `tofu` leaves
-    /// one when it moves a state to another backend.
+    /// one when it moves a state to another backend. A path that cannot be examined may have one.
     pub(crate) fn has_local_state(&self, workspace: &str) -> bool {
-        self.state_path(workspace)
-            .and_then(|path| fs::metadata(path).ok())
-            .is_some_and(|file| file.len() > 0)
+        match self.state_path(workspace).map(fs::metadata) {
+            Some(Ok(file)) => file.len() > 0,
+            Some(Err(error)) => !is_absent(&error),
+            None => false,
+        }
     }
 
-    /// The unencrypted backups of all workspaces, including those from before the module had this
-    /// backend.
+    /// The local states that cannot be read, and their directory if it cannot be listed.
+    pub(crate) fn unreadable_states(&self) -> Vec<Unreadable> {
+        self.local_workspaces()
+            .iter()
+            .filter_map(|name| self.state_path(name))
+            .chain(self.workspace_directory().map(Path::to_owned))
+            .filter_map(Unreadable::at)
+            .collect()
+    }
+
     pub(crate) fn unencrypted_backups(&self, module: &Path) -> Vec<PathBuf> {
+        let mut backups = self.backups(module);
+        backups.retain(|path| is_file_encrypted(path) == Some(false));
+        backups
+    }
+
+    /// The backups of all workspaces, including those from before the module had this backend.
+    pub(crate) fn backups(&self, module: &Path) -> Vec<PathBuf> {
         let mut backups = Vec::new();
         for backend in [&Self::implicit(&canonical(module)), self] {
             let workspaces = backend.local_workspaces().into_iter();
@@ -295,7 +313,6 @@ impl Backend {
 
         backups.sort();
         backups.dedup();
-        backups.retain(|path| is_file_encrypted(path) == Some(false));
         backups
     }
 

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::shown_text::sanitize;
 
+use super::{tree, unreadable};
 use crate::error::Blame;
 use crate::opentofu::paths::{module_name, shown};
 
@@ -23,6 +24,8 @@ pub enum UnitError {
         directory: PathBuf,
         /// The operating system's error.
         cause: String,
+        /// Whether there is no such directory.
+        is_absent: bool,
     },
     /// A directory has no root module in or below it.
     NoModule,
@@ -202,6 +205,8 @@ pub enum UnitError {
         /// The option's name.
         option: &'static str,
     },
+    /// No configuration is found for a directory, and there are too many files to rule out others.
+    IncompleteSearch(PathBuf),
 }
 
 impl UnitError {
@@ -209,6 +214,7 @@ impl UnitError {
         Self::Unreadable {
             directory: directory.to_owned(),
             cause: cause.to_string(),
+            is_absent: unreadable::is_absent(cause),
         }
     }
 
@@ -216,6 +222,7 @@ impl UnitError {
         match self {
             Self::MissingModule { .. }
             | Self::UnknownConfiguration(_)
+            | Self::IncompleteSearch(_)
             | Self::UnsearchedConfiguration { .. }
             | Self::OtherRepository { .. }
             | Self::NeighbouringConfiguration { .. }
@@ -238,11 +245,18 @@ impl UnitError {
 impl Explain for UnitError {
     fn explain(&self) -> Message {
         match self {
-            Self::Unreadable { directory, cause } => message!(
-                "cannot read {}\n  {cause}",
-                shown(directory),
-                help = "pass the directory of a root module, or a parent of it"
-            ),
+            Self::Unreadable {
+                directory,
+                cause,
+                is_absent,
+            } => {
+                let help = if *is_absent {
+                    "pass the directory of a root module, or a parent of it"
+                } else {
+                    "make it readable, or exclude it in the `states` block"
+                };
+                message!("cannot read {}\n  {cause}", shown(directory)).help(help)
+            }
             Self::NoModule => message!(
                 "found no OpenTofu root module or Terragrunt unit",
                 help = "pass the directory of a root module"
@@ -267,6 +281,12 @@ impl Explain for UnitError {
             Self::SeveralLocations => message!(
                 "the module has states in several locations",
                 help = "use `keyhost::inventory::Inventory`"
+            ),
+            Self::IncompleteSearch(directory) => message!(
+                "cannot tell which keyhost.hcl applies to {}\n  no parent directory has one, and the search for others is incomplete",
+                shown(directory),
+                cause = tree::CUT_OFF,
+                help = "add a keyhost.hcl to the module, or pass --config"
             ),
             Self::UnknownConfiguration(directory) => message!(
                 "cannot tell which keyhost.hcl applies to {}\n  no parent directory has one, and the repository has several",

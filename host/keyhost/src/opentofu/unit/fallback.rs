@@ -72,7 +72,9 @@ fn require_only_one(lookup: &Lookup, start: &Loaded, source: &Path, tree: &Tree)
         .find(|path| identity(path) != start.variant.identity);
 
     match other {
-        None if tree.is_complete && omitted.is_ok() => Ok(()),
+        None if tree.is_cut_off => Err(UnitError::IncompleteSearch(source.to_owned()).into()),
+        None if omitted.is_err() => Err(UnitError::UnlistedCheckout(tree.top.clone()).into()),
+        None => Ok(()),
         Some(other) if repository(&tree.top).is_none() => {
             Err(UnitError::NeighbouringConfiguration {
                 directory: source.to_owned(),
@@ -80,7 +82,7 @@ fn require_only_one(lookup: &Lookup, start: &Loaded, source: &Path, tree: &Tree)
             }
             .into())
         }
-        _ => Err(UnitError::UnknownConfiguration(source.to_owned()).into()),
+        Some(_) => Err(UnitError::UnknownConfiguration(source.to_owned()).into()),
     }
 }
 

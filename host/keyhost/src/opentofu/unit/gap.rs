@@ -10,6 +10,7 @@ use keyhost_secrets::message::{Explain, Message};
 use keyhost_secrets::shown_text::sanitize;
 
 use super::lookup::Declared;
+use super::unreadable::Unreadable;
 use crate::keys::overridden;
 use crate::opentofu::paths::{canonical, directory_of, module_name, shown};
 
@@ -43,6 +44,8 @@ pub(crate) enum Sign {
         /// How to say that there is no such state.
         advice: String,
     },
+    /// A file that may name another location cannot be read.
+    UnreadableFile(Unreadable, Suggestion),
     /// A Terragrunt stack has no unit.
     EmptyStack(Suggestion),
     /// Another module has the same location. `variable` is the environment variable that supplies it.
@@ -124,6 +127,9 @@ impl Gap {
                 "{module} may have a state that keyhost cannot find\n  its backend is local, and this checkout lacks {}",
                 shown(path)
             ),
+            Sign::UnreadableFile(file, _) => {
+                format!("{module} may have a state that keyhost cannot find\n  {file}")
+            }
             Sign::EmptyStack(_) => format!(
                 "{module} may have states that keyhost cannot find\n  Terragrunt generated no unit for its stack"
             ),
@@ -165,6 +171,10 @@ impl Gap {
                 suggestion.exclude(),
             ],
             Sign::NoLocalState { advice, .. } => vec!["use the checkout that has the state".to_owned(), advice.clone()],
+            Sign::UnreadableFile(file, suggestion) => vec![format!(
+                "make it readable; if it names no other location, {}",
+                suggestion.exclude_file(&file.path)
+            )],
             Sign::EmptyStack(suggestion) => vec![suggestion.exclude()],
             Sign::SharedLocation {
                 variable: Some(name),

@@ -10,7 +10,7 @@ use keyhost_config::inputs::Inputs;
 use keyhost_config::lookup::{self, FILE_NAME};
 use keyhost_config::source::ConfigError;
 use keyhost_config::states::{Declaration, States};
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Message, message};
 
 use super::caller::Caller;
 use super::command_line::CommandLine;
@@ -19,7 +19,7 @@ use super::environment::Environment;
 use super::error::UnitError;
 use super::site::Module;
 use super::sparse::{self, Omitted};
-use super::tree::{STACK_DIRECTORY, Tree};
+use super::tree::{CUT_OFF, STACK_DIRECTORY, Tree};
 use crate::error::{Error, Result};
 use crate::keys::cache::lock;
 use crate::opentofu::paths::{canonical, directory_of, identity, module_name, repository, shown};
@@ -89,6 +89,43 @@ impl Lookup {
 
     pub(crate) fn tree(&self) -> Arc<Tree> {
         Arc::clone(lock(&self.tree).get_or_insert_with(|| Arc::new(Tree::read(&self.top()))))
+    }
+
+    /// The result of [`Lookup::tree`], if a check has needed it.
+    pub(crate) fn used_tree(&self) -> Option<Arc<Tree>> {
+        lock(&self.tree).clone()
+    }
+
+    /// Says what a search has left out, apart from the paths that the user has excluded.
+    pub(crate) fn omissions(&self, tree: &Tree) -> Option<Message> {
+        let summary = message!(
+            "the search of {} is incomplete, so keyhost may miss a configuration or an unencrypted state",
+            module_name(&tree.top)
+        );
+        if tree.is_cut_off {
+            let help = "make the project a Git repository, or move unrelated files out of it";
+            return Some(summary.cause(CUT_OFF).help(help));
+        }
+
+        let mut paths = tree
+            .unreadable
+            .iter()
+            .filter(|unreadable| !self.excludes(&unreadable.path));
+        let first = paths.next()?;
+        let cause = match paths.count() {
+            0 => first.to_string(),
+            others => format!("{first}, and {others} more"),
+        };
+        let help = "make each such path readable, or exclude it in the `states` block";
+        Some(summary.cause(&cause).help(help))
+    }
+
+    /// Whether a `states` block excludes an absolute path, which need not be readable.
+    pub(crate) fn excludes(&self, path: &Path) -> bool {
+        path.ancestors()
+            .skip(1)
+            .flat_map(|parent| self.declared(parent))
+            .any(|declared| declared.excludes(path))
     }
 
     pub(crate) fn origin(&self, caller: &Caller) -> Origin {

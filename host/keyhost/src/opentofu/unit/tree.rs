@@ -10,7 +10,8 @@ use keyhost_config::module::{GUARD_FILE, is_module_file};
 use keyhost_secrets::file;
 
 use super::download::MARKER;
-use crate::opentofu::paths::canonical;
+use super::unreadable::{Unreadable, is_absent};
+use crate::opentofu::paths::{canonical, repository};
 
 pub(crate) const UNIT_FILES: [&str; 2] = ["terragrunt.hcl", "terragrunt.hcl.json"];
 pub(crate) const STACK_FILE: &str = "terragrunt.stack.hcl";
@@ -19,8 +20,13 @@ pub(crate) const STACK_DIRECTORY: &str = ".terragrunt-stack";
 /// Directories that hold only a tool's own data or downloads. A `Listing` omits them.
 const DOWNLOADS: [&str; 3] = [".git", ".terraform", "node_modules"];
 
-/// A [`Tree`] is listed while a key request waits, so it stops after this many directory entries.
+/// Outside Git, nothing marks where a project ends, and a [`Tree`] might cover the whole disk. So it
+/// stops there after this many directory entries.
 const MAXIMUM_ENTRIES: usize = 100_000;
+
+/// Why a [`Tree`] is cut off.
+pub(super) const CUT_OFF: &str =
+    "outside a Git repository, keyhost stops after 100,000 files and directories";
 
 /// The names in one directory, sorted.
 #[derive(Clone, Default)]
@@ -92,6 +98,22 @@ impl Listing {
     }
 }
 
+/// Whether a module or Terragrunt unit may be in or below `directory`.
+pub(super) fn may_have_module(directory: &Path) -> bool {
+    let listing = match Listing::read(directory) {
+        Ok(listing) => listing,
+        Err(error) => return !is_absent(&error),
+    };
+
+    listing.is_module()
+        || listing.is_unit()
+        || listing.is_stack()
+        || listing
+            .directories
+            .iter()
+            .any(|child| may_have_module(child))
+}
+
 /// The directories that can affect a command, in breadth-first order.
 pub(crate) struct Tree {
     pub(crate) top: PathBuf,
@@ -102,12 +124,15 @@ pub(crate) struct Tree {
     pub(crate) units: Vec<PathBuf>,
     /// The hidden directories that were skipped, outside the download directories.
     hidden: Vec<PathBuf>,
-    pub(crate) is_complete: bool,
+    /// Whether the search stopped at [`MAXIMUM_ENTRIES`].
+    pub(crate) is_cut_off: bool,
+    /// The directories and configurations that could not be read.
+    pub(super) unreadable: Vec<Unreadable>,
 }
 
 impl Tree {
-    /// Lists `top` and the directories below it. Skips links, unreadable directories, and hidden
-    /// directories except Terragrunt's.
+    /// Lists `top` and the directories below it. Skips links, and hidden directories except
+    /// Terragrunt's.
     pub(crate) fn read(top: &Path) -> Self {
         Self::read_all(top, &[top.to_owned()], false)
     }
@@ -136,24 +161,32 @@ impl Tree {
             configs: Vec::new(),
             units: Vec::new(),
             hidden: Vec::new(),
-            is_complete: true,
+            is_cut_off: false,
+            unreadable: Vec::new(),
         };
+        let is_limited = repository(&canonical(top)).is_none();
 
         let mut queue: VecDeque<_> = tops.iter().map(|top| (top.clone(), false)).collect();
         let mut entries = 0;
         while let Some((path, is_copy)) = queue.pop_front() {
-            if entries > MAXIMUM_ENTRIES {
-                tree.is_complete = false;
+            if is_limited && entries > MAXIMUM_ENTRIES {
+                tree.is_cut_off = true;
                 break;
             }
-            let Ok(listing) = Listing::read(&path) else {
-                continue;
+            let listing = match Listing::read(&path) {
+                Ok(listing) => listing,
+                Err(error) => {
+                    tree.unreadable.extend(Unreadable::new(&path, &error));
+                    continue;
+                }
             };
             entries += listing.files.len() + listing.directories.len();
 
             let is_copy = is_copy || listing.is_download();
             if !is_copy && listing.has(lookup::FILE_NAME) {
-                tree.configs.push(path.join(lookup::FILE_NAME));
+                let config = path.join(lookup::FILE_NAME);
+                tree.unreadable.extend(Unreadable::at(&config));
+                tree.configs.push(config);
             }
             if !is_copy && listing.is_unit() {
                 tree.units.push(path);

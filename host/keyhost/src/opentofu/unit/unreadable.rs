@@ -1,0 +1,48 @@
+//! Tells a path that cannot be read from one that does not exist, so that a check can say when it
+//! could not look.
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Read};
+use std::path::{Path, PathBuf};
+
+use crate::opentofu::paths::shown;
+
+/// A file or directory that may exist, but cannot be read.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("cannot read {}: {cause}", shown(path))]
+pub(crate) struct Unreadable {
+    pub(crate) path: PathBuf,
+    cause: String,
+}
+
+impl Unreadable {
+    /// Returns `None` if the error only says that nothing is there.
+    pub(crate) fn new(path: &Path, error: &io::Error) -> Option<Self> {
+        (!is_absent(error)).then(|| Self {
+            path: path.to_owned(),
+            cause: error.to_string(),
+        })
+    }
+
+    /// Tries to read `path`. Its contents do not matter.
+    pub(crate) fn at(path: impl AsRef<Path>) -> Option<Self> {
+        let path = path.as_ref();
+        Self::new(path, &try_read(path).err()?)
+    }
+}
+
+pub(super) fn is_absent(error: &io::Error) -> bool {
+    matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory)
+}
+
+fn try_read(path: &Path) -> io::Result<()> {
+    let metadata = fs::metadata(path)?;
+    if metadata.is_dir() {
+        fs::read_dir(path.join(".")).map(drop)
+    } else if metadata.is_file() {
+        File::open(path)?.read(&mut [0]).map(drop)
+    } else {
+        // Opening a pipe would block.
+        Ok(())
+    }
+}
