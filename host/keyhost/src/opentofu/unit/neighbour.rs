@@ -13,6 +13,7 @@ use keyhost_config::outline::Outline;
 
 use super::lookup::{Lookup, Origin};
 use super::site::Site;
+use super::tree::may_have_module;
 use crate::opentofu::paths::{directory_of, module_name, repository};
 
 /// Whether the module in the absolute directory `source` has no configuration at or above it, no
@@ -27,6 +28,7 @@ pub(crate) fn is_neighbour(lookup: &Lookup, source: &Path) -> bool {
                     .starting_with(named, true)
                     .candidates(source)
                     .is_empty()
+                && may_have_module(&directory_of(named))
         }
         _ => lookup.candidates(source).is_empty(),
     };
