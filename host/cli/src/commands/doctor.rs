@@ -19,6 +19,8 @@ use keyhost::readers::Readers;
 use keyhost::state::{Sealed, StateEncryption};
 use keyhost::team::{self, TeamKey};
 use keyhost::tofu::diagnosis::{self, Finding};
+use keyhost::tofu::leftovers;
+use keyhost::unit::is_git_unavailable;
 use keyhost_config::components::ComponentConfig;
 use keyhost_config::reference::Address;
 use keyhost_config::target::{Target, TargetName};
@@ -203,12 +205,18 @@ fn check_plugins(global: &Global, config: &Config, has_agent: bool, report: &mut
 
     for plugin in [PluginKind::CredentialsHelper, PluginKind::EphemeralResource] {
         for address in config.addresses(plugin) {
-            let checked = if has_agent {
-                Ok(PROVIDED_BY_AGENT.to_owned())
-            } else {
-                check_plugin(global, config, address, Arc::clone(&storage))
-            };
-            report.add(&address.to_string(), checked);
+            let subject = address.to_string();
+            if has_agent {
+                report.add(&subject, Ok(PROVIDED_BY_AGENT.to_owned()));
+                continue;
+            }
+
+            let checked = check_plugin(global, config, address, Arc::clone(&storage));
+            // A token may be set only in CI, so its absence is not a problem.
+            match config.token_caveat(address) {
+                Some(caveat) if checked.is_ok() => report.note(&subject, &caveat),
+                _ => report.add(&subject, checked),
+            }
         }
     }
 }
@@ -223,7 +231,14 @@ fn check_secrets(global: &Global, config: &Config, report: &mut Report) {
     let own = own_config(global).with_file_name(passphrase::FILE);
     let files: BTreeSet<_> = config.secret_files().chain([&*own]).collect();
     for file in files {
-        if let Err(error) = passphrase::check(file) {
+        if file.exists() && is_git_unavailable(file) {
+            let message = message!(
+                "cannot check whether {} stays out of the repository",
+                files::shown(file),
+                cause = "Git is not installed, or refuses the repository"
+            );
+            report.note("git", &message);
+        } else if let Err(error) = passphrase::check(file) {
             report.add("git", Err(error));
         }
     }
@@ -293,7 +308,8 @@ fn check_team(providers: &KeyProviders<'_>, report: &mut Report) {
     }
 }
 
-/// Examines the module in the working directory, or the one that `--config` names.
+/// Examines the module in the working directory, or the one that `--config` names, and the backups
+/// and guards below it.
 fn check_module(global: &Global, config: &Config, report: &mut Report) -> anyhow::Result<()> {
     let path = global.config_path();
     if files::is_standard_stream(&path) {
@@ -313,7 +329,20 @@ fn check_module(global: &Global, config: &Config, report: &mut Report) -> anyhow
     }
 
     let providers = global.key_providers(config);
-    for finding in diagnosis::examine(&Agent::new(options)?, directory) {
+    let agent = Agent::new(options)?;
+    let mut findings = diagnosis::examine(&agent, directory);
+
+    let below = leftovers::search(&agent, directory);
+    for backup in below.backups.into_iter().map(Finding::UnencryptedBackup) {
+        if !findings.contains(&backup) {
+            findings.push(backup);
+        }
+    }
+    for omission in &below.omissions {
+        report.note("search", omission);
+    }
+
+    for finding in findings {
         let message = advice::current().describe_in(&finding, &providers, Path::new(""));
         match finding {
             Finding::MissingGuard(_) | Finding::UnguardedStack(_) => report.note("guard", &message),

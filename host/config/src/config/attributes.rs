@@ -236,6 +236,32 @@ impl Config {
         Ok(self.evaluate_tokens(&tokens)?.remove(host))
     }
 
+    /// Why a helper's `tokens` are not known to have values. Runs no variable's `command`, which may
+    /// prompt or log in.
+    #[doc(hidden)]
+    pub fn token_caveat(&self, address: &Address) -> Option<Message> {
+        let written = &self.block(address).ok()?.tokens.as_ref()?.value;
+        if self.evaluator().runs_command(written) {
+            return Some(message!(
+                "its tokens were not checked, because that would run a command",
+                help = "check them with `keyhost credentials list`"
+            ));
+        }
+
+        let tokens = match self.evaluate_tokens(written) {
+            Ok(tokens) => tokens,
+            Err(error) => return Some(error.explain()),
+        };
+        let entries = self.evaluator().evaluate(written).ok()?;
+        let empty = convert(&entries, AttributeType::MapOfString)
+            .ok()?
+            .as_object()?
+            .keys()
+            .filter_map(|host| host.parse::<HostName>().ok())
+            .find(|host| !tokens.contains_key(host))?;
+        Some(message!("the token for {empty} is empty"))
+    }
+
     fn evaluate_tokens(
         &self,
         written: &Expression,

@@ -97,6 +97,13 @@ pub fn is_listed_by_git(path: &Path, options: &[&str]) -> bool {
     run(&canonical(path.parent().unwrap_or(path)), &arguments).is_some_and(|list| !list.is_empty())
 }
 
+/// Whether a file is in a repository about which [`is_listed_by_git`] gets no answer.
+#[doc(hidden)]
+pub fn is_git_unavailable(file: &Path) -> bool {
+    let directory = directory_of(file);
+    repository(&directory).is_some() && run(&directory, &["rev-parse", "--git-dir"]).is_none()
+}
+
 /// Git is not installed, or refuses the repository.
 #[derive(Clone, Copy)]
 pub(super) struct Unavailable;

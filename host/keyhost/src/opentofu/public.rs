@@ -42,7 +42,7 @@ pub mod tofu {
     #[doc(hidden)]
     pub use crate::opentofu::runner::scratch::clean_up_before;
     #[doc(hidden)]
-    pub use crate::opentofu::safeguards::{bypass, terraform};
+    pub use crate::opentofu::safeguards::{bypass, leftovers, terraform};
     pub use crate::opentofu::safeguards::{diagnosis, guard};
     pub use crate::opentofu::status::{Status, TeamStatus};
     #[doc(hidden)]
@@ -55,7 +55,7 @@ pub mod tofu {
 /// started. Any ambiguity is a [`UnitError`](unit::UnitError).
 pub mod unit {
     #[doc(hidden)]
-    pub use crate::opentofu::git::is_listed_by_git;
+    pub use crate::opentofu::git::{is_git_unavailable, is_listed_by_git};
     #[doc(hidden)]
     pub use crate::opentofu::inventory::environments::{Evaluated, environments};
     pub use crate::opentofu::unit::UnitError;

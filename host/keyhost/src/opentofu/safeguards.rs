@@ -5,6 +5,8 @@ pub mod bypass;
 pub mod diagnosis;
 pub mod guard;
 #[doc(hidden)]
+pub mod leftovers;
+#[doc(hidden)]
 pub mod terraform;
 
 mod plaintext;
