@@ -59,17 +59,19 @@ impl KeyVersions {
                 continue;
             };
 
-            let rotate = advice.complete(
-                "run `keyhost team rotate` for that file and commit it, then `keyhost rekey` and `keyhost team retire`",
-            );
-            let add = advice.complete(
-                "if that version is retired already, run `keyhost team add` with the member's address instead of `team rotate`",
-            );
-            causes.push(
-                message!("{}: {problem}", version.file)
-                    .help(rotate)
-                    .help(add),
-            );
+            let cause = message!("{}: {problem}", version.file);
+            let steps = |renew: &str| {
+                advice.complete(&format!(
+                    "run `keyhost team {renew}` for that file and commit it, then `keyhost rekey` and `keyhost team retire`"
+                ))
+            };
+            causes.push(if version.has_changed_block {
+                cause.help(steps(&format!("add {}", self.changed_members(&version.file))))
+            } else {
+                cause.help(steps("rotate")).help(advice.complete(
+                    "if that version is retired already, run `keyhost team add` with the member's address instead of `team rotate`",
+                ))
+            });
         }
         if causes.is_empty() {
             return None;
@@ -77,5 +79,19 @@ impl KeyVersions {
 
         let summary = "retiring an earlier KMS key version would lock out a member";
         Some(Message::new(summary).causes(&causes))
+    }
+
+    /// The members of a key file whose blocks name a new version. `team add` needs all at once.
+    fn changed_members(&self, file: &str) -> String {
+        let mut members: Vec<&str> = self
+            .versions
+            .values()
+            .map(|(version, _)| version)
+            .filter(|version| version.file == file && version.has_changed_block)
+            .filter(|version| version.problem().is_some())
+            .map(|version| version.member.as_str())
+            .collect();
+        members.dedup();
+        members.join(" ")
     }
 }

@@ -27,7 +27,7 @@ pub use interface::StoredParts;
 pub use keyhost_policy::kms::Service;
 pub use protocol::response::Response;
 pub use protocol::{Protocol, Transport, WrappedKey};
-pub(crate) use provider::{accepts_earlier_keys, provider_type};
+pub(crate) use provider::{accepts_earlier_keys, provider_type, wrap_version};
 pub use review::Review;
 #[doc(hidden)]
 pub use review::upgrade::Upgrade;

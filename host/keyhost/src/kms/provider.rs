@@ -91,6 +91,13 @@ pub(crate) fn accepts_earlier_keys(
             .any(|grant| keys_in_body(grant) != current))
 }
 
+/// The key version that a block's wrap URL names. An invalid block is reported when it is used.
+pub(crate) fn wrap_version(config: &Config, address: &Address, loaded: &Loaded) -> Option<u64> {
+    let component = KmsComponent::new(&loaded.component, &loaded.descriptor).ok()?;
+    let protocol = block::configure(config, address, &component).ok()?;
+    protocol.endpoints.wrap_version()
+}
+
 /// Builds the provider of a block. Sends no request.
 fn configure(
     component: &KmsComponent,

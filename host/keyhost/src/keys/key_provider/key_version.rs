@@ -19,6 +19,7 @@ use super::class::Class;
 use super::provider::native::NativeProvider;
 use crate::error::Error;
 use crate::keys::cache::Cache;
+use crate::kms::wrap_version;
 
 /// The longest version that is shown, in bytes. Oracle's, which are OCIDs, have over 100.
 const MAXIMUM_LENGTH: usize = 255;
@@ -86,6 +87,31 @@ fn transit_version(ciphertext: &str) -> Option<String> {
     let rest = str::from_utf8(&decoded).ok()?.strip_prefix("vault:v")?;
     let (version, _) = rest.split_once(':')?;
     Some(version.to_owned())
+}
+
+/// Stored metadata needs another key version than the one that its block names.
+pub(crate) struct VersionChange {
+    pub(crate) stored: u64,
+    pub(crate) configured: u64,
+}
+
+impl VersionChange {
+    /// Needs no credentials, and sends no request.
+    pub(crate) fn of(
+        providers: &KeyProviders<'_>,
+        block: &Address,
+        metadata: &str,
+    ) -> Option<Self> {
+        let class = providers.blocks.class(block);
+        if !matches!(class, Some(Class::Kms)) {
+            return None;
+        }
+
+        let stored: u64 = KeyVersion::of(metadata, class).recorded()?.parse().ok()?;
+        let loaded = providers.blocks.load(block).ok()?;
+        let configured = wrap_version(providers.config, block, &loaded)?;
+        (stored != configured).then_some(Self { stored, configured })
+    }
 }
 
 /// Why a stored version was not compared with the current one.

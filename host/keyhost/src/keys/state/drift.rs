@@ -4,6 +4,7 @@ use keyhost_config::reference::Address;
 use serde_json::{Value, json};
 
 use crate::error::Result;
+use crate::keys::key_provider::key_version::VersionChange;
 use crate::keys::key_provider::metadata::{Purpose, StoredMetadata};
 use crate::keys::key_provider::{KeyProviders, costs};
 use crate::keys::readers::Readers;
@@ -25,8 +26,8 @@ pub(crate) struct Drift {
     stored: Readers,
     /// The readers that a new key would have.
     configured: Readers,
-    /// A description of each key derivation setting that differs.
-    costs: Vec<String>,
+    /// A description of each key derivation setting and key version that differs.
+    settings: Vec<String>,
     /// A description of each context that differs.
     contexts: Vec<String>,
 }
@@ -43,9 +44,17 @@ impl Drift {
         metadata: &StoredMetadata,
     ) -> Result<Self> {
         let mut drift = Self::of_readers(providers, address, Readers::of(metadata))?;
-        drift.costs = costs::differences(providers, address, metadata)?;
+        drift.settings = costs::differences(providers, address, metadata)?;
 
         for block in providers.config.providers_behind(address) {
+            if let Some(entry) = metadata.get(providers.config.metadata_key(&block)?)
+                && let Some(change) = VersionChange::of(providers, &block, entry)
+            {
+                drift.settings.push(format!(
+                    "it needs key version {} of {block}, but the block names version {}",
+                    change.stored, change.configured
+                ));
+            }
             if let Some(attribute) = changed_context(providers, &block, metadata) {
                 drift.contexts.push(format!(
                     "the {attribute} of {block} is not the configured one"
@@ -82,7 +91,7 @@ impl Drift {
         Ok(Self {
             stored,
             configured,
-            costs: Vec::new(),
+            settings: Vec::new(),
             contexts: Vec::new(),
         })
     }
@@ -96,13 +105,13 @@ impl Drift {
     /// Whether a new key is known to differ from the stored one.
     pub(super) fn is_outdated(&self) -> bool {
         self.stored.differs_from(&self.configured)
-            || !self.costs.is_empty()
+            || !self.settings.is_empty()
             || !self.contexts.is_empty()
     }
 
     /// Describes every difference.
     pub(crate) fn describe(&self) -> Vec<String> {
-        [&self.costs[..], &self.describe_readers(), &self.contexts].concat()
+        [&self.settings[..], &self.describe_readers(), &self.contexts].concat()
     }
 
     fn describe_readers(&self) -> Vec<String> {

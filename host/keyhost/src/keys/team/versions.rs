@@ -12,7 +12,7 @@ use super::member::{ProviderKey, describe_service, describe_services};
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::class::Class;
 use crate::keys::key_provider::key_version::{
-    CurrentVersions, KeyVersion, Unchecked, silent_provider,
+    CurrentVersions, KeyVersion, Unchecked, VersionChange, silent_provider,
 };
 use crate::keys::key_provider::provider::NO_SERVICE;
 
@@ -36,7 +36,7 @@ pub struct MemberVersion {
     pub current: Option<String>,
     /// Why the two were not compared. `None` if they were, or if the KMS keeps all its versions.
     pub unchecked: Option<String>,
-    /// Whether the block of an opaque provider has changed, so that `team rotate` would refuse it.
+    /// Whether the block is known to have changed, so that `team rotate` would refuse it.
     #[doc(hidden)]
     #[serde(skip)]
     pub has_changed_block: bool,
@@ -111,7 +111,12 @@ fn member_version(
     }
 
     let version = stored.recorded();
+    let configured = block
+        .filter(|block| !has_sourced_settings(providers, block))
+        .and_then(|block| VersionChange::of(providers, block, &key.metadata[name]))
+        .map(|change| change.configured);
     let current = match (&version, block) {
+        _ if configured.is_some() => Ok(configured.map(|number| number.to_string())),
         (_, Some(block)) if class.is_some_and(Class::is_opaque) => {
             Err(opaque_reason(providers, key, block))
         }
@@ -131,7 +136,7 @@ fn member_version(
             .as_ref()
             .err()
             .map(|reason| sanitize(&reason.to_string())),
-        has_changed_block: matches!(current, Err(Unchecked::OpaqueChanged)),
+        has_changed_block: configured.is_some() || matches!(current, Err(Unchecked::OpaqueChanged)),
         current: current.ok().flatten(),
     })
 }
@@ -147,11 +152,20 @@ fn records_service(key: &ProviderKey, address: &str) -> bool {
             .any(|(block, service)| block == address && service != NO_SERVICE)
 }
 
+/// Whether a setting that is not secret comes from a file or from a command, which may prompt.
+fn has_sourced_settings(providers: &KeyProviders<'_>, block: &Address) -> bool {
+    let has_source = |name: &str| providers.config.variable_source(name).is_some();
+    providers
+        .blocks
+        .visible_variables(block)
+        .into_iter()
+        .any(has_source)
+}
+
 /// Why the entry of an opaque block is not checked. This reads no secret, and runs no command.
 fn opaque_reason(providers: &KeyProviders<'_>, key: &ProviderKey, block: &Address) -> Unchecked {
     let blocks = &providers.blocks;
-    let has_source = |name: &str| providers.config.variable_source(name).is_some();
-    if blocks.visible_variables(block).into_iter().any(has_source) {
+    if has_sourced_settings(providers, block) {
         return Unchecked::Opaque;
     }
 

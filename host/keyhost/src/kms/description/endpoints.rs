@@ -79,6 +79,15 @@ impl Endpoints {
         Ok(template.as_str().replacen(ENCODED_PLACEHOLDER, version, 1))
     }
 
+    /// The `N` of a wrap URL that ends in `/versions/N/VERB`.
+    pub(crate) fn wrap_version(&self) -> Option<u64> {
+        let path: Vec<&str> = self.wrap.path().split('/').collect();
+        match path[..] {
+            [.., "versions", number, _] => number.parse().ok(),
+            _ => None,
+        }
+    }
+
     /// The query parameters, which both URLs share.
     pub(crate) fn query(&self) -> Vec<(String, Value)> {
         self.wrap

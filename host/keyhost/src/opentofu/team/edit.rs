@@ -12,6 +12,7 @@ use super::changes::{self, Outcome};
 use super::draft::Draft;
 use super::new_member::{Candidate, NewMember, refuse_shared_names};
 use crate::error::Result;
+use crate::keys::key_provider::class::Class;
 use crate::keys::key_provider::{costs, selection};
 use crate::keys::state::drift::changed_context;
 use crate::keys::team::contents::Contents;
@@ -115,6 +116,7 @@ impl TeamKey<'_> {
         let contents = &mut draft.contents;
         let secret = &draft.secrets[draft.secrets.len() - 1];
 
+        let mut unchanged: Vec<&Address> = Vec::new();
         let mut replaced = Vec::new();
         for new in members {
             let id = new.id();
@@ -131,7 +133,12 @@ impl TeamKey<'_> {
                     contents.members[existing].holder = Holder::Key(key.clone());
                 }
                 (_, Some(existing))
-                    if self.is_current(&contents.members[existing], &draft.secrets) => {}
+                    if self.is_current(&contents.members[existing], &draft.secrets) =>
+                {
+                    if let Candidate::Provider(address) = &new.candidate {
+                        unchanged.push(address);
+                    }
+                }
                 (Candidate::Key(key) | Candidate::Named(key), _) => {
                     contents
                         .members
@@ -152,6 +159,9 @@ impl TeamKey<'_> {
             self.check_limits(contents)?;
         }
         if replaced.is_empty() {
+            for address in unchanged {
+                self.warn_if_opaque(address);
+            }
             return Ok(());
         }
 
@@ -203,6 +213,28 @@ impl TeamKey<'_> {
             }
         }
         Ok(())
+    }
+
+    /// An opaque provider's master key can change while its block stays the same.
+    fn warn_if_opaque(&self, address: &Address) {
+        let is_opaque = |block: &Address| {
+            self.providers
+                .blocks
+                .class(block)
+                .is_some_and(Class::is_opaque)
+        };
+        if self
+            .providers
+            .config
+            .providers_behind(address)
+            .iter()
+            .any(is_opaque)
+        {
+            self.providers.user.warn_once(&message!(
+                "the entry for {address} was not renewed, because its block has not changed",
+                help = "if the provider has a new master key, run `keyhost team rotate` before you disable the old one"
+            ));
+        }
     }
 
     /// Whether a member's entry has the configured key and context. An entry with another context
