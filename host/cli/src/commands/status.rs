@@ -5,7 +5,7 @@ mod text;
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::bail;
-use keyhost::team::{Access, AccessReport, Who, recovery_advice};
+use keyhost::team::{Access, AccessReport, Exposures, Who, recovery_advice};
 use keyhost::tofu;
 use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::terminal;
@@ -167,7 +167,7 @@ impl Report {
         }
 
         self.findings.add(place, &state.status, &state.advice);
-        Ok(())
+        self.findings.add_exposure(&state.status, &state.advice)
     }
 }
 
@@ -227,6 +227,11 @@ fn json(place: &Place<'_>, result: Result<&tofu::Status, &anyhow::Error>) -> Val
 #[derive(Default)]
 struct Findings {
     key_versions: KeyVersions,
+    exposures: Exposures,
+    /// A message for each key file whose secret another file gives to more members.
+    exposed: BTreeMap<String, Message>,
+    /// Whether a configuration with `strict` uses one of those.
+    refuses_exposure: bool,
     /// The key files that accept earlier generations, each with its `team retire` command.
     unretired: BTreeMap<String, String>,
     /// The `team retire` commands of the key files that a fallback bypasses.
@@ -271,6 +276,29 @@ impl Findings {
         }
     }
 
+    fn add_exposure(&mut self, status: &tofu::Status, advice: &Advice) -> anyhow::Result<()> {
+        let Some(team) = &status.team else {
+            return Ok(());
+        };
+        let Some(message) = self
+            .exposures
+            .check(team, &|warning| stderr::warning(warning))?
+        else {
+            return Ok(());
+        };
+
+        self.refuses_exposure |= team.is_strict;
+        self.exposed.entry(team.file.clone()).or_insert_with(|| {
+            let file = files::in_shell(team.file.as_ref());
+            message.help(format!(
+                "run `{}` and commit the file, then `keyhost rekey --key-file {file}` and `{}`",
+                advice.command("keyhost team rotate"),
+                advice.command("keyhost team retire")
+            ))
+        });
+        Ok(())
+    }
+
     /// Prints the closing notes, and fails if the command does. `errors` have been printed.
     fn conclude(
         &self,
@@ -279,6 +307,9 @@ impl Findings {
         errors: &[anyhow::Error],
     ) -> anyhow::Result<()> {
         self.note();
+        for message in self.exposed.values() {
+            stderr::warning(message);
+        }
 
         // This advice precedes that for outdated states, because it includes their `rekey`.
         match self.key_versions.outdated() {
@@ -332,6 +363,13 @@ impl Findings {
                 message = message.help(advice);
             }
             return Some(message);
+        }
+
+        if self.refuses_exposure {
+            return Some(message!(
+                "`strict` refuses a secret that is known outside its team",
+                help = "run the commands in the warning above"
+            ));
         }
 
         if self.bypassed.is_empty() {

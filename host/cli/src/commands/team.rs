@@ -56,7 +56,13 @@ pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
             if command.recovery {
                 edit(&|key| key.add_recovery(&members))
             } else {
-                edit(&|key| key.add(&members))
+                with_key(global, team, |key| {
+                    report(global, key, &key.add(&members)?, "")?;
+                    for warning in key.exposed_files()? {
+                        stderr::warning(&warning);
+                    }
+                    Ok(())
+                })
             }
         }
         TeamCommand::Remove { names, revoked } => {

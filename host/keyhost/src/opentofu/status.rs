@@ -5,6 +5,7 @@ pub(super) mod own_block;
 mod added_fields;
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
@@ -15,6 +16,7 @@ use serde::Serialize;
 
 use super::agent::Session;
 use super::encryption::Access;
+use super::paths::canonical;
 use super::runner::module::Module;
 use super::runner::process::Observed;
 use super::server::proof::Proof;
@@ -108,6 +110,12 @@ pub struct TeamStatus {
     #[doc(hidden)]
     #[serde(rename = "key_versions")]
     pub member_versions: Vec<MemberVersion>,
+    /// Whether the state's configuration sets `strict`.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub is_strict: bool,
+    #[serde(skip)]
+    pub(super) path: PathBuf,
     #[serde(skip)]
     is_retired: bool,
 }
@@ -259,7 +267,7 @@ impl Module<'_> {
 
         if let Some(team) = providers.blocks.team_behind(address) {
             let team = Team::load(providers, &team)?;
-            status.add_team(&team);
+            status.add_team(&team, providers.config.is_strict());
             status.problems.extend(team.changed_age_members(providers)?);
         }
         Ok(())
@@ -366,7 +374,7 @@ impl Status {
         }
     }
 
-    fn add_team(&mut self, team: &Team) {
+    fn add_team(&mut self, team: &Team, is_strict: bool) {
         let contents = &team.file.contents;
         let Some(reference) = self.readers.generation else {
             return;
@@ -393,6 +401,8 @@ impl Status {
                 .map(|member| member.address.to_string())
                 .collect(),
             member_versions: Vec::new(),
+            is_strict,
+            path: canonical(&team.block.path),
             is_retired: contents
                 .generations
                 .iter()

@@ -23,7 +23,7 @@ use crate::cli::team::{Team, TeamInit};
 use crate::cli::{Global, Search};
 use crate::commands::init::strict::InheritedStrict;
 use crate::commands::init::{guard, next_steps, own_config};
-use crate::{advice, files};
+use crate::{advice, files, stderr};
 
 const TEMPLATE: &str = include_str!("../init/team.hcl");
 const AGE_TEMPLATE: &str = include_str!("../init/people.hcl");
@@ -268,6 +268,9 @@ fn create_for(global: &Global, path: &Path, text: &str, keys: &Keys) -> anyhow::
 }
 
 fn create(key: &TeamKey<'_>, keys: &Keys) -> anyhow::Result<String> {
+    if let Some(warning) = key.copy_warning() {
+        stderr::warning(&warning);
+    }
     let outcome = key.create(&keys.members, &keys.recovery)?;
 
     let file = files::shown(key.path());

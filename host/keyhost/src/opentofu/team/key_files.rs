@@ -7,14 +7,17 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use keyhost_config::lookup::FILE_NAME;
-use keyhost_secrets::message::{Explain, Message};
+use keyhost_secrets::message::{Explain, Message, message};
 use memchr::memmem;
 
 use crate::error::Error;
+use crate::keys::team::contents::Contents;
 use crate::keys::team::copies;
-use crate::keys::team::file::HEADER;
-use crate::opentofu::paths::canonical;
+use crate::keys::team::error::TeamError;
+use crate::keys::team::file::{HEADER, KeyFile};
+use crate::opentofu::paths::{canonical, repository};
 use crate::opentofu::unit::UnitError;
+use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::lookup::Lookup;
 use crate::opentofu::unit::tree::Listing;
 
@@ -80,10 +83,43 @@ pub(super) fn search(lookup: &Lookup, top: &Path) -> Found {
     found
 }
 
+/// Where to search for the key files that are related to an absolute directory. Outside a
+/// repository, that is the working directory if it contains this one.
+pub(super) fn top_of(directory: &Path) -> PathBuf {
+    let working = canonical(Path::new(""));
+    match repository(directory) {
+        Some(root) => root.to_owned(),
+        None if directory.starts_with(&working) => working,
+        None => directory.to_owned(),
+    }
+}
+
+/// The unauthenticated contents of the valid key files below `top`.
+pub(super) fn read_all(top: &Path, warn: &dyn Fn(&Message)) -> Vec<(PathBuf, Contents)> {
+    let mut found = search(&Lookup::new(Environment::current(), None, true), top);
+
+    let mut files = Vec::new();
+    for path in found.key_files {
+        match KeyFile::read(&path) {
+            Ok(file) => files.push((path, file.contents)),
+            Err(Error::Team(error @ TeamError::Io { .. })) => found.errors.push(error.explain()),
+            Err(_) => {}
+        }
+    }
+
+    if !found.errors.is_empty() {
+        warn(&message!(
+            "the search for other key files is incomplete",
+            causes = found.errors
+        ));
+    }
+    files
+}
+
 fn has_header(path: &Path) -> io::Result<bool> {
     let mut head = Vec::new();
     // Opening a pipe would block.
-    if path.is_file() {
+    if path.try_exists()? && path.is_file() {
         File::open(path)?.take(HEAD_LENGTH).read_to_end(&mut head)?;
     }
     Ok(memmem::find(&head, HEADER.as_bytes()).is_some())

@@ -8,9 +8,9 @@ use keyhost_config::inputs::Inputs;
 use keyhost_config::target::TargetName;
 use keyhost_config::{Config, Context};
 use keyhost_native::Settings;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Message, message};
 
-use super::key_files::search;
+use super::key_files::{read_all, top_of};
 use super::{NewMember, TeamKey};
 use crate::error::Result;
 use crate::keys::team::contents::Contents;
@@ -18,7 +18,7 @@ use crate::keys::team::error::refused;
 use crate::keys::team::file::KeyFile;
 use crate::keys::team::member::{Holder, Member};
 use crate::keys::team::{FILE_NAME, recovery};
-use crate::opentofu::paths::{canonical, identity, repository, shown};
+use crate::opentofu::paths::{canonical, identity, shown};
 use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::lookup::Lookup;
 
@@ -135,11 +135,10 @@ impl TeamKey<'_> {
     pub(super) fn other_files(&self) -> impl Iterator<Item = (PathBuf, Contents)> {
         let own = canonical(self.path());
         let directory = canonical(self.providers.config.directory());
-        let lookup = Lookup::new(Environment::current(), None, true);
-        let all = search(&lookup, repository(&directory).unwrap_or(&directory)).key_files;
-        all.into_iter()
-            .filter(move |path| *path != own)
-            .filter_map(|path| KeyFile::read(&path).ok().map(|file| (path, file.contents)))
+        let warn = |warning: &Message| self.providers.user.warn_once(warning);
+        read_all(&top_of(&directory), &warn)
+            .into_iter()
+            .filter(move |(path, _)| *path != own)
     }
 
     /// One line for each key in another key file that has the fingerprint or the name of a holder

@@ -1,0 +1,154 @@
+//! Finds key files that share a secret, as they do after an environment's directory was copied.
+//!
+//! A member of one such file can decrypt the states of the other. The files are not authenticated,
+//! because this user need not be a member of both.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use keyhost_secrets::message::{Message, message, shell_word};
+
+use super::TeamKey;
+use super::key_files::{read_all, top_of};
+use crate::error::Result;
+use crate::keys::key_provider::provider::NO_SERVICE;
+use crate::keys::team::contents::Contents;
+use crate::keys::team::file::KeyFile;
+use crate::keys::team::member::{Holder, Member};
+use crate::opentofu::paths::{canonical, directory_of, shown};
+use crate::opentofu::status::TeamStatus;
+
+/// Compares the key files of states with the others in their repository, which it searches once.
+#[derive(Default)]
+pub struct Exposures {
+    /// The key files below each directory that was searched.
+    searched: BTreeMap<PathBuf, Vec<(PathBuf, Contents)>>,
+}
+
+impl Exposures {
+    /// Describes who knows the current secret of a state's key file without being its member.
+    /// `warn` gets the paths that could not be searched.
+    ///
+    /// # Errors
+    /// If the state's key file cannot be read.
+    pub fn check(&mut self, team: &TeamStatus, warn: &dyn Fn(&Message)) -> Result<Option<Message>> {
+        let own = KeyFile::read(&team.path)?.contents;
+        let files = self
+            .searched
+            .entry(top_of(&directory_of(&team.path)))
+            .or_insert_with_key(|top| read_all(top, warn));
+        Ok(exposure(&team.path, &own, files))
+    }
+}
+
+impl TeamKey<'_> {
+    /// A warning for each other key file whose current secret this file gives to more members.
+    ///
+    /// # Errors
+    /// If this key file cannot be read.
+    pub fn exposed_files(&self) -> Result<Vec<Message>> {
+        let own = [(canonical(self.path()), KeyFile::read(self.path())?.contents)];
+
+        let mut warnings: Vec<Message> = Vec::new();
+        for (path, contents) in self.other_files() {
+            if let Some(warning) = exposure(&path, &contents, &own) {
+                // Only a state shows which configuration and variables select that file.
+                warnings.push(warning.help(format!(
+                    "if {} encrypts states of its own, give it a new secret before you push this change; `keyhost status {}` prints the commands",
+                    shown(&path),
+                    shell_word(&shown(&directory_of(&path)))
+                )));
+            }
+        }
+        Ok(warnings)
+    }
+
+    /// A warning if the key file exists, and is a copy of another. [`TeamKey::create`] reports a file
+    /// that cannot be read.
+    pub fn copy_warning(&self) -> Option<Message> {
+        let own = KeyFile::read(self.path()).ok()?;
+        let (other, _) = self
+            .other_files()
+            .find(|(_, contents)| contents.is_related_to(&own.contents))?;
+
+        Some(message!(
+            "{} shares a secret with {}",
+            own.name,
+            shown(&other),
+            help = "if this is a new environment without states, delete {} and repeat this command",
+            own.name
+        ))
+    }
+}
+
+/// Describes how the `others` reveal the current secret of the key file at `path`, if they do.
+fn exposure(path: &Path, own: &Contents, others: &[(PathBuf, Contents)]) -> Option<Message> {
+    let mut causes: Vec<String> = Vec::new();
+    for (other_path, other) in others {
+        if other.has(&own.current().reference) {
+            for outsider in outsiders(own, other) {
+                causes.push(format!(
+                    "{} has the same secret, and {outsider}",
+                    shown(other_path)
+                ));
+            }
+        }
+    }
+    if causes.is_empty() {
+        return None;
+    }
+
+    Some(message!(
+        "the secret of {} is known outside its team",
+        shown(path),
+        causes = causes
+    ))
+}
+
+/// Describes each present or former member of `other` that `own` lacks.
+fn outsiders(own: &Contents, other: &Contents) -> BTreeSet<String> {
+    let is_same_generation = own.current().reference == other.current().reference;
+    let mut found: BTreeSet<String> = BTreeSet::new();
+
+    for member in &other.members {
+        let holder = &member.holder;
+        match own.member(&holder.id()) {
+            None => {
+                found.insert(format!("the member {holder}"));
+            }
+            Some(listed) if has_other_key(listed, member, is_same_generation) => {
+                found.insert(format!("another key for the member {holder}"));
+            }
+            Some(_) => {}
+        }
+    }
+
+    for (_, removal) in other.removals_since(own) {
+        let is_replaced = other
+            .providers()
+            .any(|key| key.address.to_string() == removal.id);
+        if is_replaced {
+            found.insert(format!("another key for the member {}", removal.name));
+        } else if own.ids().chain(other.ids()).all(|id| id != removal.id) {
+            found.insert(format!("once had the member {}", removal.name));
+        }
+    }
+    found
+}
+
+/// Whether two entries for one provider's address may have different keys.
+fn has_other_key(own: &Member, other: &Member, is_same_generation: bool) -> bool {
+    let (Holder::Provider(own_key), Holder::Provider(other_key)) = (&own.holder, &other.holder)
+    else {
+        return false;
+    };
+
+    // No service tells passphrases apart. But an entry does not change within a generation, so
+    // different ones were added after the copy.
+    let is_derived = own_key
+        .services
+        .iter()
+        .any(|service| service.ends_with(NO_SERVICE));
+    own_key.services != other_key.services
+        || is_derived && is_same_generation && own.secret != other.secret
+}
