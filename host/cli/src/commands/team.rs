@@ -179,6 +179,9 @@ Then stop accepting the earlier ones:
     } else {
         format!("Commit {file}. No state has to change.\n")
     };
+    if outcome.adds_public_key && !outcome.needs_rekey {
+        next += "Until the next write or `keyhost rekey`, a new member's key cannot recover a state without the key file.\n";
+    }
     if outcome.retires_states {
         next += "A state that still uses a retired generation is refused, because a former member could have
 forged it. Review such a state, then move it, naming only its module:

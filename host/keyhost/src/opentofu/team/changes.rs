@@ -16,6 +16,9 @@ pub struct Outcome {
     /// Whether a merge has retired a generation that states of either version may use.
     #[doc(hidden)]
     pub retires_states: bool,
+    /// Whether a member's public key is new, so that existing states have no recovery entry for it.
+    #[doc(hidden)]
+    pub adds_public_key: bool,
     /// Problems that did not prevent the write.
     pub warnings: Vec<Warning>,
 }
@@ -27,6 +30,7 @@ impl Outcome {
             changes: describe(old, new),
             needs_rekey: current(old).is_some_and(|reference| Some(reference) != current(new)),
             retires_states: false,
+            adds_public_key: new.member_keys().any(|key| old.member(&key.id()).is_none()),
             warnings: Vec::new(),
         }
     }

@@ -295,6 +295,8 @@ fn outcome(ours: &KeyFile, theirs: &KeyFile, plan: &Plan, result: &Contents) -> 
         retires_states: sides
             .iter()
             .any(|side| retirements(side, result).next().is_some()),
+        // The `team add` on either branch has reported that.
+        adds_public_key: false,
         warnings: Vec::new(),
     }
 }
