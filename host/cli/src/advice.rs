@@ -73,6 +73,9 @@ pub(crate) struct Advice {
     /// The ephemeral resources of `exec` and the options that pass their values, as shell text.
     leases: Option<String>,
     enclosing: Option<Box<Self>>,
+    /// Replaces this advice in `team` commands.
+    #[serde(skip)]
+    for_team: Option<Box<Self>>,
 }
 
 /// The advice for the running command.
@@ -163,6 +166,12 @@ pub(crate) fn keep_exported(taken: &BTreeSet<String>) {
     lock().retain_exported(|name| taken.contains(name));
 }
 
+/// Records the key file that the running command uses.
+pub(crate) fn use_key(key: &Selector) {
+    let advice = current().with_key(Some(key));
+    *lock() = advice;
+}
+
 /// Lets the keyhost processes below a command repeat this one's options.
 pub(crate) fn pass_on(command: &mut std::process::Command) {
     let advice = current();
@@ -182,8 +191,19 @@ impl Advice {
         }
     }
 
+    /// Like [`Self::select`], but only for `team` commands.
+    pub(crate) fn with_key(mut self, key: Option<&Selector>) -> Self {
+        if let Some(key) = key {
+            self.for_team = Some(Box::new(self.clone().select(key)));
+        }
+        self
+    }
+
     /// For a team key file, which may belong to another configuration.
     pub(crate) fn select(mut self, key: &Selector) -> Self {
+        self.for_team = None;
+        self.module = None;
+
         let found = unit::find_state_config(Path::new(""), Some(PROVIDER))
             .ok()
             .flatten()
@@ -470,6 +490,12 @@ impl Advice {
         let Some(commands) = Suggested::pipeline(plain) else {
             return plain.to_owned();
         };
+
+        if let Some(advice) = &self.for_team
+            && matches!(commands[0].kind, Kind::Team | Kind::Retire)
+        {
+            return advice.pipeline(&commands);
+        }
 
         if commands.iter().any(Suggested::needs_working_directory)
             && let Some(module) = &self.module

@@ -6,12 +6,14 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{bail, ensure};
 use keyhost::inventory::{Entry, Gap, Inventory, Location, Schedule, Skipped, Verdict};
+use keyhost::team::Selector;
 use keyhost::tofu::{Encryption, Migration, Module};
 use keyhost_config::workspace;
 use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text::sanitize;
 use keyhost_secrets::terminal;
 
+use crate::advice::{self, Advice};
 use crate::cli::{Global, Modules};
 use crate::error::UsageError;
 use crate::global::unwrap_config_error;
@@ -30,9 +32,18 @@ pub(crate) struct Place<'a> {
     pub(crate) progress: (usize, usize),
     /// Whether the command covers no other state.
     pub(crate) is_alone: bool,
+    /// Selects the state's team key file.
+    key: Option<Selector>,
 }
 
 impl Place<'_> {
+    /// The advice for a message about this state.
+    pub(crate) fn advice(&self) -> Advice {
+        advice::current()
+            .about(self.directory, self.workspace)
+            .with_key(self.key.as_ref())
+    }
+
     pub(crate) fn name(&self) -> String {
         let directory = files::shown(self.directory);
         let name = match self.workspace {
@@ -125,6 +136,14 @@ pub(crate) fn visit<T: Send>(
     let labels = Label::of(&entries);
     let progress = Progress::new(labels.len());
 
+    let work = |module: &Module<'_>, workspace: &str| {
+        match work(module, workspace) {
+            // The inventory drops the error of a cancelled prompt.
+            Err(error) if terminal::is_interrupted() => Err(error),
+            result => Ok((result, module.key_selector(workspace))),
+        }
+    };
+
     let mut previous = None;
     let mut outcome = Ok(());
     inventory.visit(entries, &schedule, work, |visited| {
@@ -136,6 +155,7 @@ pub(crate) fn visit<T: Send>(
             gaps.report(gap);
         }
 
+        let (result, key) = visited.result.unwrap_or_else(|error| (Err(error), None));
         let label = &labels[visited.entry];
         let place = Place {
             directory: &label.directory,
@@ -143,8 +163,9 @@ pub(crate) fn visit<T: Send>(
             location: label.location.as_deref(),
             progress: (visited.entry + 1, labels.len()),
             is_alone: labels.len() == 1 && visited.workspaces == 1,
+            key,
         };
-        let result = visited.result.map_err(|error| match place.workspace {
+        let result = result.map_err(|error| match place.workspace {
             Some(_) => error.into(),
             None => unwrap_config_error(error),
         });

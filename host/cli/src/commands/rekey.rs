@@ -121,10 +121,7 @@ impl Report {
             }
             Err(error) => {
                 note_progress(place, "failed");
-                stderr::error_with(
-                    &advice::current().about(place.directory, place.workspace),
-                    &error,
-                );
+                stderr::error_with(&place.advice(), &error);
                 self.errors.push(error);
             }
         }

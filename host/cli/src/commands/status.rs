@@ -146,10 +146,7 @@ impl Report {
             Ok(state) => state,
             Err(error) => {
                 let error = error.context(format!("cannot examine {}", place.name()));
-                stderr::error_with(
-                    &advice::current().about(place.directory, place.workspace),
-                    &error,
-                );
+                stderr::error_with(&place.advice(), &error);
                 self.errors.push(error);
                 return Ok(());
             }

@@ -122,7 +122,7 @@ impl Team {
             // newer one.
             providers.config.watch(&block.path);
             Ok(Arc::new(Self {
-                file: KeyFile::read(&block.path)?,
+                file: KeyFile::read(&block.path).map_err(|error| block.name_in(error))?,
                 secrets: Mutex::default(),
                 block,
             }))
@@ -167,6 +167,7 @@ impl Team {
 pub(crate) struct TeamBlock {
     pub(crate) address: Address,
     pub(crate) path: PathBuf,
+    needs_key_option: bool,
     identity: Option<Secret>,
     identity_file: Option<PathBuf>,
 }
@@ -185,6 +186,7 @@ impl TeamBlock {
 
         Ok(Self {
             address: address.clone(),
+            needs_key_option: blocks.needs_key_option(address),
             path: path("file").ok_or_else(|| {
                 blocks
                     .config
@@ -198,6 +200,25 @@ impl TeamBlock {
     /// The key file's name in messages.
     pub(crate) fn name(&self) -> String {
         shown_text::path(&self.path)
+    }
+
+    /// The value of `--key` in a suggested `team` command, if it needs one.
+    fn key_option(&self) -> Option<&Address> {
+        self.needs_key_option.then_some(&self.address)
+    }
+
+    /// Makes the `team` command that an error suggests act on this block.
+    fn name_in(&self, error: Error) -> Error {
+        match error {
+            Error::Team(
+                cause @ (TeamError::Missing(_)
+                | TeamError::Conflict(_)
+                | TeamError::RecoveryBlock { .. }),
+            ) if self.needs_key_option => {
+                TeamError::OfOtherKey(self.address.clone(), Box::new(cause)).into()
+            }
+            other => other,
+        }
     }
 
     /// Authenticates a key file and returns its secrets. The secret of the current generation is
@@ -323,6 +344,7 @@ impl TeamBlock {
             is_member,
             has_unusable_key,
             causes,
+            key: self.key_option().cloned().map(Box::new),
         })
     }
 }

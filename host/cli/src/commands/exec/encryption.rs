@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use keyhost::agent::{Agent, Session};
+use keyhost::team::Selector;
 use keyhost::tofu::diagnosis::{self, Finding};
 use keyhost::tofu::{self, Access, Invocation, Migration, Mode, OtherMethod, guard};
 use keyhost::unit;
@@ -89,6 +90,10 @@ impl Setup {
 
         guard::refuse_terraform(&invocation, &command.command[0])?;
         let module = invocation.session(&agent)?;
+        if let Some(key) = Selector::of_states(&agent, &module).filter(|key| key.varies) {
+            advice::use_key(&key);
+        }
+
         let encrypts = module.has_targets() && command.migrate_to.is_none();
         if invocation.is_tofu() && !encrypts && command.env.is_empty() {
             invocation.check_hidden(&agent)?;
@@ -329,7 +334,10 @@ pub(super) fn warn_after(command: &Exec, setup: &Setup, exit_code: u8) {
     setup.agent.warn_about_search();
     setup.agent.repeat_key_warnings();
 
-    for failure in diagnosis::failures(&setup.agent) {
+    for (failure, session) in diagnosis::failures_with_sessions(&setup.agent) {
+        if let Some(key) = session.and_then(|session| Selector::of_states(&setup.agent, &session)) {
+            advice::use_key(&key);
+        }
         if succeeded {
             stderr::warning(&failure);
         } else {

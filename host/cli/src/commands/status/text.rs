@@ -61,7 +61,7 @@ impl Keys {
             });
         }
 
-        let advice = advice::current().about(place.directory, place.workspace);
+        let advice = place.advice();
         for problem in &status.problems {
             text += &format_row("problem", &advice.complete_help(problem));
         }

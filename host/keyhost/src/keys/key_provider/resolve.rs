@@ -159,6 +159,17 @@ impl<'a> ProviderBlocks<'a> {
         self.team_of_method(self.config.target(target).ok()?.methods.first()?)
     }
 
+    /// Whether `team` commands need `--key` to act on this team key.
+    pub(crate) fn needs_key_option(&self, team: &Address) -> bool {
+        match self.team_of(&TargetName::State) {
+            Some(default) => default != *team,
+            None => self
+                .config
+                .addresses(team.plugin())
+                .any(|other| other != team && self.is_team(other)),
+        }
+    }
+
     /// Fails if the provider's chain has a team key. Callers use this for data that `keyhost rekey`
     /// does not re-encrypt, which would become unreadable when its generation is retired.
     pub(crate) fn refuse_team(&self, address: &Address) -> Result<()> {

@@ -14,6 +14,7 @@ use keyhost_secrets::{env_path, shown_text};
 
 use super::Team;
 use super::contents::Contents;
+use super::error::with_key_option;
 use super::file::KeyFile;
 use super::metadata::GenerationRef;
 use crate::keys::file::{self, Access, Content};
@@ -103,10 +104,11 @@ impl KeptCopy {
 pub(super) fn restore_advice(team: &Team, generation: &GenerationRef) -> Option<String> {
     let copy = KeptCopy::with(generation)?;
     if copy.contents.is_related_to(&team.file.contents) {
-        return Some(format!(
+        let advice = format!(
             "if that generation was never committed, restore it with `keyhost team merge {}`",
             copy.word()
-        ));
+        );
+        return Some(with_key_option(&advice, team.block.key_option()));
     }
 
     // If the other key file is intact, the data just belongs to another team.

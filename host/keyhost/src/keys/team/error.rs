@@ -60,6 +60,9 @@ pub enum TeamError {
         /// The messages of `reasons`.
         #[doc(hidden)]
         causes: Vec<Message>,
+        /// The block, if `team` commands need `--key` for it.
+        #[doc(hidden)]
+        key: Option<Box<Address>>,
     },
     /// Data is from a generation that is newer than the file.
     #[non_exhaustive]
@@ -108,6 +111,9 @@ pub enum TeamError {
     /// A change to the key file breaks a rule.
     #[doc(hidden)]
     Rule(Message),
+    /// A problem with the file of a block for which `team` commands need `--key`.
+    #[doc(hidden)]
+    OfOtherKey(Address, Box<Self>),
 }
 
 impl Explain for TeamError {
@@ -139,8 +145,12 @@ impl Explain for TeamError {
                 causes,
                 is_member,
                 has_unusable_key,
+                key,
                 ..
-            } => locked(file, causes, *is_member || *has_unusable_key),
+            } => for_key(
+                locked(file, causes, *is_member || *has_unusable_key),
+                key.as_deref(),
+            ),
             Self::NewerGeneration {
                 file,
                 number,
@@ -192,6 +202,7 @@ impl Explain for TeamError {
             #[allow(deprecated)]
             Self::Refused(text) => Message::parse(text),
             Self::Rule(message) => message.clone(),
+            Self::OfOtherKey(key, error) => for_key(error.explain(), Some(key)),
         }
     }
 }
@@ -215,6 +226,7 @@ impl TeamError {
             | Self::Modified(_)
             | Self::NotRekeyed(_)
             | Self::RecoveryBlock { .. } => Blame::Configuration,
+            Self::OfOtherKey(_, error) => error.blame(),
             _ => Blame::Other,
         }
     }
@@ -223,6 +235,28 @@ impl TeamError {
 /// The error for a refused change to the key file.
 pub(crate) fn refused(message: impl Explain) -> crate::Error {
     TeamError::Rule(message.explain()).into()
+}
+
+/// Makes the `team` commands in a message's advice act on the block `key`.
+fn for_key(message: Message, key: Option<&Address>) -> Message {
+    let advice: Vec<String> = message
+        .advice()
+        .iter()
+        .map(|line| with_key_option(line, key))
+        .collect();
+    with_advice(message.without_help(), &advice)
+}
+
+/// Adds `--key` to each `team` command in backquotes.
+pub(super) fn with_key_option(advice: &str, key: Option<&Address>) -> String {
+    let parts: Vec<String> = advice
+        .split('`')
+        .map(|part| match key {
+            Some(key) if part.starts_with("keyhost team ") => format!("{part} --key {key}"),
+            _ => part.to_owned(),
+        })
+        .collect();
+    parts.join("`")
 }
 
 fn with_advice(message: Message, advice: &[String]) -> Message {

@@ -87,11 +87,11 @@ pub(crate) fn check_block(config: &Config, team: &Team) -> Result<()> {
     let Some(key) = keys.iter().find(|key| !is_listed(key)) else {
         return Ok(());
     };
-    Err(TeamError::RecoveryBlock {
+    let error = TeamError::RecoveryBlock {
         file: team.block.name(),
         key: key.description().to_string(),
-    }
-    .into())
+    };
+    Err(team.block.name_in(error.into()))
 }
 
 /// The keys of the configuration's `recovery` block.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use keyhost_config::backend::BackendBlock;
@@ -17,8 +18,8 @@ use super::{guard, plaintext};
 use crate::keys::cache::lock;
 use crate::keys::envelope::Contents;
 use crate::keys::migration::{Migration, OtherMethod};
-use crate::opentofu::agent::Agent;
 use crate::opentofu::agent::invocation::Invocation;
+use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::paths::{module_name, shown};
 use crate::opentofu::runner::messages;
 use crate::opentofu::server::decrypt::decrypt_local;
@@ -288,21 +289,41 @@ fn unless_neighbour(agent: &Agent, directory: &Path, finding: Finding) -> Findin
 /// each [`Finding::Unreadable`] of [`after_command`].
 #[doc(hidden)]
 pub fn failures(agent: &Agent) -> Vec<Message> {
+    failures_with_sessions(agent)
+        .into_iter()
+        .map(|(failure, _)| failure)
+        .collect()
+}
+
+/// Like [`failures`], with the configuration of the first module that had each failure.
+#[doc(hidden)]
+pub fn failures_with_sessions(agent: &Agent) -> Vec<(Message, Option<Arc<Session>>)> {
     // The user of an interactive shell saw each failure when it happened, perhaps hours ago.
     if !agent.options.defers_errors && terminal::is_released() {
         return Vec::new();
     }
 
     let mut reasons = BTreeMap::<_, BTreeMap<_, _>>::new();
-    for ((directory, _), activity) in lock(&agent.journal.activity).iter() {
+    let mut places = BTreeMap::<Message, (PathBuf, String)>::new();
+    for ((directory, workspace), activity) in lock(&agent.journal.activity).iter() {
         let module = shown(activity.source.as_ref().unwrap_or(directory));
         // `tofu` quotes a refusal well, but buries a failed decryption in an error about locking.
         let is_needed = agent.options.defers_errors || activity.failure.is_some();
         for error in &activity.errors {
+            // The `team` command in that quotation works only in the module's directory.
+            let suggests_team = error
+                .advice()
+                .iter()
+                .any(|help| help.contains("`keyhost team "));
+            let is_needed = is_needed || suggests_team && module != ".";
+
             let reason = error
                 .clone()
                 .without_suffix(&format!(" of {module}"))
                 .without_suffix(&format!(" in {module}"));
+            places
+                .entry(reason.clone())
+                .or_insert_with(|| (directory.clone(), workspace.clone()));
             let modules = reasons.entry(reason).or_default();
             modules.insert(module.clone(), is_needed.then(|| error.clone()));
         }
@@ -310,12 +331,20 @@ pub fn failures(agent: &Agent) -> Vec<Message> {
 
     let mut failures = Vec::new();
     for (reason, modules) in reasons {
-        if modules.len() == 1 {
-            failures.extend(modules.into_values().flatten());
+        let (directory, workspace) = &places[&reason];
+        let caller = agent.caller(directory).in_workspace(workspace);
+        let session = agent
+            .resolve(&caller)
+            .ok()
+            .map(|unit| agent.session(&unit.loaded));
+
+        let failure = if modules.len() == 1 {
+            modules.into_values().flatten().next()
         } else {
             let names: Vec<_> = modules.into_keys().collect();
-            failures.push(reason.cause(&format!("in the modules {}", names.join(", "))));
-        }
+            Some(reason.cause(&format!("in the modules {}", names.join(", "))))
+        };
+        failures.extend(failure.map(|failure| (failure, session)));
     }
     failures
 }

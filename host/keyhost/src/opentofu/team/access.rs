@@ -275,7 +275,7 @@ impl Access {
             let own = forgeable.iter().filter(|(target, _)| is_behind(target));
             self.teams.push(TeamUse {
                 file: canonical(key.path()),
-                selector: Selector::of(agent, session, &key),
+                selector: Selector::of(agent, session, &key.block.address),
                 is_for_states: is_behind(&TargetName::State),
                 fallbacks: own.map(fallbacks::describe).collect(),
             });

@@ -8,7 +8,6 @@ use keyhost_config::target::TargetName;
 use keyhost_config::workspace;
 use keyhost_secrets::message::shell_word;
 
-use super::TeamKey;
 use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::paths::shown;
 use crate::opentofu::runner::module::Module;
@@ -40,12 +39,7 @@ impl Module<'_> {
     pub fn key_selector(&self, name: &str) -> Option<Selector> {
         let agent = self.runner.agent();
         let unit = self.unit(name).ok()?;
-        let session = agent.session(&unit.loaded);
-        let providers = session.providers();
-
-        let address = providers.decide(&TargetName::State).ok()?.team?;
-        let key = TeamKey::new(providers, &address).ok()?;
-        Some(Selector::of(agent, &session, &key))
+        Selector::of_states(agent, &agent.session(&unit.loaded))
     }
 
     /// Whether the key or the backend may depend on a value that a command gives to `variable`. The
@@ -65,14 +59,23 @@ impl Module<'_> {
 }
 
 impl Selector {
+    /// Selects the team key that encrypts a session's states, if there is one. Reads no secret.
+    #[doc(hidden)]
+    pub fn of_states(agent: &Agent, session: &Session) -> Option<Self> {
+        let address = session.providers().blocks.team_of(&TargetName::State)?;
+        Some(Self::of(agent, session, &address))
+    }
+
     /// Selects a team key of one of the agent's configurations.
-    pub(super) fn of(agent: &Agent, session: &Session, key: &TeamKey<'_>) -> Self {
+    pub(super) fn of(agent: &Agent, session: &Session, address: &Address) -> Self {
         let config = session.config();
         let variant = &session.loaded().variant;
+        let varies = config.varying_attributes(address).contains(&"file");
+        let depends_on = |name: &str| config.attribute_uses(address, "file", name);
 
         let sets = |file: &Path| config.context().variables_in(file).unwrap_or_default();
         let mut var_files = variant.variables.files.clone();
-        var_files.retain(|file| sets(file).iter().any(|name| key.depends_on(name)));
+        var_files.retain(|file| sets(file).iter().any(|name| depends_on(name)));
 
         let given = agent
             .resolver
@@ -82,21 +85,18 @@ impl Selector {
             .iter()
             .map(|(name, _)| name);
         let is_used = |name: &&String| {
-            key.depends_on(name) && !var_files.iter().any(|file| sets(file).contains(name))
+            depends_on(name) && !var_files.iter().any(|file| sets(file).contains(name))
         };
 
-        let address = &key.block.address;
-        let is_default = TeamKey::find(key.providers, None)
-            .is_ok_and(|default| default.block.address == *address);
-
+        let needs_key_option = session.providers().blocks.needs_key_option(address);
         Self {
-            key: (!is_default).then(|| address.clone()),
+            key: needs_key_option.then(|| address.clone()),
             config: session.identity().to_owned(),
-            varies: key.varies(),
+            varies,
             workspace: variant
                 .workspace
                 .clone()
-                .filter(|name| key.varies() && name != workspace::DEFAULT),
+                .filter(|name| varies && name != workspace::DEFAULT),
             variables: given.filter(is_used).cloned().collect(),
             overridden: var_files.iter().flat_map(|file| sets(file)).collect(),
             var_files,
