@@ -301,8 +301,9 @@ impl Advice {
     pub(crate) fn describe(mut self, finding: &Finding) -> String {
         match finding {
             Finding::ErroredState(module)
-                if self.config.is_none() && config_of(module).is_some() =>
-            {
+            | Finding::EncryptedPush {
+                directory: module, ..
+            } if self.config.is_none() && config_of(module).is_some() => {
                 self = self.enter(module);
             }
             Finding::UnencryptedBackup(path) if self.has_other_config(parent(path)) => {
@@ -672,7 +673,7 @@ impl Advice {
         // In a unit, plain `tofu` may find the state but not the source, and destroy everything. An
         // unsaved state is the exception: it is pushed from where `tofu` itself ran.
         let directory = self.here().join(module.unwrap_or(Path::new("")));
-        if unit::is_terragrunt_unit(&directory) && !arguments.ends_with("state push -") {
+        if unit::is_terragrunt_unit(&directory) && !arguments.contains("state push -") {
             return format!("terragrunt run{} --", option("--working-dir"));
         }
 

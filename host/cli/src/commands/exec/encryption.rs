@@ -326,6 +326,7 @@ pub(super) fn warn_after(command: &Exec, setup: &Setup, exit_code: u8) {
     } else {
         let hidden = diagnosis::hidden_variables(&setup.agent, &setup.invocation);
         show(setup, hidden);
+        show(setup, diagnosis::encrypted_push(&setup.invocation));
     }
 
     let mut findings = diagnosis::after_command(&setup.agent, &setup.migration, succeeded);
@@ -350,7 +351,11 @@ fn show(setup: &Setup, findings: impl IntoIterator<Item = Finding>) {
     let mut events = None;
     for finding in findings {
         let mut advice = advice::current();
-        if let Finding::ErroredState(module) = &finding {
+        if let Finding::ErroredState(module)
+        | Finding::EncryptedPush {
+            directory: module, ..
+        } = &finding
+        {
             // A script may have chosen the workspace.
             let directory = Path::new(".")
                 .join(module)

@@ -170,8 +170,7 @@ impl Explain for TeamError {
             } => {
                 let message = message!(
                     "the data uses a generation {number} that {file} does not have\n  it was encrypted on another branch or with another key file, or it is forged",
-                    help =
-                        "update your checkout; to combine two branches, run `keyhost team merge`"
+                    help = "update your checkout"
                 );
                 with_advice(message, advice.as_slice())
             }

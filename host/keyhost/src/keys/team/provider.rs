@@ -1,12 +1,17 @@
 //! Data keys from a team key.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 
+use keyhost_config::lookup;
 use keyhost_config::reference::Address;
+use keyhost_secrets::message::shell_word;
 use keyhost_secrets::secret::Secret;
+use keyhost_secrets::shown_text;
 
 use super::copies::restore_advice;
 use super::error::TeamError;
+use super::file::KeyFile;
 use super::metadata::Entry;
 use super::{Team, recovery};
 use crate::error::{Error, Result};
@@ -85,8 +90,35 @@ impl<'a> TeamProvider<'a> {
 
     /// Where to look for a generation that the key file lacks.
     fn advice(&self, entry: &Entry) -> Option<String> {
-        restore_advice(&self.team, &entry.reference)
+        let is_new = self.team.file.contents.generations.len() == 1;
+        self.parent_advice(entry)
+            .or_else(|| restore_advice(&self.team, &entry.reference))
             .or_else(|| variable_advice(self.providers, &self.team.block.address, "file"))
+            .or_else(|| {
+                let file = self.team.block.name();
+                is_new.then(|| {
+                    format!("if {file} replaces a lost key file, rekey with --recovery-identity")
+                })
+            })
+    }
+
+    /// Names the configuration of a parent directory, if the key file beside it has the generation.
+    fn parent_advice(&self, entry: &Entry) -> Option<String> {
+        let has_generation = |config: &PathBuf| {
+            let path = config.with_extension("team");
+            path.is_file()
+                && KeyFile::read(&path).is_ok_and(|file| file.contents.has(&entry.reference))
+        };
+        let config = lookup::candidates(self.providers.config.directory(), None)
+            .into_iter()
+            .flatten()
+            .find(has_generation)?;
+
+        let config = shown_text::path(&lookup::relative(&config));
+        Some(format!(
+            "the key of {config} has that generation; to read a backup that you trust, run `keyhost --config {} state decrypt FILE`",
+            shell_word(&config)
+        ))
     }
 
     pub(super) fn secret(&self, position: usize) -> Result<Secret> {

@@ -121,6 +121,19 @@ impl Invocation {
         self.is_tofu() && self.command.words().first() == Some(&"state")
     }
 
+    /// The file that `tofu state push` reads, relative to [`Invocation::directory`].
+    pub(crate) fn pushed_file(&self) -> Option<PathBuf> {
+        match self.command.words()[..] {
+            ["state", "push", file] if self.is_tofu() => Some(file.into()),
+            _ => None,
+        }
+    }
+
+    /// Whether the command has the option `-force`.
+    pub(crate) fn is_forced(&self) -> bool {
+        self.command.flag("force") == Some(true)
+    }
+
     /// Whether the command is `tofu test`, which ignores all encryption settings.
     pub(crate) fn is_test(&self) -> bool {
         self.mode == Mode::Stateless && self.command.words().first() == Some(&"test")

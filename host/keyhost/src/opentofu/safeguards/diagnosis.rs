@@ -71,6 +71,16 @@ pub enum Finding {
     UnencryptedTestState(PathBuf),
     /// The command reached the unencrypted state of this module, which does not use keyhost.
     UnencryptedNeighbour(PathBuf),
+    /// `tofu state push` was given an encrypted file.
+    #[non_exhaustive]
+    EncryptedPush {
+        /// The module's directory.
+        directory: PathBuf,
+        /// The file, relative to that directory.
+        file: PathBuf,
+        /// Whether the command had the option `-force`.
+        is_forced: bool,
+    },
 }
 
 impl Finding {
@@ -79,7 +89,7 @@ impl Finding {
     pub fn message(&self, keyhost: &str, quote: fn(&Path) -> String) -> String {
         match self {
             // Only a configuration that is found by lookup depends on the working directory.
-            Self::ErroredState(directory)
+            Self::ErroredState(directory) | Self::EncryptedPush { directory, .. }
                 if keyhost == "keyhost"
                     && !directory.as_os_str().is_empty()
                     && matches!(find_config(directory), Ok(Some(_))) =>
@@ -152,6 +162,21 @@ impl Finding {
                     "{} is encrypted, and `tofu state push` accepts only unencrypted input",
                     shown(&path),
                     help = "once the backend works again, run `{keyhost} state decrypt {file} | {keyhost} exec -- {tofu} state push -`"
+                )
+            }
+            Self::EncryptedPush {
+                directory,
+                file,
+                is_forced,
+            } => {
+                let path = directory.join(file);
+                let file = quote(if is_beside { file } else { &path });
+                let tofu = tofu(directory);
+                let force = if *is_forced { " -force" } else { "" };
+                message!(
+                    "{} is encrypted, and `tofu state push` accepts only unencrypted input",
+                    shown(&path),
+                    help = "run `{keyhost} state decrypt {file} | {keyhost} exec -- {tofu} state push{force} -`"
                 )
             }
             Self::ModuleFallback(method) => message!(
@@ -363,6 +388,22 @@ pub fn hidden_variables(agent: &Agent, invocation: &Invocation) -> Vec<Finding> 
         .filter(|name| lacks_value(&invocation.directory, name))
         .map(Finding::HiddenVariable)
         .collect()
+}
+
+/// Explains a failed `tofu state push` of an encrypted file, unless [`after_command`] reports it.
+#[doc(hidden)]
+pub fn encrypted_push(invocation: &Invocation) -> Option<Finding> {
+    let file = invocation.pushed_file()?;
+    let path = invocation.directory.join(&file);
+    if file == Path::new(ERRORED_STATE) || backend::envelope_metadata(&path).is_none() {
+        return None;
+    }
+
+    Some(Finding::EncryptedPush {
+        directory: invocation.directory.clone(),
+        file,
+        is_forced: invocation.is_forced(),
+    })
 }
 
 /// Checks a module's files, and decrypts the local states of its workspaces.
