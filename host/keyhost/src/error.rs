@@ -265,6 +265,21 @@ impl Error {
         }
     }
 
+    /// The advice if a provider or its service failed to decrypt, which is no sign of a wrong
+    /// passphrase.
+    pub(crate) fn provider_help(&self) -> Option<&'static str> {
+        match self {
+            Self::Call { .. } | Self::Unusable { .. } => self.help(),
+            Self::Native {
+                cause: keyhost_native::Error::Failed(_),
+                ..
+            } => Some(
+                "check the key provider and its service; if its key was changed, add the old method as a fallback",
+            ),
+            _ => None,
+        }
+    }
+
     /// Returns advice for this kind of error. If the message has its own `help:` line, show that
     /// instead.
     pub fn help(&self) -> Option<&'static str> {
@@ -298,6 +313,12 @@ impl Error {
             Self::Closed { attempts, .. }
                 if let [(_, cause)] = &attempts[..]
                     && let Some(help) = cause.help() =>
+            {
+                help
+            }
+            Self::Closed { attempts, .. }
+                if let Some(help) =
+                    attempts.iter().find_map(|(_, cause)| cause.provider_help()) =>
             {
                 help
             }

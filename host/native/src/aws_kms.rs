@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
-use crate::provider::{self, Error, KeyProvider, Native, NewKey, Result, Settings};
+use crate::provider::{self, Error, KeyProvider, Native, NewKey, Result, Settings, TRY_LATER};
 use crate::remote::{self, data_key};
 use account::Account;
 use attributes::Attributes;
@@ -129,7 +129,12 @@ impl AwsKms {
             let message = message!(
                 "{service} refused kms:{action} for {key}\n  {refusal}\n  identity: {who}"
             );
-            Error::Failed(login::if_rejected(message, &refusal.kind).to_string())
+            let help = matches!(response.status.as_u16(), 429 | 500..).then_some(TRY_LATER);
+            Error::Failed(
+                login::if_rejected(message, &refusal.kind)
+                    .or_help(help)
+                    .to_string(),
+            )
         }
     }
 }

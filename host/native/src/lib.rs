@@ -28,9 +28,9 @@ mod remote;
 pub use prompter::Reply;
 #[doc(hidden)]
 pub use prompter::{Prompter, default_prompter};
-#[doc(hidden)]
-pub use provider::RESTART_AFTER_LOGIN;
 pub use provider::{Error, KeyProvider, Native, NewKey, Result, Settings};
+#[doc(hidden)]
+pub use provider::{RESTART_AFTER_LOGIN, TRY_LATER};
 pub use recipient::Recipient;
 
 /// The native key providers in this build, sorted by name.

@@ -19,6 +19,9 @@ pub type Result<T> = std::result::Result<T, Error>;
 /// Advice for a rejected login. The agent keeps its providers, because some logins work only once.
 pub const RESTART_AFTER_LOGIN: &str = "after you renew a login, restart any running `keyhost exec`";
 
+/// Advice for HTTP 429 and for a server error.
+pub const TRY_LATER: &str = "the service is overloaded or unavailable; try again later";
+
 /// An error from a native key provider. Messages never contain a credential.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{}", self.explain())]

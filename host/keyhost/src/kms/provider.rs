@@ -5,7 +5,7 @@ use std::fmt;
 use keyhost_config::Config;
 use keyhost_config::reference::Address;
 use keyhost_native::{
-    Error as ProviderError, KeyProvider, NewKey, RESTART_AFTER_LOGIN, Result, Settings,
+    Error as ProviderError, KeyProvider, NewKey, RESTART_AFTER_LOGIN, Result, Settings, TRY_LATER,
 };
 use keyhost_sandbox::plugins::error::CallError;
 use keyhost_secrets::message::{Explain, Message, message};
@@ -246,9 +246,7 @@ impl KmsProvider {
                 "check that the credentials are valid, and may both encrypt and decrypt with this key"
             }
             Error::Status(404, _) => "check the address and the key's name",
-            Error::Status(429 | 500.., _) => {
-                "the service is overloaded or unavailable; try again later"
-            }
+            Error::Status(429 | 500.., _) => TRY_LATER,
             Error::Status(..) if !is_wrap => {
                 "check that the key is enabled, and that the block matches the one that encrypted this data"
             }

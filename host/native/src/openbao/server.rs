@@ -15,7 +15,7 @@ use serde_json::Value;
 use super::environment::{self, full_name, variable};
 use super::login::{Login, Role};
 use crate::files::read_credential;
-use crate::provider::{Error, RESTART_AFTER_LOGIN, Result, Settings};
+use crate::provider::{Error, RESTART_AFTER_LOGIN, Result, Settings, TRY_LATER};
 use crate::remote;
 
 const DEFAULT_ADDRESS: &str = "https://127.0.0.1:8200";
@@ -154,7 +154,11 @@ impl Server {
                 )
                 .to_string(),
             ),
-            _ => Error::Failed(format!("{self} refused {path} for {identity}\n  {reason}")),
+(status, _) => {
+let help = matches!(status, 429 | 500..).then_some(TRY_LATER);
+let message = message!("{self} refused {path} for {identity}\n  {reason}");
+Error::Failed(message.or_help(help).to_string())
+}
         })
     }
 

@@ -31,6 +31,8 @@ pub(super) struct Keys(Vec<Key>);
 
 struct Key {
     rows: String,
+    /// Whether the rows identify the key. They do not show a passphrase or a master key.
+    is_identified: bool,
     /// The names of the states that have this key.
     states: Vec<String>,
 }
@@ -56,6 +58,8 @@ impl Keys {
             key.states.push(place.name());
         } else {
             self.0.push(Key {
+                is_identified: status.providers.len() == 1
+                    && (status.team.is_some() || !status.readers.recipients.is_empty()),
                 rows,
                 states: vec![place.name()],
             });
@@ -71,13 +75,23 @@ impl Keys {
     /// Describes each key once.
     pub(super) fn summary(&self) -> String {
         let mut text = String::new();
-        for Key { rows, states } in &self.0 {
+        for Key {
+            rows,
+            is_identified,
+            states,
+        } in &self.0
+        {
             let (named, others) = states.split_at(states.len().min(NAMED_STATES));
             let others = match others.len() {
                 0 => String::new(),
                 count => format!(" and {count} more"),
             };
-            text += &format!("\nthe key of {}{others}\n{rows}", named.join(", "));
+            let subject = if *is_identified || states.len() == 1 {
+                "key"
+            } else {
+                "key providers"
+            };
+            text += &format!("\nthe {subject} of {}{others}\n{rows}", named.join(", "));
         }
         text
     }

@@ -344,6 +344,12 @@ impl Undecryptable<'_> {
                 message.cause("it has no metadata under the names that this configuration uses");
         }
 
+        let help = self
+            .causes
+            .iter()
+            .find_map(|(_, error)| error.provider_help());
+        let message = message.or_help(help);
+
         let call = self.resolved.call;
         match &call.target {
             _ if call.keys == Keys::Recovery => {
