@@ -220,8 +220,16 @@ fn with_team_comment(config: &str) -> String {
 
 /// Lists the root modules below `directory` that have their own `encryption` block.
 fn report_own_blocks(directory: &Path) -> String {
+    let modules = find_root_modules(directory).unwrap_or_else(|error| {
+        stderr::warning(&message!(
+            "cannot search for modules with their own `encryption` block",
+            cause = error
+        ));
+        Vec::new()
+    });
+
     let mut report = String::new();
-    for module in find_root_modules(directory).unwrap_or_default() {
+    for module in modules {
         if own_method(&Outline::read(&module, &Inputs::default())).is_some() {
             let short = module
                 .strip_prefix(".")

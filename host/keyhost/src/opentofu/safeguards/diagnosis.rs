@@ -1,6 +1,7 @@
 //! Explains why `tofu` cannot use a module's state. `keyhost exec` and `keyhost doctor` share it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -457,9 +458,10 @@ pub fn examine(agent: &Agent, directory: &Path) -> Vec<Finding> {
 fn examine_state(agent: &Agent, directory: &Path, workspace: &str) -> Option<Finding> {
     let path = state_path(agent, directory, workspace)?;
     // An empty file is not a problem: `tofu` leaves one when it moves a state to a backend.
-    let size = usize::try_from(path.metadata().ok()?.len()).ok()?;
-    if !(1..=backend::MAXIMUM_STATE_SIZE).contains(&size) {
-        return None;
+    match path.metadata() {
+        Ok(metadata) if metadata.len() == 0 => return None,
+        Err(error) if error.kind() == ErrorKind::NotFound => return None,
+        _ => {}
     }
 
     let reason = match file::read(&path, backend::MAXIMUM_STATE_SIZE).map(Contents::of) {

@@ -63,15 +63,14 @@ pub(super) fn search(lookup: &Lookup, top: &Path) -> Found {
         };
 
         for path in listing.files.iter().map(|name| directory.join(name)) {
+            let has_extension = |name: &str| path.extension() == Some(name.as_ref());
             match has_header(&path) {
                 _ if path.ends_with(FILE_NAME) && is_included(&path) => found.configs.push(path),
                 Ok(true) if is_included(&path) => found.key_files.push(canonical(&path)),
-                _ if path.extension() == Some("tfstate".as_ref()) && is_included(&path) => {
-                    found.state_files.push(path);
-                }
-                Err(error) if path.extension() == Some("team".as_ref()) => {
+                Err(error) if has_extension("team") || has_extension("tfstate") => {
                     found.errors.extend(unreadable(&path, error));
                 }
+                _ if has_extension("tfstate") && is_included(&path) => found.state_files.push(path),
                 _ => {}
             }
         }

@@ -161,7 +161,10 @@ impl Retirement<'_> {
 
         for top in directories {
             let lookup = inventory.lookup(top);
-            let files = key_files::search(&lookup, top).state_files;
+            let found = key_files::search(&lookup, top);
+            self.blockers.extend(found.errors);
+
+            let files = found.state_files;
             let states = LazyCell::new(|| StatePaths::read(&lookup, &files));
             for path in &files {
                 if let Some(file) = Unreadable::at(path) {

@@ -1,6 +1,7 @@
 //! The other configurations that a change of the key file affects.
 
 use std::collections::BTreeSet;
+use std::fs::File;
 use std::iter;
 use std::path::{Path, PathBuf};
 
@@ -33,6 +34,16 @@ impl TeamKey<'_> {
             ..inputs
         };
         let load = |path: &PathBuf| {
+            if path.is_file()
+                && let Err(error) = File::open(path)
+            {
+                self.providers.user.warn_once(&message!(
+                    "cannot check whether {} uses this key file",
+                    shown(path),
+                    cause = error
+                ));
+            }
+
             let names = inputs.values.iter().map(|(name, _)| name.clone());
             let context = Context::default()
                 .workspace(workspace)
