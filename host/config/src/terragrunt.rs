@@ -1,15 +1,18 @@
-//! Reads a Terragrunt file's dependencies without evaluating it.
+//! Reads a Terragrunt file's dependencies and encryption without evaluating it.
 
-use std::path::Path;
+use std::iter;
+use std::path::{Path, PathBuf};
 
 use hcl_edit::expr::{Expression, FuncCall};
 use hcl_edit::visit::{self, Visit};
 
 use crate::load::read::read;
-use crate::parse::document::Block;
+use crate::parse::document::{Block, Body};
 use crate::parse::layout::Layout;
 use crate::parse::native;
 use crate::source::Source;
+
+const UNIT_FILE: &str = "terragrunt.hcl";
 
 const READ_CONFIG: &str = "read_terragrunt_config";
 
@@ -36,6 +39,45 @@ const FIXED_FUNCTIONS: [&str; 11] = [
 /// for each unit.
 pub fn count_dependencies(path: &Path) -> Option<usize> {
     count_in(&read(path).ok()?)
+}
+
+/// The method that Terragrunt generates for the unit in the absolute `directory`, if `remote_state`
+/// has `encryption` there, or in a parent directory's file that the unit includes by name.
+pub fn encryption_method(directory: &Path) -> Option<&'static str> {
+    let parse = |path: &Path| native::parse(&read(path).ok()?, Layout::unknown()).ok();
+    let unit = parse(&directory.join(UNIT_FILE))?;
+    let included: Vec<Body> = unit
+        .blocks("include")
+        .filter_map(|block| block.body.attribute("path"))
+        .filter_map(|path| included_file(directory, &path.value.expression))
+        .filter_map(|path| parse(&path))
+        .collect();
+
+    let remote_state = iter::once(&unit)
+        .chain(&included)
+        .find_map(|body| body.blocks("remote_state").next())?;
+    remote_state
+        .body
+        .attribute("encryption")
+        .map(|_| "method.aes_gcm.default")
+}
+
+/// Resolves a path that is a literal or a call of `find_in_parent_folders`.
+fn included_file(directory: &Path, path: &Expression) -> Option<PathBuf> {
+    match path {
+        Expression::FuncCall(call) if call.name.name.as_str() == "find_in_parent_folders" => {
+            let name = call
+                .args
+                .get(0)
+                .map_or(Some(UNIT_FILE), Expression::as_str)?;
+            directory
+                .ancestors()
+                .skip(1)
+                .map(|parent| parent.join(name))
+                .find(|path| path.is_file())
+        }
+        literal => Some(directory.join(literal.as_str()?)),
+    }
 }
 
 fn count_in(source: &Source) -> Option<usize> {

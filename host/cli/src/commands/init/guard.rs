@@ -6,7 +6,10 @@ use keyhost::tofu::diagnosis::Finding;
 use keyhost::tofu::{find_root_modules, guard};
 use keyhost::unit::is_listed_by_git;
 use keyhost_config::inputs::Inputs;
-use keyhost_config::outline::Outline;
+use keyhost_config::outline::{Outline, OwnMethod};
+use keyhost_config::paths::canonical;
+use keyhost_config::target::TargetName;
+use keyhost_config::terragrunt::encryption_method;
 
 use crate::cli::Guards;
 use crate::files;
@@ -44,12 +47,15 @@ pub(crate) fn install_chosen(config: &Path, guards: &Guards) -> anyhow::Result<S
             report += &Finding::UnguardedStack(stack).message("keyhost", files::in_shell);
             report += "\n";
         }
-        report += &report_encrypted(directory, &[roots, unused].concat());
+        let modules = [roots, unused].concat();
+        report += &report_encrypted(directory, &modules);
+        report += &report_other_settings(directory, &modules);
     } else if is_wanted {
         report += &install(config)?;
         let roots = find_root_modules(directory).unwrap_or_default();
         report += &report_missing(&roots);
         report += &report_encrypted(directory, &roots);
+        report += &report_other_settings(directory, &roots);
     }
     Ok(report)
 }
@@ -119,6 +125,51 @@ fn report_encrypted(directory: &Path, modules: &[PathBuf]) -> String {
 A module with its own `encryption` block gets no guard. To move its states to keyhost, run once:
 {commands}Then delete each block, and write the guards:
   keyhost init --all-guards
+"
+    )
+}
+
+/// The steps for encryption settings that Terragrunt generates, or that only read remote states.
+fn report_other_settings(directory: &Path, modules: &[PathBuf]) -> String {
+    let below = modules.iter().filter(|module| *module != directory);
+
+    let mut commands = String::new();
+    let mut readers = String::new();
+    for module in below
+        .map(|module| module.strip_prefix(".").unwrap_or(module))
+        .chain([directory])
+    {
+        let outline = Outline::read(module, &Inputs::default());
+        if guard::own_method(&outline).is_some() {
+            continue;
+        }
+
+        if let Some(method) = encryption_method(&canonical(module)) {
+            let module = files::in_shell(module);
+            commands += &format!("  keyhost rekey --migrate-from {method} {module}\n");
+        }
+        let has_own_reader = outline.targets.iter().any(|(name, methods)| {
+            matches!(name, TargetName::Remote(_))
+                && matches!(
+                    methods.first(),
+                    Some(OwnMethod::Other | OwnMethod::Unencrypted)
+                )
+        });
+        if has_own_reader {
+            readers += &format!(
+                "the module in {} reads remote states with its own `encryption` block: delete that block once those states use keyhost\n",
+                files::shown(module)
+            );
+        }
+    }
+    if commands.is_empty() {
+        return readers;
+    }
+
+    format!(
+        "{readers}
+Terragrunt encrypts some states itself. To move them to keyhost, run once:
+{commands}Then delete `encryption` from each `remote_state` block.
 "
     )
 }

@@ -7,8 +7,10 @@
 
 use std::path::Path;
 
+use keyhost_config::inputs::Inputs;
 use keyhost_config::lookup::relative_to;
 use keyhost_config::method::Method;
+use keyhost_config::outline::{Outline, OwnMethod};
 use keyhost_config::reference::Address;
 use keyhost_config::target::{NamedMethod, TargetName};
 use keyhost_config::template::quote;
@@ -483,6 +485,14 @@ impl Undecryptable<'_> {
             return message.without_help().help(advice);
         }
 
+        let message = match self.module_method() {
+            Some(method) if self.lacks_own_metadata() => message.cause(&format!(
+                "the module's own `encryption` block uses {}",
+                sanitize(&method)
+            )),
+            _ => message,
+        };
+
         let is_migration = self.resolved.call.plaintext.is_migration;
         let message = if is_migration && self.lacks_own_metadata() {
             message.without_help().help("`--migrate-from method.TYPE.NAME` must name the method that encrypted the state; if it does, see tofu's error")
@@ -510,6 +520,20 @@ impl Undecryptable<'_> {
         message.help(format!(
             "the state {reason}, so no parent's key was tried; to allow that once, pass `--migrate-from parent`"
         ))
+    }
+
+    /// The state's method in a block that Terragrunt has generated, where the user does not see it.
+    fn module_method(&self) -> Option<String> {
+        let site = &self.resolved.unit.site;
+        if site.working == site.source() {
+            return None;
+        }
+
+        let outline = Outline::read(&site.working, &Inputs::default());
+        let is_foreign = outline.targets.iter().any(|(name, methods)| {
+            *name == TargetName::State && methods.first() == Some(&OwnMethod::Other)
+        });
+        outline.state.into_iter().next().filter(|_| is_foreign)
     }
 
     /// The advice if the configuration has no team key, and the state's key file survives as a copy.
