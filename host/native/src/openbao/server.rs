@@ -154,11 +154,11 @@ impl Server {
                 )
                 .to_string(),
             ),
-(status, _) => {
-let help = matches!(status, 429 | 500..).then_some(TRY_LATER);
-let message = message!("{self} refused {path} for {identity}\n  {reason}");
-Error::Failed(message.or_help(help).to_string())
-}
+            (status, _) => {
+                let help = matches!(status, 429 | 500..).then_some(TRY_LATER);
+                let message = message!("{self} refused {path} for {identity}\n  {reason}");
+                Error::Failed(message.or_help(help).to_string())
+            }
         })
     }
 

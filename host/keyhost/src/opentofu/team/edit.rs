@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::mem;
+use std::slice;
 
 use keyhost_config::reference::Address;
 use keyhost_secrets::message::message;
@@ -12,7 +13,6 @@ use super::changes::{self, Outcome};
 use super::draft::Draft;
 use super::new_member::{Candidate, NewMember, refuse_shared_names};
 use crate::error::Result;
-use crate::keys::key_provider::class::Class;
 use crate::keys::key_provider::{costs, selection};
 use crate::keys::state::drift::changed_context;
 use crate::keys::team::contents::Contents;
@@ -217,19 +217,11 @@ impl TeamKey<'_> {
 
     /// An opaque provider's master key can change while its block stays the same.
     fn warn_if_opaque(&self, address: &Address) {
-        let is_opaque = |block: &Address| {
-            self.providers
-                .blocks
-                .class(block)
-                .is_some_and(Class::is_opaque)
-        };
-        if self
+        let opaque = self
             .providers
-            .config
-            .providers_behind(address)
-            .iter()
-            .any(is_opaque)
-        {
+            .blocks
+            .opaque_behind(slice::from_ref(address));
+        if !opaque.is_empty() {
             self.providers.user.warn_once(&message!(
                 "the entry for {address} was not renewed, because its block has not changed",
                 help = "if the provider has a new master key, run `keyhost team rotate` before you disable the old one"
