@@ -67,7 +67,7 @@ pub(super) fn search(lookup: &Lookup, top: &Path) -> Found {
             match has_header(&path) {
                 _ if path.ends_with(FILE_NAME) && is_included(&path) => found.configs.push(path),
                 Ok(true) if is_included(&path) => found.key_files.push(canonical(&path)),
-                Err(error) if has_extension("team") || has_extension("tfstate") => {
+                Err(error) if has_extension("team") => {
                     found.errors.extend(unreadable(&path, error));
                 }
                 _ if has_extension("tfstate") && is_included(&path) => found.state_files.push(path),

@@ -140,7 +140,19 @@ impl Retirement<'_> {
 
         let mut blockers: Vec<_> = gaps.iter().map(Gap::explain).collect();
         if let Some(error) = failure {
-            blockers.push(message!("{name}: ", then = error).or_help(error.help()));
+            let mut blocker = message!("{name}: ", then = error).or_help(error.help());
+            // The error may be about another key file than this command's options select.
+            if blocker
+                .advice()
+                .iter()
+                .any(|help| help.contains("`keyhost team "))
+            {
+                let module = shell_word(&shown(&source));
+                blocker = blocker.without_help().help(format!(
+                    "run `keyhost status {module}`, and follow its advice"
+                ));
+            }
+            blockers.push(blocker);
         }
         for mut blocker in blockers {
             if usage != Use::Unseen && is_neighbour(&inventory.lookup(&entry.directory), &source) {
