@@ -224,6 +224,7 @@ impl Global {
             .with_recovery_identity(self.recovery_identity.clone())
             .allow_retired(self.allow_retired)
             .with_unlocked(UNLOCKED.clone())
+            .naming_team_blocks()
             .with_agent(self.agent_client())
             .with_callbacks(Arc::new(Terminal))
     }
@@ -305,6 +306,7 @@ impl Global {
                     .with_recovery_identity(identity.clone())
                     .allow_retired(allows_retired)
                     .with_unlocked(UNLOCKED.clone())
+                    .naming_team_blocks()
             })
     }
 

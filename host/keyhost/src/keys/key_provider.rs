@@ -119,6 +119,15 @@ impl<'a> KeyProviders<'a> {
         self
     }
 
+    /// Adds `--key` to the `team` commands that errors suggest. That wraps some variants of
+    /// [`TeamError`](crate::TeamError), so it is only for a program that does not match them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn naming_team_blocks(mut self) -> Self {
+        self.blocks.names_team_blocks = true;
+        self
+    }
+
     /// Sets the user interface.
     #[must_use]
     pub fn with_callbacks(mut self, callbacks: Arc<dyn Callbacks>) -> Self {

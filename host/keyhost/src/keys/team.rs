@@ -186,7 +186,7 @@ impl TeamBlock {
 
         Ok(Self {
             address: address.clone(),
-            needs_key_option: blocks.needs_key_option(address),
+            needs_key_option: blocks.names_team_blocks && blocks.needs_key_option(address),
             path: path("file").ok_or_else(|| {
                 blocks
                     .config

@@ -34,6 +34,8 @@ pub(crate) struct ProviderBlocks<'a> {
     pub(crate) config: &'a Config,
     pub(crate) components: Components<'a>,
     pub(super) registry: Registry,
+    /// See [`KeyProviders::naming_team_blocks`](super::KeyProviders::naming_team_blocks).
+    pub(crate) names_team_blocks: bool,
     natives: Cache<Address, Arc<NativeProvider>>,
     kms_types: Cache<Address, ProviderType>,
     checked: Arc<CheckedBlocks>,
@@ -45,6 +47,7 @@ impl<'a> ProviderBlocks<'a> {
             config,
             components,
             registry: Registry::default(),
+            names_team_blocks: false,
             natives: Cache::default(),
             kms_types: Cache::default(),
             checked: Arc::default(),
