@@ -17,7 +17,7 @@ use keyhost::key_provider::kms::visible_descriptor;
 use keyhost::key_provider::metadata::Purpose;
 use keyhost::readers::Readers;
 use keyhost::state::{Sealed, StateEncryption};
-use keyhost::team::{self, TeamKey};
+use keyhost::team::{self, Selector, TeamKey};
 use keyhost::tofu::diagnosis::{self, Finding};
 use keyhost::tofu::leftovers;
 use keyhost::unit::is_git_unavailable;
@@ -133,6 +133,9 @@ fn check_config(global: &Global, report: &mut Report) {
         Err(error) => return report.add("configuration", Err(error)),
     };
     report.add("configuration", Ok(files::shown(&global.config_path())));
+    if let Some(key) = key_of_location(global, &config) {
+        advice::use_key(&key);
+    }
 
     // Under `keyhost exec`, only the agent has the secrets, so this process cannot test the key
     // providers and plugins itself.
@@ -165,6 +168,19 @@ fn check_config(global: &Global, report: &mut Report) {
         report.add("module", Err(error));
     }
     check_plugins(global, &config, has_agent, report);
+}
+
+/// The team key, if the module's `var_files` may select it. [`check_module`] reports any error.
+fn key_of_location(global: &Global, config: &Config) -> Option<Selector> {
+    if !config.depends_on_location() {
+        return None;
+    }
+
+    let here = Path::new("");
+    let options = global.agent_options(here).ok()?;
+    let agent = Agent::new(options.context(config.context().clone())).ok()?;
+    let session = agent.module(here).ok()?;
+    Selector::of_states(&agent, &session)
 }
 
 fn check_key_providers(

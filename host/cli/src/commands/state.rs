@@ -5,7 +5,8 @@ mod inspect;
 mod rewrite;
 
 use std::collections::BTreeSet;
-use std::sync::mpsc;
+use std::path::{Path, PathBuf};
+use std::sync::{OnceLock, mpsc};
 
 use anyhow::{Context, bail, ensure};
 use keyhost::envelope::{self, Contents, Kind};
@@ -13,6 +14,7 @@ use keyhost::key_provider::KeyProviders;
 use keyhost::readers::Readers;
 use keyhost::state::Sealed;
 use keyhost::state::indent::write_indented;
+use keyhost::unit::StatePaths;
 use keyhost::{StateEncryption, TargetName};
 use keyhost_config::Config;
 use keyhost_config::source::ConfigError;
@@ -227,7 +229,7 @@ fn verify(global: &Global, command: &StateVerify) -> anyhow::Result<()> {
         with_contents(path, "cannot be verified", |contents| {
             let (encryption, kind) = targets.of(&contents)?;
             let encrypted = matches!(contents, Contents::Encrypted(_));
-            let opened = encryption.open(contents, kind)?;
+            let opened = encryption.open(contents, kind).map_err(|error| targets.name_owner(global, path, error.into()))?;
             ensure!(
                 !opened.is_altered,
                 message!(
@@ -268,6 +270,9 @@ struct Targets<'a> {
     providers: KeyProviders<'a>,
     /// The target from `--target`, which applies to all files regardless of their contents.
     chosen: Option<&'a TargetName>,
+    files: &'a [PathBuf],
+    /// Read only to explain a failure.
+    states: OnceLock<StatePaths>,
 }
 
 impl<'a> Targets<'a> {
@@ -276,6 +281,28 @@ impl<'a> Targets<'a> {
             config,
             providers: global.key_providers(config),
             chosen: files.target.as_ref(),
+            files: &files.files,
+            states: OnceLock::new(),
+        }
+    }
+
+    /// Replaces the advice about a missing generation if the file is a state with another key.
+    fn name_owner(&self, global: &Global, file: &Path, error: anyhow::Error) -> anyhow::Error {
+        let message = error::explain(&error);
+        let lacks_generation = message
+            .advice()
+            .iter()
+            .any(|help| help == "update your checkout");
+        if !lacks_generation || self.chosen.is_some() || global.named_config().is_some() {
+            return error;
+        }
+
+        let states = self
+            .states
+            .get_or_init(|| StatePaths::new(&global.config_path(), self.files));
+        match states.check_write(file, self.config, &global.workspace()) {
+            Ok(()) => error,
+            Err(owner) => anyhow::anyhow!(message.without_help().cause(&owner)),
         }
     }
 

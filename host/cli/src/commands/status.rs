@@ -198,6 +198,13 @@ fn conclude_access(
         ));
     }
     findings.conclude(global, command, &errors)?;
+    if !findings.exposed.is_empty() {
+        bail!(message!(
+            "{} may have access through another key file",
+            report.who,
+            help = "run the commands in the warning above"
+        ));
+    }
 
     let states = modules::count(report.states);
     print(format!("\nno access found; {states} checked\n"))
@@ -225,6 +232,8 @@ fn json(place: &Place<'_>, result: Result<&tofu::Status, &anyhow::Error>) -> Val
 struct Findings {
     key_versions: KeyVersions,
     exposures: Exposures,
+    /// What the search for other key files could not read.
+    omissions: Vec<Message>,
     /// A message for each key file whose secret another file gives to more members.
     exposed: BTreeMap<String, Message>,
     /// Whether a configuration with `strict` uses one of those.
@@ -279,7 +288,7 @@ impl Findings {
         };
         let Some(message) = self
             .exposures
-            .check(team, &|warning| stderr::warning(warning))?
+            .check(team, |warning| self.omissions.push(warning))?
         else {
             return Ok(());
         };
@@ -289,8 +298,8 @@ impl Findings {
             let file = files::in_shell(team.file.as_ref());
             message.help(format!(
                 "run `{}` and commit the file, then `keyhost rekey --key-file {file}` and `{}`",
-                advice.command("keyhost team rotate"),
-                advice.command("keyhost team retire")
+                advice.script_line("keyhost team rotate"),
+                advice.script_line("keyhost team retire")
             ))
         });
         Ok(())
@@ -304,6 +313,12 @@ impl Findings {
         errors: &[anyhow::Error],
     ) -> anyhow::Result<()> {
         self.note();
+        // An error is likely to have named the same path.
+        if errors.is_empty() {
+            for message in &self.omissions {
+                stderr::warning(message);
+            }
+        }
         for message in self.exposed.values() {
             stderr::warning(message);
         }

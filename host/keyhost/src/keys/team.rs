@@ -168,6 +168,8 @@ pub(crate) struct TeamBlock {
     pub(crate) address: Address,
     pub(crate) path: PathBuf,
     needs_key_option: bool,
+    /// Whether advice must leave changes of the file to another team.
+    is_foreign: bool,
     identity: Option<Secret>,
     identity_file: Option<PathBuf>,
 }
@@ -187,6 +189,7 @@ impl TeamBlock {
         Ok(Self {
             address: address.clone(),
             needs_key_option: blocks.names_team_blocks && blocks.needs_key_option(address),
+            is_foreign: blocks.names_team_blocks && blocks.is_only_for_remote_states(address),
             path: path("file").ok_or_else(|| {
                 blocks
                     .config
@@ -210,6 +213,9 @@ impl TeamBlock {
     /// Makes the `team` command that an error suggests act on this block.
     fn name_in(&self, error: Error) -> Error {
         match error {
+            Error::Team(TeamError::Missing(file)) if self.is_foreign => {
+                TeamError::MissingForeign(file).into()
+            }
             Error::Team(
                 cause @ (TeamError::Missing(_)
                 | TeamError::Conflict(_)
@@ -344,6 +350,7 @@ impl TeamBlock {
             is_member,
             has_unusable_key,
             causes,
+            is_foreign: self.is_foreign,
             key: self.key_option().cloned().map(Box::new),
         })
     }

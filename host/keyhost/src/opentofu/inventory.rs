@@ -34,7 +34,7 @@ use super::server::Server;
 use super::unit::environment::Environment;
 use super::unit::lookup::Lookup;
 use super::unit::resolver::Unit;
-use super::unit::site;
+use super::unit::site::{self, Site};
 use crate::error::{Error, Result};
 use crate::keys::key_provider::key_version::CurrentVersions;
 use crate::keys::migration::Migration;
@@ -249,6 +249,14 @@ impl<'a> Inventory<'a> {
         let resolver = &self.servers[location.server].agent().resolver;
         let site = &location.inner.site;
         resolver.resolve_site(&resolver.lookup, site.clone(), workspace::DEFAULT)
+    }
+
+    /// Resolves a site that the scan need not have reached.
+    pub(crate) fn unit_at(&self, site: &Site, workspace: &str) -> Option<Unit> {
+        let resolver = &self.servers.first()?.agent().resolver;
+        resolver
+            .resolve_site(&resolver.lookup, site.clone(), workspace)
+            .ok()
     }
 
     /// How any workspace of an entry uses a key file. An entry that cannot be resolved might use it,

@@ -61,7 +61,8 @@ pub(super) fn run(
     let failure = format!("cannot be {verb}");
     let results = batch.map(|path| {
         rewrite_file(path, destination, &failure, |bytes| {
-            let (sealed, outcome) = change(&targets, bytes)?;
+            let (sealed, outcome) =
+                change(&targets, bytes).map_err(|error| targets.name_owner(global, path, error))?;
 
             let written = if destination.in_place {
                 outcome.changed.then_some(path)

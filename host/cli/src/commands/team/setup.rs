@@ -277,6 +277,9 @@ fn create_for(global: &Global, path: &Path, text: &str, keys: &Keys) -> anyhow::
 
 fn create(key: &TeamKey<'_>, keys: &Keys) -> anyhow::Result<String> {
     if let Some(warning) = key.copy_warning() {
+        for exposure in key.exposed_files()? {
+            stderr::warning(&exposure);
+        }
         stderr::warning(&warning);
     }
     let outcome = key.create(&keys.members, &keys.recovery)?;

@@ -162,6 +162,22 @@ impl<'a> ProviderBlocks<'a> {
         self.team_of_method(self.config.target(target).ok()?.methods.first()?)
     }
 
+    /// Whether only remote states use this team key, so that its file is another team's.
+    pub(crate) fn is_only_for_remote_states(&self, team: &Address) -> bool {
+        let uses_team = |name: &TargetName| {
+            self.config
+                .target(name)
+                .iter()
+                .flat_map(|target| &target.methods)
+                .any(|named| self.team_of_method(named).as_ref() == Some(team))
+        };
+        let (remote, own): (Vec<_>, Vec<_>) = self
+            .config
+            .targets()
+            .partition(|name| matches!(name, TargetName::Remote(_)));
+        !own.iter().any(uses_team) && remote.iter().any(uses_team)
+    }
+
     /// Whether `team` commands need `--key` to act on this team key.
     pub(crate) fn needs_key_option(&self, team: &Address) -> bool {
         match self.team_of(&TargetName::State) {

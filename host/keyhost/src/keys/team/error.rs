@@ -60,6 +60,9 @@ pub enum TeamError {
         /// The messages of `reasons`.
         #[doc(hidden)]
         causes: Vec<Message>,
+        /// Whether only remote states use the file.
+        #[doc(hidden)]
+        is_foreign: bool,
         /// The block, if `team` commands need `--key` for it.
         #[doc(hidden)]
         key: Option<Box<Address>>,
@@ -114,12 +117,18 @@ pub enum TeamError {
     /// A problem with the file of a block for which `team` commands need `--key`.
     #[doc(hidden)]
     OfOtherKey(Address, Box<Self>),
+    /// A key file that only remote states use does not exist.
+    #[doc(hidden)]
+    MissingForeign(String),
 }
 
 impl Explain for TeamError {
     fn explain(&self) -> Message {
         match self {
             Self::Missing(file) => missing(file),
+            Self::MissingForeign(file) => missing(file)
+                .without_help()
+                .help("get the key file from the team whose state you read"),
             Self::Io {
                 action,
                 file,
@@ -145,10 +154,11 @@ impl Explain for TeamError {
                 causes,
                 is_member,
                 has_unusable_key,
+                is_foreign,
                 key,
                 ..
             } => for_key(
-                locked(file, causes, *is_member || *has_unusable_key),
+                locked(file, causes, *is_member || *has_unusable_key, *is_foreign),
                 key.as_deref(),
             ),
             Self::NewerGeneration {
@@ -220,6 +230,7 @@ impl TeamError {
     pub(crate) fn blame(&self) -> Blame {
         match self {
             Self::Missing(_)
+            | Self::MissingForeign(_)
             | Self::Malformed { .. }
             | Self::Conflict(_)
             | Self::Modified(_)
@@ -277,7 +288,7 @@ fn missing(file: &str) -> Message {
     }
 }
 
-fn locked(file: &str, causes: &[Message], may_be_member: bool) -> Message {
+fn locked(file: &str, causes: &[Message], may_be_member: bool, is_foreign: bool) -> Message {
     let message = message!(
         "cannot unlock {file} as any of its members",
         causes = causes
@@ -286,6 +297,10 @@ fn locked(file: &str, causes: &[Message], may_be_member: bool) -> Message {
     // A user who could not be prompted may be a member too.
     if may_be_member || terminal::was_needed(&message) {
         return message;
+    }
+    if is_foreign {
+        return message
+            .help("have that team add your public key, then update your copy of its key file");
     }
     message.help("to become a member, have one run `keyhost team add` with your public key")
 }

@@ -90,16 +90,9 @@ impl<'a> TeamProvider<'a> {
 
     /// Where to look for a generation that the key file lacks.
     fn advice(&self, entry: &Entry) -> Option<String> {
-        let is_new = self.team.file.contents.generations.len() == 1;
         self.parent_advice(entry)
             .or_else(|| restore_advice(&self.team, &entry.reference))
             .or_else(|| variable_advice(self.providers, &self.team.block.address, "file"))
-            .or_else(|| {
-                let file = self.team.block.name();
-                is_new.then(|| {
-                    format!("if {file} replaces a lost key file, rekey with --recovery-identity")
-                })
-            })
     }
 
     /// Names the configuration of a parent directory, if the key file beside it has the generation.

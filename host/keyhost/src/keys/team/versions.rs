@@ -62,8 +62,13 @@ impl MemberVersion {
         }
 
         let subject = self.subject();
+        let source = if self.has_changed_block {
+            "the block names"
+        } else {
+            "the KMS now encrypts with"
+        };
         Some(format!(
-            "the entry for {subject} needs key version {version}, but the KMS now encrypts with version {current}"
+            "the entry for {subject} needs key version {version}, but {source} version {current}"
         ))
     }
 }

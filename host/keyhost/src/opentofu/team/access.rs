@@ -182,7 +182,8 @@ impl Access {
         let lookup = inventory.lookup(top);
         let found = key_files::search(&lookup, top);
         self.found.extend(found.key_files);
-        self.gaps.extend(found.errors);
+        self.gaps.extend(found.directory_errors);
+        self.gaps.extend(found.key_file_errors);
         self.gaps.extend(incomplete_checkout(top));
 
         let source = canonical(top);

@@ -31,7 +31,11 @@ impl Exposures {
     ///
     /// # Errors
     /// If the state's key file cannot be read.
-    pub fn check(&mut self, team: &TeamStatus, warn: &dyn Fn(&Message)) -> Result<Option<Message>> {
+    pub fn check(
+        &mut self,
+        team: &TeamStatus,
+        warn: impl FnOnce(Message),
+    ) -> Result<Option<Message>> {
         let own = KeyFile::read(&team.path)?.contents;
         let files = self
             .searched
@@ -57,7 +61,7 @@ impl TeamKey<'_> {
                     "if {} encrypts states of its own, give it a new secret before you push this change; `keyhost status {}` prints the commands",
                     shown(&path),
                     shell_word(&shown(&directory_of(&path)))
-                )));
+                )).help("if it is only a copy for reading, update it"));
             }
         }
         Ok(warnings)
@@ -88,7 +92,7 @@ fn exposure(path: &Path, own: &Contents, others: &[(PathBuf, Contents)]) -> Opti
         if other.has(&own.current().reference) {
             for outsider in outsiders(own, other) {
                 causes.push(format!(
-                    "{} has the same secret, and {outsider}",
+                    "{} shares that secret and {outsider}",
                     shown(other_path)
                 ));
             }
@@ -114,10 +118,10 @@ fn outsiders(own: &Contents, other: &Contents) -> BTreeSet<String> {
         let holder = &member.holder;
         match own.member(&holder.id()) {
             None => {
-                found.insert(format!("the member {holder}"));
+                found.insert(format!("lists the member {holder}"));
             }
             Some(listed) if has_other_key(listed, member, is_same_generation) => {
-                found.insert(format!("another key for the member {holder}"));
+                found.insert(format!("has another key for the member {holder}"));
             }
             Some(_) => {}
         }
@@ -128,9 +132,9 @@ fn outsiders(own: &Contents, other: &Contents) -> BTreeSet<String> {
             .providers()
             .any(|key| key.address.to_string() == removal.id);
         if is_replaced {
-            found.insert(format!("another key for the member {}", removal.name));
+            found.insert(format!("has another key for the member {}", removal.name));
         } else if own.ids().chain(other.ids()).all(|id| id != removal.id) {
-            found.insert(format!("once had the member {}", removal.name));
+            found.insert(format!("once listed the member {}", removal.name));
         }
     }
     found

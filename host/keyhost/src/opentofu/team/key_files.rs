@@ -6,14 +6,13 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
-use keyhost_config::lookup::FILE_NAME;
+use keyhost_config::lookup::{FILE_NAME, relative};
 use keyhost_secrets::message::{Explain, Message, message};
 use memchr::memmem;
 
 use crate::error::Error;
 use crate::keys::team::contents::Contents;
 use crate::keys::team::copies;
-use crate::keys::team::error::TeamError;
 use crate::keys::team::file::{HEADER, KeyFile};
 use crate::opentofu::paths::{canonical, repository};
 use crate::opentofu::unit::UnitError;
@@ -31,8 +30,10 @@ pub(super) struct Found {
     pub(super) configs: Vec<PathBuf>,
     /// Every `*.tfstate`, whether or not a backend names it.
     pub(super) state_files: Vec<PathBuf>,
-    /// Why there may be others.
-    pub(super) errors: Vec<Message>,
+    /// Why there may be other files of any kind.
+    pub(super) directory_errors: Vec<Message>,
+    /// Why there may be other key files.
+    pub(super) key_file_errors: Vec<Message>,
 }
 
 /// Like the search for states, this skips downloads, other repositories and excluded paths.
@@ -57,7 +58,7 @@ pub(super) fn search(lookup: &Lookup, top: &Path) -> Found {
             Ok(_) if directory.ends_with(copies::DIRECTORY) => continue,
             Ok(listing) => listing,
             Err(error) => {
-                found.errors.extend(unreadable(&directory, error));
+                found.directory_errors.extend(unreadable(&directory, error));
                 continue;
             }
         };
@@ -68,7 +69,7 @@ pub(super) fn search(lookup: &Lookup, top: &Path) -> Found {
                 _ if path.ends_with(FILE_NAME) && is_included(&path) => found.configs.push(path),
                 Ok(true) if is_included(&path) => found.key_files.push(canonical(&path)),
                 Err(error) if has_extension("team") => {
-                    found.errors.extend(unreadable(&path, error));
+                    found.key_file_errors.extend(unreadable(&path, error));
                 }
                 _ if has_extension("tfstate") && is_included(&path) => found.state_files.push(path),
                 _ => {}
@@ -94,22 +95,23 @@ pub(super) fn top_of(directory: &Path) -> PathBuf {
 }
 
 /// The unauthenticated contents of the valid key files below `top`.
-pub(super) fn read_all(top: &Path, warn: &dyn Fn(&Message)) -> Vec<(PathBuf, Contents)> {
-    let mut found = search(&Lookup::new(Environment::current(), None, true), top);
+pub(super) fn read_all(top: &Path, warn: impl FnOnce(Message)) -> Vec<(PathBuf, Contents)> {
+    let found = search(&Lookup::new(Environment::current(), None, true), top);
 
+    let mut errors = [found.directory_errors, found.key_file_errors].concat();
     let mut files = Vec::new();
     for path in found.key_files {
-        match KeyFile::read(&path) {
+        match KeyFile::read(&relative(&path)) {
             Ok(file) => files.push((path, file.contents)),
-            Err(Error::Team(error @ TeamError::Io { .. })) => found.errors.push(error.explain()),
-            Err(_) => {}
+            // A suggested `team` command would act on this command's key file instead.
+            Err(error) => errors.push(error.explain().without_help()),
         }
     }
 
-    if !found.errors.is_empty() {
-        warn(&message!(
+    if !errors.is_empty() {
+        warn(message!(
             "the search for other key files is incomplete",
-            causes = found.errors
+            causes = errors
         ));
     }
     files

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use keyhost_config::lookup::{FILE_NAME, relative};
 use keyhost_config::target::TargetName;
-use keyhost_config::workspace;
+use keyhost_config::{Config, workspace};
 use keyhost_secrets::message::{Explain, Message, message, shell_word};
 use keyhost_secrets::shown_text::sanitize;
 
@@ -174,7 +174,7 @@ impl Retirement<'_> {
         for top in directories {
             let lookup = inventory.lookup(top);
             let found = key_files::search(&lookup, top);
-            self.blockers.extend(found.errors);
+            self.blockers.extend(found.directory_errors);
 
             let files = found.state_files;
             let states = LazyCell::new(|| StatePaths::read(&lookup, &files));
@@ -185,7 +185,15 @@ impl Retirement<'_> {
                 }
 
                 let generation = file_metadata(path).and_then(|stored| GenerationRef::of(&stored));
-                if let Some(generation) = generation.filter(|own| self.retires(own)) {
+                let Some(generation) = generation.filter(|own| self.retires(own)) else {
+                    continue;
+                };
+
+                let has_own_key = states
+                    .owners(path)
+                    .filter_map(|(site, workspace)| inventory.unit_at(site, &workspace))
+                    .any(|unit| self.other_file_accepts(&unit.loaded.config, &generation));
+                if !has_own_key {
                     let blocker = self.loose_file(&lookup, &states, path, generation.number);
                     self.blockers.push(blocker);
                 }
@@ -252,6 +260,18 @@ impl Retirement<'_> {
     fn retires(&self, reference: &GenerationRef) -> bool {
         let mut accepted = self.draft.contents.accepted();
         accepted.any(|generation| generation.reference == *reference)
+    }
+
+    /// Whether a configuration has another key file that accepts a generation, as a copy of this one
+    /// does. The retirement then does not affect its states.
+    fn other_file_accepts(&self, config: &Config, reference: &GenerationRef) -> bool {
+        self.key
+            .file_of(config)
+            .filter(|path| !self.file().has_path(path))
+            .and_then(|path| KeyFile::read(&path).ok())
+            .iter()
+            .flat_map(|file| &file.contents.generations)
+            .any(|generation| generation.reference == *reference && !generation.is_retired)
     }
 
     /// The module whose state a file is, if that module has another configuration.
@@ -458,11 +478,9 @@ impl Retirement<'_> {
     /// For a module that is configured with another key: whether its state is still encrypted with
     /// an earlier generation of this team key, or possibly with a fallback that is being removed.
     fn needs_retiring_key(&self, status: &Status, session: &Session) -> Result<bool> {
-        if status
-            .readers
-            .generation
-            .is_some_and(|own| self.retires(&own))
-        {
+        if status.readers.generation.is_some_and(|own| {
+            self.retires(&own) && !self.other_file_accepts(session.config(), &own)
+        }) {
             return Ok(true);
         }
 

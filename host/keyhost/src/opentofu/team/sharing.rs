@@ -9,7 +9,7 @@ use keyhost_config::inputs::Inputs;
 use keyhost_config::target::TargetName;
 use keyhost_config::{Config, Context};
 use keyhost_native::Settings;
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::message;
 
 use super::key_files::{read_all, top_of};
 use super::{NewMember, TeamKey};
@@ -71,7 +71,7 @@ impl TeamKey<'_> {
 
     /// The key file of a configuration's states. Its `identity` is not evaluated, since it may be
     /// someone else's.
-    fn file_of(&self, config: &Config) -> Option<PathBuf> {
+    pub(super) fn file_of(&self, config: &Config) -> Option<PathBuf> {
         let blocks = &self.providers.for_config(config).blocks;
         let attributes = blocks
             .plain_attributes(&blocks.team_of(&TargetName::State)?)
@@ -146,10 +146,11 @@ impl TeamKey<'_> {
     pub(super) fn other_files(&self) -> impl Iterator<Item = (PathBuf, Contents)> {
         let own = canonical(self.path());
         let directory = canonical(self.providers.config.directory());
-        let warn = |warning: &Message| self.providers.user.warn_once(warning);
-        read_all(&top_of(&directory), &warn)
-            .into_iter()
-            .filter(move |(path, _)| *path != own)
+        read_all(&top_of(&directory), |warning| {
+            self.providers.user.warn_once(&warning)
+        })
+        .into_iter()
+        .filter(move |(path, _)| *path != own)
     }
 
     /// One line for each key in another key file that has the fingerprint or the name of a holder

@@ -253,7 +253,7 @@ impl Explain for UnitError {
                 let help = if *is_absent {
                     "pass the directory of a root module, or a parent of it"
                 } else {
-                    "make it readable, or exclude it in the `states` block"
+                    "make it readable, or exclude it in the `states` block of a keyhost.hcl above it"
                 };
                 message!("cannot read {}\n  {cause}", shown(directory)).help(help)
             }

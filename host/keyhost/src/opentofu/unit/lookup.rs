@@ -99,8 +99,7 @@ impl Lookup {
     /// Says what a search has left out, apart from the paths that the user has excluded.
     pub(crate) fn omissions(&self, tree: &Tree) -> Option<Message> {
         let summary = message!(
-            "the search of {} is incomplete, so keyhost may miss a configuration or an unencrypted state",
-            module_name(&tree.top)
+            "cannot search the whole project, so keyhost may miss a configuration or an unencrypted state"
         );
         if tree.is_cut_off {
             let help = "make the project a Git repository, or move unrelated files out of it";
@@ -116,7 +115,7 @@ impl Lookup {
             0 => first.to_string(),
             others => format!("{first}, and {others} more"),
         };
-        let help = "make each such path readable, or exclude it in the `states` block";
+        let help = "make each such path readable, or exclude it in the `states` block of a keyhost.hcl above it";
         Some(summary.cause(&cause).help(help))
     }
 

@@ -189,7 +189,7 @@ impl StatePaths {
     }
 
     /// The sites that have this file as the state of a workspace, or as its backup.
-    fn owners(&self, file: &Path) -> impl Iterator<Item = (&Site, String)> + use<'_> {
+    pub(crate) fn owners(&self, file: &Path) -> impl Iterator<Item = (&Site, String)> + use<'_> {
         let file = target(file);
         // `tofu state` puts the time before a backup's extension.
         let stem = file.with_extension("");
