@@ -77,6 +77,12 @@ impl Config {
                 ..inputs.clone()
             };
             config.without_override = Self::read(context, path, &inputs).ok().map(Box::new);
+
+            // `strict` compares the replaced settings, which must therefore be this workspace's.
+            config.depends_on_workspace |= config.is_strict
+                && config
+                    .without_override()
+                    .is_some_and(Self::depends_on_workspace);
         }
 
         Ok(config)
