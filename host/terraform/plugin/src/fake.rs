@@ -19,6 +19,8 @@ pub(crate) enum Outcome {
     Panic,
     /// Succeeds after [`Fake::release`].
     Held,
+    /// Fails after [`Fake::release`].
+    HeldFailure,
 }
 
 /// Provides one resource type, `session`, with the required attribute `name` and the computed
@@ -31,6 +33,7 @@ pub(crate) struct Fake {
     pub(crate) types: Outcome,
     pub(crate) token: Value,
     pub(crate) calls: Mutex<Vec<String>>,
+    pub(crate) unclosed: Mutex<Vec<Diagnostic>>,
     pub(crate) is_released: AtomicBool,
 }
 
@@ -49,14 +52,16 @@ impl Fake {
 
     fn call(&self, call: String, outcome: Outcome) -> Result<(), Vec<Diagnostic>> {
         self.lock().push(call);
+        if matches!(outcome, Outcome::Held | Outcome::HeldFailure) {
+            assert!(eventually(|| self.is_released.load(Ordering::SeqCst)));
+        }
+
         match outcome {
-            Outcome::Success => Ok(()),
-            Outcome::Failure => Err(vec![Diagnostic::error("fake failure", "")]),
-            Outcome::Panic => panic!("fake panic with a secret"),
-            Outcome::Held => {
-                assert!(eventually(|| self.is_released.load(Ordering::SeqCst)));
-                Ok(())
+            Outcome::Success | Outcome::Held => Ok(()),
+            Outcome::Failure | Outcome::HeldFailure => {
+                Err(vec![Diagnostic::error("fake failure", "")])
             }
+            Outcome::Panic => panic!("fake panic with a secret"),
         }
     }
 }
@@ -114,5 +119,9 @@ impl EphemeralResources for Fake {
     fn close(&self, _: &str, private: &[u8]) -> Result<(), Vec<Diagnostic>> {
         let private = String::from_utf8_lossy(private);
         self.call(format!("close {private}"), self.close)
+    }
+
+    fn report_unclosed(&self, error: &Diagnostic) {
+        self.unclosed.lock().expect("lock").push(error.clone());
     }
 }

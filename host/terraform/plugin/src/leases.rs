@@ -4,19 +4,29 @@
 //! close it. The client always closes with the token from the open call, even after renewals, so
 //! the ID is used to look up the latest private state. A process that does not know the lease falls
 //! back to the state in the token.
+//!
+//! OpenTofu 1.11 and 1.12 panic, without saving the state, if a close request and the renewal before
+//! it together take 10 s. Both therefore run in their own tasks, which can outlast the response.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use serde_json::{Map, Value};
-use tokio::sync::RwLock;
+use tokio::sync::{RwLock, mpsc};
+use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 use crate::calls::blocking;
 use crate::diagnostic::{Diagnostic, Severity, ensure_error};
 use crate::options::Options;
 use crate::resources::{self, EphemeralResources};
+
+/// How long the client waits for the response to a renewal, at most.
+const RENEW_RESPONSE_LIMIT: Duration = Duration::from_secs(1);
+
+/// How long the client waits for the response to a close, at most.
+const CLOSE_RESPONSE_LIMIT: Duration = Duration::from_secs(8);
 
 /// The shortest delay before a renewal. The client enforces no minimum, so a renewal time in the
 /// past would make it renew thousands of times a second.
@@ -43,12 +53,24 @@ pub(crate) struct Renewed {
     pub(crate) diagnostics: Vec<Diagnostic>,
 }
 
+impl Renewed {
+    fn unchanged(token: Vec<u8>) -> Self {
+        Self {
+            token,
+            renew_at: None,
+            diagnostics: Vec::new(),
+        }
+    }
+}
+
 /// The leases of this process. The futures that its methods return must run to completion even if
 /// the client cancels the request, because a lease that was opened but not recorded would never be
 /// closed.
 pub(crate) struct Leases {
     resources: Arc<dyn EphemeralResources>,
     options: Arc<Options>,
+    renew_response_limit: Duration,
+    close_response_limit: Duration,
     /// Every lease, in the order of opening. Closed leases stay in the list, so that a second close
     /// request finds them already closed.
     all: Mutex<Vec<Arc<Lease>>>,
@@ -65,6 +87,8 @@ impl Leases {
         Self {
             resources,
             options,
+            renew_response_limit: RENEW_RESPONSE_LIMIT,
+            close_response_limit: CLOSE_RESPONSE_LIMIT,
             all: Mutex::default(),
             stopping: AtomicBool::new(false),
             opening: RwLock::default(),
@@ -110,7 +134,8 @@ impl Leases {
         let lease = self.get_or_add(id, type_name, state);
 
         if self.stopping.load(Ordering::SeqCst) {
-            self.log_all(type_name, &self.close_once(&lease).await);
+            self.close_once(&lease, |diagnostic| self.report_unseen(&lease, diagnostic))
+                .await;
             return Err(vec![stopping_error()]);
         }
 
@@ -122,17 +147,40 @@ impl Leases {
         })
     }
 
-    /// Renews the token's lease. A failure is retried for as long as the lease is known to last.
-    pub(crate) async fn renew(&self, type_name: &str, old_token: &[u8]) -> Renewed {
-        let mut response = Renewed {
-            token: old_token.to_vec(),
-            renew_at: None,
-            diagnostics: Vec::new(),
-        };
+    /// Renews the token's lease. While the renewal is unfinished, the response asks the client to
+    /// call again, and that call waits for the same renewal.
+    pub(crate) async fn renew(self: &Arc<Self>, type_name: &str, old_token: &[u8]) -> Renewed {
+        let mut response = Renewed::unchanged(old_token.to_vec());
         let Some(lease) = self.find(type_name, old_token) else {
             response.diagnostics.push(unknown_lease_error());
             return response;
         };
+
+        let finished = async {
+            let mut renewal = lease.renewal.lock().await;
+            let task = renewal.get_or_insert_with(|| {
+                let leases = Arc::clone(self);
+                let lease = Arc::clone(&lease);
+                let old_token = old_token.to_vec();
+                tokio::spawn(async move { leases.renew_now(&lease, old_token).await })
+            });
+
+            let renewed = task.await;
+            *renewal = None;
+            renewed
+        };
+        if let Ok(Ok(renewed)) = timeout(self.renew_response_limit, finished).await {
+            return renewed;
+        }
+
+        response.renew_at = Some(SystemTime::now() + MINIMUM_RENEWAL_DELAY);
+        response
+    }
+
+    /// Makes one attempt. A failure is retried for as long as the lease is known to last.
+    async fn renew_now(&self, lease: &Lease, old_token: Vec<u8>) -> Renewed {
+        let type_name = &lease.type_name;
+        let mut response = Renewed::unchanged(old_token);
 
         let _operation = lease.operation.lock().await;
         let Some(private) = lease.update(|state| state.private.clone()) else {
@@ -195,12 +243,35 @@ impl Leases {
         Err(diagnostics)
     }
 
-    /// Closes the token's lease, unless it is already closed.
-    pub(crate) async fn close(&self, type_name: &str, token: &[u8]) -> Vec<Diagnostic> {
-        match self.find(type_name, token) {
-            Some(lease) => self.close_once(&lease).await,
-            None => vec![unknown_lease_error()],
+    /// Closes the token's lease, unless it is already closed. A close that is too slow for the client
+    /// is reported as an error but continues, and [`close_all`](Self::close_all) waits for it.
+    pub(crate) async fn close(self: &Arc<Self>, type_name: &str, token: &[u8]) -> Vec<Diagnostic> {
+        let Some(lease) = self.find(type_name, token) else {
+            return vec![unknown_lease_error()];
+        };
+
+        let (sender, mut receiver) = mpsc::unbounded_channel();
+        let leases = Arc::clone(self);
+        let task = tokio::spawn(async move {
+            let report = |diagnostic| {
+                if let Err(mpsc::error::SendError(late)) = sender.send(diagnostic) {
+                    leases.report_unseen(&lease, late);
+                }
+            };
+            leases.close_once(&lease, report).await;
+        });
+
+        let finished = timeout(self.close_response_limit, task).await;
+        receiver.close();
+
+        let mut diagnostics = Vec::new();
+        while let Some(diagnostic) = receiver.recv().await {
+            diagnostics.push(diagnostic);
         }
+        if !matches!(finished, Ok(Ok(()))) {
+            diagnostics.push(close_timeout_error(self.close_response_limit));
+        }
+        diagnostics
     }
 
     /// Closes every lease, newest first, and prevents new ones.
@@ -218,33 +289,35 @@ impl Leases {
 
         let all = self.lock().clone();
         for lease in all.iter().rev() {
-            let diagnostics = self.close_once(lease).await;
-            self.log_all(&lease.type_name, &diagnostics);
-            for diagnostic in &diagnostics {
-                if diagnostic.severity == Severity::Error {
-                    self.resources.report_unclosed(diagnostic);
-                }
-            }
+            self.close_once(lease, |diagnostic| self.report_unseen(lease, diagnostic))
+                .await;
         }
+    }
+
+    /// Reports a diagnostic of a close for which the client is not waiting.
+    fn report_unseen(&self, lease: &Lease, diagnostic: Diagnostic) {
+        if diagnostic.severity == Severity::Error {
+            self.resources.report_unclosed(&diagnostic);
+        }
+        self.log_all(&lease.type_name, &[diagnostic]);
     }
 
     /// Closes a lease, or waits for a concurrent close. Only the caller that closes it gets the
     /// diagnostics.
-    async fn close_once(&self, lease: &Lease) -> Vec<Diagnostic> {
-        let mut diagnostics = Vec::new();
-        let slot = &mut diagnostics;
-        let close = || async move { *slot = self.close_now(lease).await };
-        lease.closed.get_or_init(close).await;
-        diagnostics
+    async fn close_once(&self, lease: &Lease, report: impl Fn(Diagnostic)) {
+        lease
+            .closed
+            .get_or_init(|| self.close_now(lease, report))
+            .await;
     }
 
-    async fn close_now(&self, lease: &Lease) -> Vec<Diagnostic> {
+    async fn close_now(&self, lease: &Lease, report: impl Fn(Diagnostic)) {
         let limit = self.options.close_time_limit;
         // Wait for a running renewal, but with a timeout, so that a hung renewal cannot keep the
         // lease open.
         let _operation = timeout(limit, lease.operation.lock()).await;
         let Some(state) = lease.take() else {
-            return Vec::new();
+            return;
         };
 
         let resources = Arc::clone(&self.resources);
@@ -252,10 +325,13 @@ impl Leases {
         let has_expired = state.has_expired || state.is_past_end();
         let close = blocking(move || resources.close(&name, &state.private));
 
-        let mut diagnostics = state.warnings;
-        diagnostics.extend(self.resources.take_warnings());
+        let mut warnings = state.warnings;
+        warnings.extend(self.resources.take_warnings());
+        for warning in warnings {
+            report(warning);
+        }
         if has_expired {
-            diagnostics.push(Diagnostic::warning(
+            report(Diagnostic::warning(
                 "The lease expired while its values were in use",
                 "Give the resource a longer lifetime.",
             ));
@@ -264,14 +340,12 @@ impl Leases {
         match timeout(limit, close).await {
             Ok(Ok(())) => {}
             Ok(Err(failure)) => {
-                diagnostics.extend(ensure_error(failure, "The lease was not closed"));
+                for diagnostic in ensure_error(failure, "The lease was not closed") {
+                    report(diagnostic);
+                }
             }
-            Err(_) => diagnostics.push(Diagnostic::error(
-                "The lease was not closed",
-                format!("Closing timed out after {limit:?}. The lease may still be active."),
-            )),
+            Err(_) => report(close_timeout_error(limit)),
         }
-        diagnostics
     }
 
     /// Finds the token's lease, and registers it if another process opened it. Returns `None` if
@@ -325,6 +399,13 @@ fn retry_time(ends_at: Option<SystemTime>) -> Option<SystemTime> {
     Some(now + (left / 2).min(MAXIMUM_RETRY_DELAY))
 }
 
+fn close_timeout_error(limit: Duration) -> Diagnostic {
+    Diagnostic::error(
+        "The lease was not closed",
+        format!("Closing timed out after {limit:?}. The lease may still be active."),
+    )
+}
+
 fn stopping_error() -> Diagnostic {
     Diagnostic::error(
         "The provider is stopping",
@@ -349,6 +430,8 @@ struct Lease {
     type_name: String,
     /// Held while the lease is being renewed or closed.
     operation: tokio::sync::Mutex<()>,
+    /// The renewal whose result the client has not received yet.
+    renewal: tokio::sync::Mutex<Option<JoinHandle<Renewed>>>,
     /// Set when closing has finished. It makes concurrent callers share one close.
     closed: tokio::sync::OnceCell<()>,
     /// `None` once the close has begun.
@@ -378,6 +461,7 @@ impl Lease {
             id,
             type_name: type_name.to_owned(),
             operation: tokio::sync::Mutex::default(),
+            renewal: tokio::sync::Mutex::default(),
             closed: tokio::sync::OnceCell::new(),
             state: Mutex::new(Some(state)),
         }

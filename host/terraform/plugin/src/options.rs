@@ -7,7 +7,8 @@ pub struct Options {
     /// The provider's name, as in `terraform-provider-NAME`. It is the prefix of every resource
     /// type.
     pub provider_name: String,
-    /// The timeout for closing one lease. The default equals OpenTofu's own timeout for closes.
+    /// The timeout for closing one lease. The client gets an error after 8 s, but the close
+    /// continues until this timeout.
     pub close_time_limit: Duration,
     /// Receives one line for each failure that the client will not show.
     pub log: Box<dyn Fn(&str) + Send + Sync>,

@@ -54,7 +54,7 @@ pub trait EphemeralResources: Send + Sync + 'static {
     fn close(&self, type_name: &str, private: &[u8]) -> Result<(), Vec<Diagnostic>>;
 
     /// Receives the error of a close that the client did not request, after a failed or interrupted
-    /// run. The client cannot show it.
+    /// run, or that outlasted the response. The client cannot show it.
     fn report_unclosed(&self, _error: &Diagnostic) {}
 
     /// Returns and forgets the warnings of calls that succeeded. The client shows them with the

@@ -23,8 +23,21 @@ fn leases_with_limit(close_time_limit: Duration, fake: Fake) -> (Arc<Fake>, Arc<
         close_time_limit,
         ..Options::new("fake")
     };
-    let leases = Leases::new(Arc::clone(&fake) as _, Arc::new(options));
+    let leases = Leases {
+        renew_response_limit: LONG,
+        close_response_limit: LONG,
+        ..Leases::new(Arc::clone(&fake) as _, Arc::new(options))
+    };
     (fake, Arc::new(leases))
+}
+
+/// Leases that respond to the client long before a held call times out.
+fn leases_with_early_responses(fake: Fake) -> (Arc<Fake>, Arc<Leases>) {
+    let (fake, mut leases) = leases(fake);
+    let settings = Arc::get_mut(&mut leases).expect("one owner");
+    settings.renew_response_limit = SHORT;
+    settings.close_response_limit = SHORT;
+    (fake, leases)
 }
 
 /// Runs a future until it first has to wait, and returns whether it had to.
@@ -181,7 +194,7 @@ async fn closes_a_lease_while_its_renewal_hangs() {
         );
         let token = open(&leases, "a").await;
         let mut renewing = pin!(leases.renew("session", &token));
-        assert!(waits(renewing.as_mut()));
+        assert!(timeout(SHORT, renewing.as_mut()).await.is_err());
         wait_for_calls(&fake, &["open a", "renew a"]);
         let closed = timeout(LONG, leases.close("session", &token)).await;
         wait_for_calls(&fake, &["open a", "renew a", "close a"]);
@@ -192,6 +205,65 @@ async fn closes_a_lease_while_its_renewal_hangs() {
         }
     }
     panic!("every close failed");
+}
+
+#[tokio::test]
+async fn a_slow_renewal_runs_once_while_the_client_calls_again() {
+    let (fake, leases) = leases_with_early_responses(Fake {
+        renew: Outcome::Held,
+        ..Fake::default()
+    });
+    let token = open(&leases, "a").await;
+    leases.renew("session", &token).await;
+    let mut response = leases.renew("session", &token).await;
+    assert!(response.renew_at.is_some());
+    assert_eq!(response.token, token);
+    assert_eq!(response.diagnostics, []);
+
+    fake.release();
+    while response.renew_at.is_some() {
+        response = leases.renew("session", &token).await;
+    }
+    assert!(response.token.ends_with(b"a+"));
+    assert_eq!(fake.calls(), ["open a", "renew a"]);
+}
+
+#[tokio::test]
+async fn a_close_responds_during_a_slow_renewal_and_then_uses_its_state() {
+    let (fake, leases) = leases_with_early_responses(Fake {
+        renew: Outcome::Held,
+        ..Fake::default()
+    });
+    let token = open(&leases, "a").await;
+    leases.renew("session", &token).await;
+    let diagnostics = leases.close("session", &token).await;
+    assert_eq!(diagnostics, [close_timeout_error(SHORT)]);
+
+    fake.release();
+    leases.close_all().await;
+    assert_eq!(fake.calls(), ["open a", "renew a", "close a+"]);
+    assert_eq!(*fake.unclosed.lock().expect("lock"), []);
+}
+
+#[tokio::test]
+async fn close_all_waits_for_a_slow_close_whose_failure_is_reported() {
+    let (fake, leases) = leases_with_early_responses(Fake {
+        close: Outcome::HeldFailure,
+        ..Fake::default()
+    });
+    let token = open(&leases, "a").await;
+    let diagnostics = leases.close("session", &token).await;
+    assert_eq!(diagnostics, [close_timeout_error(SHORT)]);
+
+    let mut close_all = pin!(leases.close_all());
+    assert!(waits(close_all.as_mut()));
+    fake.release();
+    close_all.await;
+    assert_eq!(fake.calls(), ["open a", "close a"]);
+    assert_eq!(
+        *fake.unclosed.lock().expect("lock"),
+        [Diagnostic::error("fake failure", "")]
+    );
 }
 
 #[tokio::test]
