@@ -8,6 +8,7 @@ pub mod outputs;
 pub mod renewal;
 
 mod deprecated;
+mod versioned_kv;
 
 use std::sync::Arc;
 

@@ -12,6 +12,7 @@ use keyhost_sandbox::plugins::error::CallError;
 use keyhost_secrets::message::message;
 
 use super::outputs::Outputs;
+use super::versioned_kv;
 use crate::error::{Error, Result};
 use crate::keys::configured::Configured;
 
@@ -59,7 +60,7 @@ impl EphemeralResource {
             .open(now)
             .map_err(|cause| self.failed("open", cause))?;
         let violation = outputs.as_ref().err().cloned();
-        let open = OpenResource {
+        let mut open = OpenResource {
             resource: self,
             outputs: outputs.unwrap_or_default(),
             lease: in_time(lease),
@@ -70,6 +71,10 @@ impl EphemeralResource {
             // The contract violation takes precedence over a failure to close.
             let _ = open.close();
             return Err(error);
+        }
+
+        if versioned_kv::applies_to(open.resource.component()) {
+            versioned_kv::fill(&mut open.outputs.secrets);
         }
         Ok(open)
     }
