@@ -221,14 +221,23 @@ fn plugin_directories() -> anyhow::Result<Vec<PathBuf>> {
     Ok(directories)
 }
 
-/// Names the file that should get the `credentials_helper` block.
+/// Names the file that should get the `credentials_helper` block. `tofu` reads only the first of
+/// these files, so another would be ignored, or would hide the user's settings.
 fn cli_configuration() -> String {
-    let exists = |name| home().is_ok_and(|home| home.join(name).exists());
-    match xdg_directory("XDG_CONFIG_HOME").map(|config| config.join("tofurc")) {
-        Some(path) if path.exists() && !exists(".tofurc") && !exists(".terraformrc") => {
-            files::shown(&path)
+    for variable in ["TF_CLI_CONFIG_FILE", "TERRAFORM_CONFIG"] {
+        if let Some(path) = env_path::get(variable) {
+            return format!("{}, which {variable} names", files::shown(&path));
         }
-        _ => "~/.terraformrc or ~/.tofurc".to_owned(),
+    }
+
+    let exists = |name| home().is_ok_and(|home| home.join(name).exists());
+    if exists(".tofurc") {
+        return "~/.tofurc (for Terraform, to ~/.terraformrc)".to_owned();
+    }
+
+    match xdg_directory("XDG_CONFIG_HOME").map(|config| config.join("tofurc")) {
+        Some(path) if path.exists() && !exists(".terraformrc") => files::shown(&path),
+        _ => "~/.terraformrc".to_owned(),
     }
 }
 
