@@ -2,7 +2,7 @@
 
 use std::cell::RefCell;
 
-use keyhost_secrets::crypto::kdf::{Algorithm, Kdf};
+use keyhost_secrets::crypto::kdf::Kdf;
 use serde_json::{Map, Value, json};
 
 use crate::case::example::{Delay, Derivation, Example, Fails};
@@ -250,23 +250,17 @@ fn arguments(kdf: &Kdf) -> Map<String, Value> {
         String::from_utf8(bytes.to_vec()).unwrap_or_else(|_| ascii.collect())
     };
 
-    let mut arguments = match &kdf.algorithm {
-        Algorithm::Pbkdf2 { iterations, hash } => {
-            json!({ "function": "pbkdf2", "iterations": iterations, "hash": hash.name().to_lowercase() })
-        }
-        Algorithm::Argon2id {
-            memory_kib,
-            iterations,
-            parallelism,
-        } => {
-            json!({ "function": "argon2id", "memory_kib": memory_kib, "iterations": iterations, "parallelism": parallelism })
-        }
-        Algorithm::Hkdf { info, hash } => {
-            json!({ "function": "hkdf", "info": text(info), "hash": hash.name().to_lowercase() })
-        }
-        _ => json!({}),
-    };
+    let algorithm = &kdf.algorithm;
+    let mut arguments = json!({ "function": algorithm.name().to_lowercase() });
+    for (name, cost) in algorithm.costs() {
+        arguments[name] = cost.into();
+    }
 
+    arguments["info"] = algorithm.info().map(text).into();
+    arguments["hash"] = algorithm
+        .hash_function()
+        .map(|hash| hash.name().to_lowercase())
+        .into();
     arguments["length"] = kdf.length.into();
     arguments["salt"] = text(&kdf.salt).into();
     stated(arguments)

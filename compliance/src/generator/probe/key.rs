@@ -5,7 +5,6 @@ use std::sync::Arc;
 use keyhost::key_provider::KeyError;
 use keyhost::key_provider::metadata::{self, MetadataError};
 use keyhost::lone_component::{DerivedKeys, Outline, Provided};
-use keyhost_secrets::crypto::kdf::Algorithm;
 
 use super::{Call, Refusal, Response, Written};
 use crate::generator::request::Request;
@@ -92,10 +91,7 @@ impl Recipe {
             outline
                 .derivations
                 .iter()
-                .filter_map(|kdf| match &kdf.algorithm {
-                    Algorithm::Hkdf { info, .. } => Some(info.clone()),
-                    _ => None,
-                })
+                .filter_map(|kdf| kdf.algorithm.info().map(<[u8]>::to_vec))
                 .collect()
         };
         let parameters = |outline: &Outline| -> Vec<_> {

@@ -1,5 +1,6 @@
 //! Key derivation functions with their public parameters.
 
+mod algorithm;
 mod budget;
 
 use std::thread;
@@ -17,36 +18,10 @@ use crate::secret::Secret;
 use crate::{memory, threads};
 use budget::Budget;
 
+pub use algorithm::Algorithm;
+#[doc(hidden)]
+pub use algorithm::{MINIMUM_ITERATIONS, Shortfall};
 pub use budget::BudgetError;
-
-/// A key derivation function and its cost.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Algorithm {
-    /// PBKDF2-HMAC (RFC 8018).
-    Pbkdf2 {
-        /// The iteration count.
-        iterations: u32,
-        /// The hash function of the HMAC.
-        hash: HashFunction,
-    },
-    /// Argon2id, version 0x13 (RFC 9106).
-    Argon2id {
-        /// The memory size `m`, in KiB.
-        memory_kib: u32,
-        /// The number of passes `t`.
-        iterations: u32,
-        /// The number of lanes `p`.
-        parallelism: u32,
-    },
-    /// HKDF, extract and expand (RFC 5869).
-    Hkdf {
-        /// The context that the key is bound to.
-        info: Vec<u8>,
-        /// The hash function of the HMAC.
-        hash: HashFunction,
-    },
-}
 
 /// Everything about a derivation except its secret input.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -95,7 +70,7 @@ impl Kdf {
             } => Params::new(memory_kib, iterations, parallelism, Some(length))
                 .map(drop)
                 .map_err(argon2_error),
-            _ => Ok(()),
+            Algorithm::Pbkdf2 { .. } | Algorithm::Hkdf { .. } => Ok(()),
         }
     }
 
@@ -106,7 +81,7 @@ impl Kdf {
     pub fn check_budget(&self) -> Result<(), BudgetError> {
         match self.algorithm {
             Algorithm::Argon2id { memory_kib, .. } => Budget::global()?.check(memory_kib),
-            _ => Ok(()),
+            Algorithm::Pbkdf2 { .. } | Algorithm::Hkdf { .. } => Ok(()),
         }
     }
 
@@ -132,10 +107,7 @@ impl Kdf {
 
     /// The size of the variable-length parameters, in bytes.
     pub fn size(&self) -> usize {
-        match &self.algorithm {
-            Algorithm::Hkdf { info, .. } => self.salt.len() + info.len(),
-            _ => self.salt.len(),
-        }
+        self.salt.len() + self.algorithm.info().map_or(0, <[u8]>::len)
     }
 
     /// Derives the key. Argon2id first waits until its memory fits the budget.

@@ -3,8 +3,7 @@
 
 use keyhost_config::reference::Address;
 use keyhost_policy::descriptor::AttributeType;
-use keyhost_secrets::crypto::HashFunction;
-use keyhost_secrets::crypto::kdf::{Algorithm, Kdf};
+use keyhost_secrets::crypto::kdf::Kdf;
 use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text::sanitize;
@@ -124,30 +123,15 @@ struct Step {
 
 impl Step {
     fn of(kdf: &Kdf) -> Self {
-        let quoted = |hash: HashFunction| format!("{:?}", hash.name().to_lowercase());
-        let (function, mut settings) = match kdf.algorithm {
-            Algorithm::Pbkdf2 { iterations, hash } => (
-                "PBKDF2",
-                vec![
-                    ("hash_function", quoted(hash)),
-                    ("iterations", iterations.to_string()),
-                ],
-            ),
-            Algorithm::Argon2id {
-                memory_kib,
-                iterations,
-                parallelism,
-            } => (
-                "Argon2id",
-                vec![
-                    ("iterations", iterations.to_string()),
-                    ("memory_kib", memory_kib.to_string()),
-                    ("parallelism", parallelism.to_string()),
-                ],
-            ),
-            Algorithm::Hkdf { hash, .. } => ("HKDF", vec![("hash_function", quoted(hash))]),
-            _ => unreachable!("the secrets crate is pinned to this version"),
-        };
+        let function = kdf.algorithm.name();
+
+        let mut settings = Settings::new();
+        for (name, cost) in kdf.algorithm.costs() {
+            settings.push((name, cost.to_string()));
+        }
+        if let Some(hash) = kdf.algorithm.hash_function() {
+            settings.push(("hash_function", format!("{:?}", hash.name().to_lowercase())));
+        }
 
         settings.push(("key_length", kdf.length.to_string()));
         settings.sort();

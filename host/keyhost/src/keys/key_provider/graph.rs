@@ -15,13 +15,12 @@ use keyhost_policy::limits::with_commas;
 use keyhost_sandbox::derivation::Key;
 use keyhost_sandbox::recipe::{Operation, Recipe};
 use keyhost_secrets::crypto::encoding;
-use keyhost_secrets::crypto::kdf::{Algorithm, Kdf};
+use keyhost_secrets::crypto::kdf::Kdf;
 use keyhost_secrets::secret::Secret;
-use keyhost_secrets::shown_text;
 
 use derived::{DerivedKeys, Job};
 use sources::Sources;
-use weakness::{KeyError, MINIMUM_LENGTH, Weakness, stretches};
+use weakness::{KeyError, MINIMUM_LENGTH, Weakness};
 
 /// The maximum number of entries in a description, since a component can nest operations deeply.
 const MAXIMUM_EXPLAINED_ENTRIES: u32 = 200;
@@ -191,7 +190,9 @@ impl DerivationGraph {
     fn add_derived(&mut self, input: usize, kdf: &Kdf, salt_is_random: bool) -> KeyHandle {
         let entry = &self.entries[input];
         let inherited = match (&entry.origin, &entry.weakness) {
-            (Origin::Passphrase(..), Some(Weakness::Passphrase)) if stretches(kdf) => None,
+            (Origin::Passphrase(..), Some(Weakness::Passphrase)) if kdf.algorithm.stretches() => {
+                None
+            }
             (_, weakness) => weakness.clone(),
         };
 
@@ -368,7 +369,7 @@ impl DerivationGraph {
 
     fn job(&self, password: usize, kdf: &Kdf, computed: &Computed) -> Result<Job, KeyError> {
         let password = match &self.entries[password].origin {
-            Origin::Passphrase(text, _) if stretches(kdf) => text,
+            Origin::Passphrase(text, _) if kdf.algorithm.stretches() => text,
             _ => computed.key(password)?,
         };
         if password.len() < MINIMUM_LENGTH {
@@ -413,7 +414,7 @@ impl DerivationGraph {
             ),
             Origin::Derived(input, kdf) => {
                 let input = self.explain_entry(*input, budget);
-                format!("{}, of {input}", describe(&kdf.algorithm))
+                format!("{}, of {input}", kdf.algorithm.describe(with_commas))
             }
         }
     }
@@ -446,28 +447,6 @@ fn xor(a: &Secret, b: &Secret) -> Result<Secret, KeyError> {
         return Err(KeyError::Zeros);
     }
     Ok(combined)
-}
-
-fn describe(algorithm: &Algorithm) -> String {
-    match algorithm {
-        Algorithm::Pbkdf2 { iterations, hash } => {
-            let iterations = with_commas((*iterations).into());
-            format!("PBKDF2-{}, {iterations} iterations", hash.name())
-        }
-        Algorithm::Argon2id {
-            memory_kib,
-            iterations,
-            parallelism,
-        } => {
-            let memory = with_commas((*memory_kib).into());
-            format!("Argon2id, {memory} KiB, t={iterations}, p={parallelism}")
-        }
-        Algorithm::Hkdf { info, hash } => {
-            let info = shown_text::sanitize(&String::from_utf8_lossy(info));
-            format!("HKDF-{}, info {info:?}", hash.name())
-        }
-        other => format!("{other:?}"),
-    }
 }
 
 #[cfg(test)]

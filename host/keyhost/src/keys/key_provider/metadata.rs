@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 
 use keyhost_policy::limits::{Limit, LimitExceeded, Limits};
+use keyhost_secrets::crypto::kdf::MINIMUM_ITERATIONS;
 use keyhost_secrets::message::{Explain, Message, message};
 use serde_json::Value;
 use serde_json::value::RawValue;
 
-use super::graph::weakness::{MINIMUM_ITERATIONS, Weakness};
+use super::graph::weakness::Weakness;
 
 /// Stored metadata by metadata key: a provider's address, or its `encrypted_metadata_alias`. Each
 /// value is JSON, preserved byte for byte.

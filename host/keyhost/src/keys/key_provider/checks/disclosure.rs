@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
-use keyhost_secrets::crypto::kdf::{Algorithm, Kdf};
+use keyhost_secrets::crypto::kdf::Kdf;
 use keyhost_secrets::sha256::Digest;
 
 use crate::keys::cache::lock;
@@ -35,7 +35,7 @@ impl Disclosed {
     pub(crate) fn record(&self, derivations: &[&Kdf]) -> Result<(), MetadataError> {
         let mut counts = lock(&self.0);
         for kdf in derivations {
-            if let Algorithm::Pbkdf2 { iterations, .. } = kdf.algorithm
+            if let Some(iterations) = kdf.algorithm.iterations_tied_to_salt()
                 && *counts.entry(Digest::of(&kdf.salt)).or_insert(iterations) != iterations
             {
                 return Err(MetadataError::ReusedSalt);

@@ -4,10 +4,9 @@ use std::sync::Arc;
 use keyhost_config::source::Source;
 use keyhost_config::syntax::Syntax;
 use keyhost_secrets::crypto::HashFunction::Sha256;
+use keyhost_secrets::crypto::kdf::Algorithm;
 
-use super::{
-    Algorithm, Kdf, Step, StoredMetadata, compare_steps, differences, lasting_differences,
-};
+use super::{Kdf, Step, StoredMetadata, compare_steps, differences, lasting_differences};
 use crate::keys::key_provider::registry::Registry;
 use crate::{Cache, Config, Inputs, KeyProviders, NoLog};
 

@@ -1,18 +1,11 @@
 //! The reasons why a key may not encrypt new data, or cannot be computed.
 
 use keyhost_secrets::crypto::CryptoError;
-use keyhost_secrets::crypto::kdf::{Algorithm, Kdf};
+use keyhost_secrets::crypto::kdf::{Kdf, MINIMUM_ITERATIONS, Shortfall};
 use keyhost_secrets::message::{Explain, Message, message};
 
 /// The minimum length in bytes of an encryption key, of its salt, and of any input of a derivation.
 pub(crate) const MINIMUM_LENGTH: usize = 16;
-
-/// The minimum PBKDF2 iteration count for an encryption key. It is OpenTofu's own minimum.
-pub(crate) const MINIMUM_ITERATIONS: u32 = 200_000;
-
-/// The minimum Argon2id memory in KiB for 1, 2, 3, 4, and 5 or more iterations, from OWASP's
-/// Password Storage Cheat Sheet.
-const MINIMUM_MEMORY_KIB: [u32; 5] = [47_104, 19_456, 12_288, 9_216, 7_168];
 
 /// Why an attacker could know or guess a key.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -82,56 +75,30 @@ impl Weakness {
 
     /// The weakness of a derivation whose iteration count or memory is below the minimum.
     pub(crate) fn of_cost(kdf: &Kdf) -> Option<Self> {
-        match kdf.algorithm {
-            Algorithm::Pbkdf2 { iterations, .. } => {
-                (iterations < MINIMUM_ITERATIONS).then_some(Self::Iterations(iterations))
-            }
-            Algorithm::Argon2id {
-                memory_kib: found,
-                iterations,
-                ..
-            } => {
-                let needed = minimum_memory_kib(iterations);
-                (found < needed).then_some(Self::Memory { found, needed })
-            }
-            _ => None,
+        kdf.algorithm.shortfall().map(Self::of_shortfall)
+    }
+
+    /// The weakness of a derivation whose cost is below the minimum after rounding. Only new keys
+    /// are checked for this, so that existing data remains readable.
+    pub(crate) fn of_rounding(kdf: &Kdf) -> Option<Self> {
+        kdf.algorithm.rounded_shortfall().map(Self::of_shortfall)
+    }
+
+    fn of_shortfall(shortfall: Shortfall) -> Self {
+        match shortfall {
+            Shortfall::Iterations(iterations) => Self::Iterations(iterations),
+            Shortfall::Memory { found, needed } => Self::Memory { found, needed },
+            Shortfall::RoundedMemory {
+                lanes,
+                used,
+                needed,
+            } => Self::RoundedMemory {
+                lanes,
+                used,
+                needed,
+            },
         }
     }
-
-    /// The weakness of an Argon2id derivation whose memory is below the minimum after Argon2id
-    /// rounds it down to a multiple of 4 KiB per lane (RFC 9106, section 3.2). Only new keys are
-    /// checked for this, so that existing data remains readable.
-    pub(crate) fn of_rounding(kdf: &Kdf) -> Option<Self> {
-        let Algorithm::Argon2id {
-            memory_kib,
-            iterations,
-            parallelism: lanes,
-        } = kdf.algorithm
-        else {
-            return None;
-        };
-
-        let step = lanes.max(1).saturating_mul(4);
-        let used = memory_kib - memory_kib % step;
-        let needed = minimum_memory_kib(iterations).next_multiple_of(step);
-        (used < needed).then_some(Self::RoundedMemory {
-            lanes,
-            used,
-            needed,
-        })
-    }
-}
-
-fn minimum_memory_kib(iterations: u32) -> u32 {
-    MINIMUM_MEMORY_KIB[(iterations as usize).clamp(1, MINIMUM_MEMORY_KIB.len()) - 1]
-}
-
-/// Whether a function slows down guessing, so that its input may be a passphrase.
-pub(super) fn stretches(kdf: &Kdf) -> bool {
-    matches!(
-        kdf.algorithm,
-        Algorithm::Pbkdf2 { .. } | Algorithm::Argon2id { .. }
-    )
 }
 
 /// Why a key or a secret string cannot be computed.
