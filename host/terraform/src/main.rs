@@ -27,7 +27,7 @@ use schema::PROVIDER;
 const USAGE: &str = "\
 Terraform starts this plugin. It also has these commands:
 
-  terraform-provider-keyhost dev-overrides   print the CLI configuration that locates the plugin
+  terraform-provider-keyhost dev-overrides   print settings to use the plugin without `tofu init`
   terraform-provider-keyhost docs            print the reference for each resource type";
 
 keyhost_secrets::detect_closed_output!();
