@@ -1,14 +1,9 @@
-//! The library's error type, with its messages and general help.
+//! The library's error type, with its causes, messages and general help.
 
 use keyhost_config::reference::Address;
 use keyhost_config::source::ConfigError;
 use keyhost_policy::host_name::HostName;
-use keyhost_sandbox::component::Refused;
-use keyhost_sandbox::engine::EngineError;
-use keyhost_sandbox::fault::Fault;
-use keyhost_sandbox::plugins::error::{CallError, ErrorKind};
-use keyhost_secrets::message::{Explain, Message, message};
-use keyhost_storage::StorageError;
+use keyhost_secrets::message::message;
 use serde::{Deserialize, Serialize};
 
 use crate::keys::envelope::EnvelopeError;
@@ -19,6 +14,21 @@ use crate::keys::team::error::TeamError;
 use crate::opentofu::rekey::RekeyError;
 use crate::opentofu::runner::error::TofuError;
 use crate::opentofu::unit::UnitError;
+
+pub use keyhost_config::reference::ParseAddressError;
+pub use keyhost_policy::descriptor::InvalidDescriptor;
+pub use keyhost_policy::host_name::InvalidHost;
+pub use keyhost_policy::limits::LimitExceeded;
+pub use keyhost_sandbox::component::Refused;
+pub use keyhost_sandbox::component::imports::InterfaceError;
+pub use keyhost_sandbox::engine::EngineError;
+pub use keyhost_sandbox::fault::Fault;
+pub use keyhost_sandbox::plugins::error::{CallError, ErrorKind};
+pub use keyhost_secrets::crypto::CryptoError;
+pub use keyhost_secrets::crypto::kdf::BudgetError;
+pub use keyhost_secrets::message::{Explain, Message};
+pub use keyhost_secrets::sha256::ParseDigestError;
+pub use keyhost_storage::StorageError;
 
 /// A result with the library's [`Error`].
 pub type Result<T> = std::result::Result<T, Error>;

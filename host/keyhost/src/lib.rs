@@ -12,7 +12,8 @@
 //! | Show warnings, and answer or refuse prompts | [`Callbacks`], [`Reply`] |
 //! | Add a type of key provider | [`KeyProvider`], [`Registry`] |
 //! | Run `tofu` with these keys | [`agent::Agent`], [`tofu::Encryption`]; [`tofu`] has an example |
-//! | Handle a failure | [`Error`] |
+//! | Receive the log messages of components | [`LogSink`], [`Level`] |
+//! | Handle a failure | [`Error`], and its causes in [`error`] |
 //!
 //! The crate's `examples` directory has three complete programs. `decrypt_state.rs` decrypts a
 //! state, `new_key.rs` gets a key from a provider, and `custom_provider.rs` runs `tofu` with a
@@ -62,7 +63,7 @@
 //! # let directory = temporary.path();
 //! # let wasm = keyhost_components::named("pbkdf2").ok_or("not bundled")?.bytes;
 //! # std::fs::write(directory.join("my-provider.wasm"), wasm)?;
-//! # let reviewed_digest = keyhost_secrets::sha256::Digest::of(wasm);
+//! # let reviewed_digest = keyhost::component::Digest::of(wasm);
 //! let path = directory.join("keyhost.hcl");
 //! std::fs::write(&path, format!(r#"
 //!     component "my-provider" {{
@@ -84,6 +85,55 @@
 //! ```
 //!
 //! Every call blocks. It works inside a Tokio task, but use `spawn_blocking` to keep other tasks running.
+//!
+//! # Log messages and handle errors
+//!
+//! A [`LogSink`] receives the messages of components. The module [`error`] has the causes of an
+//! [`Error`], such as a component that does not match its pin:
+//!
+//! ```
+//! # use std::sync::Arc;
+//! # use keyhost::{Cache, Config, Inputs, KeyProviders};
+//! use keyhost::component::Digest;
+//! use keyhost::error::Refused;
+//! use keyhost::{Error, Level, LogSink};
+//!
+//! struct Warnings;
+//!
+//! impl LogSink for Warnings {
+//!     fn record(&self, component: &str, level: Level, message: &str) {
+//!         if level >= Level::Warn {
+//!             eprintln!("{level}: {component}: {message}");
+//!         }
+//!     }
+//! }
+//!
+//! # let temporary = tempfile::tempdir()?;
+//! # let directory = temporary.path();
+//! # let reviewed_digest = Digest::of(b"the reviewed file");
+//! # let path = directory.join("keyhost.hcl");
+//! # std::fs::write(&path, format!(r#"
+//! #     component "my-provider" {{
+//! #       path   = "my-provider.wasm"
+//! #       sha256 = "{reviewed_digest}"
+//! #     }}
+//! #     encryption {{
+//! #       key_provider "my-provider" "main" {{}}
+//! #     }}
+//! # "#))?;
+//! std::fs::write(directory.join("my-provider.wasm"), b"another file")?;
+//! let config = Config::load(&path, &Inputs::default())?;
+//! let providers = KeyProviders::new(&config, Cache::none(), Arc::new(Warnings));
+//!
+//! match providers.new_key(&"key_provider.my-provider.main".parse()?) {
+//!     Err(Error::Refused { cause: Refused::Pin { expected, actual, .. }, .. }) => {
+//!         assert_eq!(expected, reviewed_digest);
+//!         assert_eq!(actual, Digest::of(b"another file"));
+//!     }
+//!     _ => panic!("the file must be refused"),
+//! }
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 //!
 //! # Generate a key and recover it
 //!
@@ -182,7 +232,8 @@
 //! | [`credentials`], [`ephemeral`], [`storage`], [`clock`] | API tokens and ephemeral values, in an encrypted store |
 //! | [`mod@file`] | Lock and atomically replace a state file |
 //! | [`external_key_provider`] | Act as OpenTofu's `external` key provider |
-//! | [`lone_component`], [`key_provider::kms`] | Test or review one component |
+//! | [`config`] | Inspect the blocks of a configuration |
+//! | [`component`], [`lone_component`], [`key_provider::kms`] | Test or review one component |
 //! | [`defaults`], [`log_file`] | The program's default paths and log file |
 //!
 //! # Compatibility
@@ -202,6 +253,8 @@
 //! | `azure`, `google` | Credentials for the bundled `azure_vault` and `gcp_kms` components |
 //! | `redis` | Storing tokens on a Redis server |
 
+pub mod component;
+pub mod config;
 pub mod error;
 pub mod key_provider;
 
@@ -223,7 +276,7 @@ pub use keyhost_config::source::ConfigError;
 pub use keyhost_config::target::{Target, TargetName};
 pub use keyhost_config::{Config, Context, lookup};
 pub use keyhost_native::Reply;
-pub use keyhost_policy::log::{LogSink, NoLog};
+pub use keyhost_policy::log::{Level, LogSink, NoLog};
 pub use keyhost_sandbox::component::cache::Cache;
 pub use keyhost_secrets::secret::{KeyPair, Secret};
 pub use keys::callbacks::Callbacks;

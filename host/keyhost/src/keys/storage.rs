@@ -9,9 +9,11 @@ use keyhost_config::storage::StorageConfig;
 use keyhost_secrets::env_path;
 #[cfg(feature = "redis")]
 use keyhost_secrets::message::Explain;
-use keyhost_storage::{EmbeddedStorage, NowhereStorage, Storage};
+use keyhost_storage::{EmbeddedStorage, NowhereStorage};
 #[cfg(feature = "redis")]
 use keyhost_storage::{RedisStorage, StorageError};
+
+pub use keyhost_storage::{Bucket, Storage};
 
 /// Returns the configured store, or else `$XDG_DATA_HOME/keyhost/storage.redb` or
 /// `~/.local/share/keyhost/storage.redb`. It is opened or connected only on first use.
