@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::keys::envelope::EnvelopeError;
 use crate::keys::ephemeral::given::AttributeError;
-use crate::keys::key_provider::graph::weakness::{KeyError, Weakness};
+use crate::keys::key_provider::graph::weakness::{GRANT_CHOOSE_KEYS, KeyError, Weakness};
 use crate::keys::key_provider::metadata::{MetadataError, listed};
 use crate::keys::team::error::TeamError;
 use crate::opentofu::rekey::RekeyError;
@@ -35,6 +35,9 @@ pub type Result<T> = std::result::Result<T, Error>;
 
 const CHECK_ACCESS: &str =
     "check that you may decrypt with this key provider, and that it supports all of its settings";
+
+const CHECK_SETTINGS: &str =
+    "check the key provider's settings; if they are correct, report this to the component's author";
 
 const AUTHOR: &str = "report this to the component's author";
 const RESTORE: &str = "check that this is the right file; if it is damaged, restore a backup";
@@ -294,6 +297,8 @@ impl Error {
     /// instead.
     pub fn help(&self) -> Option<&'static str> {
         Some(match self {
+            // Someone else may have planted the store's key, which the grant would then accept.
+            Self::StorageKey(cause) if cause.help() == Some(GRANT_CHOOSE_KEYS) => CHECK_SETTINGS,
             Self::NoKey { cause, .. } | Self::StorageKey(cause) => return cause.help(),
             _ if self.blame() != Blame::Other => return self.blame().help(),
             Self::Unusable { cause, .. } | Self::Call { cause, .. } => match cause {
@@ -316,9 +321,11 @@ impl Error {
                 cause: keyhost_native::Error::Metadata(_),
                 ..
             } => RESTORE,
-            Self::Weak { .. } | Self::Key { .. } => {
-                "check the key provider's settings; if they are correct, report this to the component's author"
-            }
+            Self::Weak {
+                weakness: Weakness::Concealed,
+                ..
+            } => GRANT_CHOOSE_KEYS,
+            Self::Weak { .. } | Self::Key { .. } => CHECK_SETTINGS,
             Self::Native { .. } => "check the key provider's settings and credentials",
             Self::Closed { attempts, .. }
                 if let [(_, cause)] = &attempts[..]

@@ -7,6 +7,9 @@ use keyhost_secrets::message::{Explain, Message, message};
 /// The minimum length in bytes of an encryption key, of its salt, and of any input of a derivation.
 pub(crate) const MINIMUM_LENGTH: usize = 16;
 
+/// The advice for [`Weakness::Concealed`].
+pub(crate) const GRANT_CHOOSE_KEYS: &str = "if you trust the component to supply its own keys, add the line `choose_keys = true` to its `grants` block";
+
 /// Why an attacker could know or guess a key.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
@@ -152,6 +155,7 @@ impl Explain for KeyError {
             Self::Zeros => message!("cannot combine two equal keys: the result would be all zeros"),
             Self::Weak(weakness) => {
                 message!("a secret output uses a key that may not encrypt new data\n  {weakness}")
+                    .or_help((*weakness == Weakness::Concealed).then_some(GRANT_CHOOSE_KEYS))
             }
             Self::Hmac { needed, found } => {
                 message!(
