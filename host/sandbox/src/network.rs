@@ -206,7 +206,7 @@ async fn withhold(
 #[derive(Debug, thiserror::Error)]
 enum RequestError {
     #[error(
-        "access to {0} is not granted; to allow it, add `grants {{ network = [\"{0}\"] }}` to the component block"
+        "access to {0} is not granted; to allow it, add \"{0}\" to `network` in the component's `grants` block"
     )]
     NotGranted(String),
     #[error("refused an unencrypted request to {0}; use https")]

@@ -189,7 +189,7 @@ impl Interface {
         self.check_wasi_versions()?;
 
         for import in self.imports_beyond_wasi() {
-            if let Some(hint) = missing_grant(import, grants, kind) {
+            if let Some(hint) = self.missing_grant(import, grants, kind) {
                 return Err(InterfaceError::NotGranted {
                     import: import.clone(),
                     hint: self.with_other_hints(hint, grants, kind),
@@ -214,12 +214,44 @@ impl Interface {
         self.imports.iter().filter(|import| !wasi::provides(import))
     }
 
+    /// Returns a hint for the operator if the import is not allowed.
+    fn missing_grant(&self, import: &str, grants: &Grants, kind: PluginKind) -> Option<String> {
+        if is_allowed(import, grants, kind) {
+            return None;
+        }
+
+        let needed = Grant::for_import(import, kind);
+        let (ability, grant) = match needed {
+            Some(Grant::Storage) => ("store values", "storage = true"),
+            Some(Grant::Secrets) => ("read secrets", "secrets = true"),
+            Some(Grant::Network) => ("send requests", "network = [\"HOST\"]"),
+            None => {
+                let article = kind.article();
+                return Some(format!(
+                    "this import is never available to {article} {kind}"
+                ));
+            }
+        };
+
+        // A component has at most one `grants` block, and a block on one line has one attribute.
+        let is_only_grant = *grants == Grants::default()
+            && self
+                .imports_beyond_wasi()
+                .filter_map(|other| Grant::for_import(other, kind))
+                .all(|other| Some(other) == needed);
+        Some(if is_only_grant {
+            format!("to let it {ability}, add `grants {{ {grant} }}` to its component block")
+        } else {
+            format!("to let it {ability}, add the line `{grant}` to the component's `grants` block")
+        })
+    }
+
     /// Names every missing grant, so that the operator can decide on them together.
     fn with_other_hints(&self, first: String, grants: &Grants, kind: PluginKind) -> String {
         let mut others = Vec::new();
         for import in self.imports_beyond_wasi() {
             if is_grantable(import, kind)
-                && let Some(hint) = missing_grant(import, grants, kind)
+                && let Some(hint) = self.missing_grant(import, grants, kind)
                 && hint != first
                 && !others.contains(&hint)
             {
@@ -255,28 +287,6 @@ fn add(names: &mut Vec<String>, name: &str) -> Result<(), InterfaceError> {
     Ok(())
 }
 
-/// Returns a hint for the operator if the import is not allowed.
-fn missing_grant(import: &str, grants: &Grants, kind: PluginKind) -> Option<String> {
-    if is_allowed(import, grants, kind) {
-        return None;
-    }
-
-    let (ability, grant) = match Grant::for_import(import, kind) {
-        Some(Grant::Storage) => ("store values", "storage = true"),
-        Some(Grant::Secrets) => ("read secrets", "secrets = true"),
-        Some(Grant::Network) => ("send requests", "network = [\"HOST\"]"),
-        None => {
-            let article = kind.article();
-            return Some(format!(
-                "this import is never available to {article} {kind}"
-            ));
-        }
-    };
-    Some(format!(
-        "to let it {ability}, add `grants {{ {grant} }}` to its component block"
-    ))
-}
-
 /// Whether any grant would allow the import.
 fn is_grantable(import: &str, kind: PluginKind) -> bool {
     is_allowed(import, &Grants::to_look_at(), kind)
@@ -308,6 +318,7 @@ const fn default_imports(kind: PluginKind) -> &'static [&'static str] {
 }
 
 /// A grant that allows an import.
+#[derive(PartialEq)]
 enum Grant {
     Storage,
     Secrets,

@@ -195,7 +195,7 @@ fn a_redirect_is_not_followed() {
 fn a_host_without_a_grant_is_not_contacted() {
     let other = Listener::start(String::new());
     let fixture = fixture(&format!("http://{}", other.authority), "bao.example.com");
-    let grant = format!("`grants {{ network = [\"{}\"] }}`", other.authority);
+    let grant = format!("add \"{}\" to `network`", other.authority);
     assert_failure(&fixture.get("example.com"), 1, &["is not granted", &grant]);
     assert!(other.finish().is_empty());
 }
