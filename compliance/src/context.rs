@@ -65,7 +65,7 @@ pub struct Options {
     pub seed: u64,
     /// The minimum number of hostile inputs.
     pub hostile_inputs: usize,
-    /// The component's memory budget, in bytes.
+    /// The component's memory budget, in bytes. It can be above the host's default limit.
     pub memory: u64,
     /// The instruction budget of each call. It can be above the host's default limit.
     pub fuel: u64,

@@ -344,11 +344,16 @@ impl Harness {
         Ok(LoadedRelease { component, cases })
     }
 
-    /// The host's default limits, with more fuel if the options ask for it. `limits/fuel` reports a
-    /// call that exceeds a smaller budget.
+    /// The host's default limits, with more fuel or memory if the options ask for it. `limits/fuel`
+    /// and `limits/memory` report a call that exceeds a smaller budget.
     fn limits(&self) -> Limits {
         let mut limits = Limits::default();
-        limits.set(Limit::Fuel, limits.get(Limit::Fuel).max(self.options.fuel));
+        for (limit, budget) in [
+            (Limit::Fuel, self.options.fuel),
+            (Limit::Memory, self.options.memory),
+        ] {
+            limits.set(limit, limits.get(limit).max(budget));
+        }
         limits
     }
 

@@ -69,11 +69,13 @@ pub(super) fn failure(error: CallError) -> Failure {
 
     match error {
         CallError::Guest { message, .. } => Failure { kind, message },
-        CallError::Fault(Fault::Limit(exceeded)) if exceeded.limit == Limit::Fuel => failed(kind)(
-            exceeded
-                .explain()
-                .help("to test with that limit, pass `--fuel` to `keyhost compliance`"),
-        ),
+        CallError::Fault(Fault::Limit(exceeded))
+            if matches!(exceeded.limit, Limit::Fuel | Limit::Memory) =>
+        {
+            let flag = exceeded.limit.name();
+            let help = format!("to test with that limit, pass `--{flag}` to `keyhost compliance`");
+            failed(kind)(exceeded.explain().help(help))
+        }
         other => failed(kind)(other),
     }
 }
