@@ -130,7 +130,7 @@ impl Harness {
         self
     }
 
-    /// Lets the case file's own blocks reach this server, which is `{{mock}}` in the case file.
+    /// Lets components reach this server, which is `{{mock}}` in the case file.
     #[must_use]
     pub fn with_mock(mut self, mock: Mock) -> Self {
         self.mock = Some(mock);

@@ -59,6 +59,10 @@ pub(crate) struct Changes {
     pub(crate) selecting: BTreeMap<String, Finding>,
     /// The attributes that change only the server's address or a KMS's header, with an example.
     pub(crate) rerouting: BTreeMap<String, Finding>,
+    /// The other attributes that make data unreadable with the mock's responses, with an example.
+    pub(crate) selecting_with_mock: BTreeMap<String, Finding>,
+    /// The attributes that change a new key with the mock's responses.
+    pub(crate) effective_with_mock: BTreeSet<String>,
     /// The attributes that were changed in every planned way.
     pub(crate) tested: BTreeSet<String>,
     /// The attributes for which the budget left out some changes.
@@ -71,6 +75,7 @@ impl Changes {
         self.lost.contains_key(name)
             || self.selecting.contains_key(name)
             || self.rerouting.contains_key(name)
+            || self.selecting_with_mock.contains_key(name)
     }
 
     /// The attributes whose change was seen to make existing data unreadable.

@@ -117,6 +117,11 @@ impl Service {
         }
     }
 
+    /// Whether the user named a server.
+    pub(crate) fn has_mock(&self) -> bool {
+        self.url != mock::url(None)
+    }
+
     /// Whether the responses come from examples. Such a service remembers nothing.
     pub(crate) fn is_simulated(&self) -> bool {
         self.simulated_time().is_some()

@@ -1,6 +1,7 @@
 //! Calls a component with a generated block, and reduces its decisions to comparable data.
 //!
-//! The component is offline: the host records its HTTP requests and fails them.
+//! The component is offline: the host records its HTTP requests and fails them. The exception is
+//! [`Probe::with_mock`].
 
 mod key;
 mod kms;
@@ -137,6 +138,25 @@ impl<'a> Probe<'a> {
             spent: AtomicU64::new(0),
             deadline: Instant::now().checked_add(timeout / 2),
         })
+    }
+
+    /// A probe whose requests are sent, if this is a network key provider with a mock. Its grant
+    /// allows no other server, whatever address a generated block has.
+    pub(crate) fn with_mock(&self, hosted: &HostedComponent) -> Option<Self> {
+        (self.is_network_key_provider() && hosted.service.has_mock()).then(|| Self {
+            component: hosted.component().clone(),
+            descriptor: self.descriptor,
+            attributes: self.attributes.clone(),
+            kms: None,
+            hosts: Vec::new(),
+            seed: self.seed,
+            spent: AtomicU64::new(0),
+            deadline: self.deadline,
+        })
+    }
+
+    pub(crate) fn is_network_key_provider(&self) -> bool {
+        self.kind() == PluginKind::KeyProvider && self.uses_network() && !self.is_kms()
     }
 
     pub(crate) fn kind(&self) -> PluginKind {

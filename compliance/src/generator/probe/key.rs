@@ -5,6 +5,7 @@ use std::sync::Arc;
 use keyhost::key_provider::KeyError;
 use keyhost::key_provider::metadata::{self, MetadataError};
 use keyhost::lone_component::{DerivedKeys, Outline, Provided};
+use keyhost_secrets::sha256::Digest;
 
 use super::{Call, Refusal, Response, Written};
 use crate::generator::request::Request;
@@ -32,6 +33,7 @@ pub(crate) enum KeySource {
 pub(crate) struct Recipe {
     outline: Arc<Outline>,
     provided: Arc<Provided>,
+    secrets: Option<Digest>,
 }
 
 /// Whether two recipes give the same key.
@@ -72,6 +74,11 @@ impl Recipe {
         }
 
         "the key is different".to_owned()
+    }
+
+    /// Whether the component read and supplied the same secrets for both keys.
+    pub(crate) fn has_same_secrets(&self, other: &Self) -> bool {
+        self.secrets == other.secrets
     }
 
     fn has_same_bytes(&self, other: &Self) -> bool {
@@ -134,6 +141,7 @@ fn provide(call: &Call<'_>, stored: Option<&str>) -> Result<Option<Recipe>, Refu
     Ok(Some(Recipe {
         outline: Arc::new(outline),
         provided: Arc::new(provided),
+        secrets: call.recorder.secrets(),
     }))
 }
 

@@ -3,6 +3,7 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use keyhost_sandbox::observer::Observer;
+use keyhost_secrets::sha256::Digest;
 
 use crate::generator::request::Request;
 
@@ -73,6 +74,7 @@ pub(super) struct Recorder {
 struct Record {
     request: Option<Request>,
     remarks: Vec<String>,
+    secrets: Option<Digest>,
     had_invalid_argument: bool,
 }
 
@@ -97,6 +99,11 @@ impl Recorder {
         self.record().remarks.clone()
     }
 
+    /// A digest of the secrets that the component has read or supplied, if any.
+    pub(super) fn secrets(&self) -> Option<Digest> {
+        self.record().secrets
+    }
+
     pub(super) fn request(&self) -> Option<Request> {
         self.record().request.clone()
     }
@@ -107,7 +114,10 @@ impl Recorder {
 }
 
 impl Observer for Recorder {
-    fn secret(&self, _: &[u8]) {}
+    fn secret(&self, bytes: &[u8]) {
+        let mut record = self.record();
+        record.secrets = Some(super::digest(&(record.secrets, Digest::of(bytes))));
+    }
 
     fn response(&self, _: u16) {}
 

@@ -1,5 +1,7 @@
 //! Encrypts under one block and decrypts under another, as a user does who edits an attribute.
 
+mod with_mock;
+
 use std::collections::BTreeSet;
 
 use keyhost_policy::descriptor::Attribute;
@@ -93,7 +95,7 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     let mut findings: Vec<_> = changes.lost.values().cloned().collect();
     findings.extend(generated.settle(observations.collect()));
 
-    for (name, finding) in &changes.rerouting {
+    for (name, finding) in changes.rerouting.iter().chain(&changes.selecting_with_mock) {
         if !context.declares(Declaration::SelectsKey, name) && !changes.selecting.contains_key(name)
         {
             context.note(&finding.actual);
@@ -178,6 +180,8 @@ fn run(generated: &Generated<'_>) -> Changes {
 
     let edits = edits_between_bases(generated, &changes);
     try_edits(generated, &budget, edits, &mut changes);
+
+    with_mock::try_edits(generated, &mut changes);
     changes
 }
 

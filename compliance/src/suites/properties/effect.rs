@@ -71,6 +71,12 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
             continue;
         }
 
+        // The effect may need a secret or a response that the mock does not have.
+        if probe.is_network_key_provider() {
+            context.note(&format!("not covered: the effect of `{name}`, because no other value was seen to change the key or the first request"));
+            continue;
+        }
+
         if needs_examples(probe) && examples::effect(context, name) == Effect::Unknown {
             let expected = "an [[example]] that passes; see `examples/results`";
             let actual = format!("an example with `{name}` that fails");
@@ -129,6 +135,9 @@ fn without_effect<'a>(
         let is_explained = generated.blocks.has_effect(*index)
             || context.declares(Declaration::NoEffect, name)
             || changes_of_blocks(generated).affects_reading(name)
+            || changes_of_blocks(generated)
+                .effective_with_mock
+                .contains(name)
             || needs_examples(generated.probe) && examples::effect(context, name) == Effect::Shown;
         !is_explained
     });
@@ -142,7 +151,7 @@ fn without_effect<'a>(
 }
 
 /// Whether the main block's value reaches the mock after the first request, such as a login.
-/// Generated blocks never get that far.
+/// Offline blocks never get that far.
 fn is_sent_later(context: &Context<'_>, attribute: &Attribute) -> bool {
     if !context.uses_network() {
         return false;

@@ -1,0 +1,172 @@
+//! Edits the main block of a network key provider, and lets its requests reach the mock. Offline,
+//! such a provider stops at its first request, before it derives a key.
+
+use keyhost_policy::descriptor::Attribute;
+
+use super::{EXPECTED, Edit, Generated, UNREADABLE, differs_in_parameters, problem};
+use crate::generator::{Block, KeySource, Probe, Recipe, Written};
+use crate::recorded::Changes;
+
+/// The maximum number of values that are tried for an attribute.
+const MAXIMUM_VALUES: usize = 16;
+
+/// Changes one non-secret attribute at a time. Does nothing for other components, or without a mock.
+pub(super) fn try_edits(generated: &Generated<'_>, changes: &mut Changes) {
+    let Some(main) = MainData::write(generated) else {
+        return;
+    };
+
+    for (index, attribute) in generated.probe.attributes.iter().enumerate() {
+        // Another address would not be the mock's.
+        let is_address = main
+            .block
+            .value(attribute)
+            .is_some_and(|value| value.to_string().contains(&generated.context.service.url));
+        if attribute.kind.is_hidden() || is_address {
+            continue;
+        }
+
+        let others = generated
+            .blocks
+            .families(index)
+            .filter(|family| family[0].block == *main.block)
+            .flat_map(|family| family.into_iter().skip(1));
+        for other in others.take(MAXIMUM_VALUES) {
+            if changes.lost.contains_key(&attribute.name) {
+                break;
+            }
+            if main.probe.is_late() {
+                changes.unfinished.insert(attribute.name.clone());
+                break;
+            }
+
+            main.try_edit(attribute, &other.block, changes);
+        }
+    }
+}
+
+/// Data that was written under the main block.
+struct MainData<'a> {
+    generated: &'a Generated<'a>,
+    probe: Probe<'a>,
+    block: &'a Block,
+    written: Written,
+    /// The key as the main block recovers it, which may be by another recipe.
+    recovered: KeySource,
+    /// Whether a new key is the same for the same random bytes. A service may generate its own.
+    is_repeatable: bool,
+}
+
+impl<'a> MainData<'a> {
+    /// Returns `None` if the main block does not work with a mock, which other checks report.
+    fn write(generated: &'a Generated<'a>) -> Option<Self> {
+        let probe = generated.probe.with_mock(generated.context.hosted?)?;
+        let block = &generated.blocks.bases().next()?.block;
+
+        let first = new_key(&probe, block)?;
+        let written = new_key(&probe, block)?;
+        let recovered = probe.read(block, written.metadata.as_deref()).ok()?;
+        let is_repeatable = has_same_recipe(&first.key, &written.key);
+
+        Some(Self {
+            generated,
+            probe,
+            block,
+            written,
+            recovered,
+            is_repeatable,
+        })
+    }
+
+    fn try_edit(&self, attribute: &Attribute, after: &Block, changes: &mut Changes) {
+        // A generated value may name something that the mock does not have.
+        let Some(next) = new_key(&self.probe, after) else {
+            return;
+        };
+        changes.count += 1;
+
+        let name = &attribute.name;
+        if differs_in_parameters(&self.written.key, &next.key)
+            || self.is_repeatable && !has_same_recipe(&self.written.key, &next.key)
+        {
+            changes.effective_with_mock.insert(name.clone());
+        }
+
+        let edit = Edit {
+            before: self.block,
+            metadata: self.written.metadata.as_deref(),
+            key: &self.recovered,
+            after: after.clone(),
+            next_key: Some(&next.key),
+        };
+        let read = self.probe.read(after, edit.metadata);
+        let is_lost = read
+            .as_ref()
+            .is_ok_and(|read| takes_parameter_from_block(attribute, &edit, read));
+        if !is_lost && changes.affects_reading(name) {
+            return;
+        }
+        let Some(problem) = problem(&edit, &read) else {
+            return;
+        };
+
+        // The edit is not to blame if the mock's secret has changed meanwhile.
+        if self.probe.read(self.block, edit.metadata).as_ref() != Ok(edit.key) {
+            return;
+        }
+
+        let actual = format!("{} {UNREADABLE}: {problem}", edit.describe(attribute));
+        let finding = self.generated.finding(after, EXPECTED, actual);
+        if is_lost {
+            changes.selecting.remove(name);
+            changes.selecting_with_mock.remove(name);
+            changes.lost.insert(name.clone(), finding);
+        } else {
+            changes.selecting_with_mock.insert(name.clone(), finding);
+        }
+    }
+}
+
+fn new_key(probe: &Probe<'_>, block: &Block) -> Option<Written> {
+    probe.run(block).ok()?.written
+}
+
+/// Unlike `==`, this never derives a key.
+fn has_same_recipe(key: &KeySource, other: &KeySource) -> bool {
+    match (key, other) {
+        (KeySource::Recipe(key), KeySource::Recipe(other)) => {
+            key.outline().digest == other.outline().digest
+        }
+        _ => false,
+    }
+}
+
+/// Whether the edit changes the cost, hash or length with which existing data is read.
+fn takes_parameter_from_block(attribute: &Attribute, edit: &Edit<'_>, read: &KeySource) -> bool {
+    let (KeySource::Recipe(key), KeySource::Recipe(read)) = (edit.key, read) else {
+        return false;
+    };
+
+    // Another secret may come with its own length or cost, so only a length that the block states
+    // is certainly the block's.
+    if !key.has_same_secrets(read) {
+        let states_length = |block: &Block, recipe: &Recipe| {
+            let bytes = recipe.outline().length;
+            block
+                .value(attribute)
+                .is_some_and(|value| *value == bytes || *value == 8 * bytes)
+        };
+        return states_length(edit.before, key) && states_length(&edit.after, read);
+    }
+
+    // With `choose_keys`, a salt may be a label that selects the key, so its length does not count.
+    let without_salts = |recipe: &Recipe| -> Vec<_> {
+        recipe
+            .outline()
+            .derivations
+            .iter()
+            .map(|kdf| (kdf.algorithm.clone(), kdf.length))
+            .collect()
+    };
+    key.differs_in_parameters(read) && without_salts(key) != without_salts(read)
+}
