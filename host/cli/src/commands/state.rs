@@ -229,7 +229,9 @@ fn verify(global: &Global, command: &StateVerify) -> anyhow::Result<()> {
         with_contents(path, "cannot be verified", |contents| {
             let (encryption, kind) = targets.of(&contents)?;
             let encrypted = matches!(contents, Contents::Encrypted(_));
-            let opened = encryption.open(contents, kind).map_err(|error| targets.name_owner(global, path, error.into()))?;
+            let opened = encryption
+                .open(contents, kind)
+                .map_err(|error| targets.name_owner(global, path, error.into()))?;
             ensure!(
                 !opened.is_altered,
                 message!(
