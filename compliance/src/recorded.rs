@@ -80,7 +80,10 @@ impl Changes {
 
     /// The attributes whose change was seen to make existing data unreadable.
     pub(crate) fn unreadable_after(&self) -> impl Iterator<Item = &String> {
-        self.selecting.keys().chain(self.lost.keys())
+        self.selecting
+            .keys()
+            .chain(self.selecting_with_mock.keys())
+            .chain(self.lost.keys())
     }
 }
 

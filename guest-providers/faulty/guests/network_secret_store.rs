@@ -4,7 +4,7 @@
 use keyhost_guest::derivation::pbkdf2;
 use keyhost_guest::handles::random_bytes;
 use keyhost_guest::http::Request;
-use keyhost_guest::secrets::conceal_key;
+use keyhost_guest::secrets::{conceal_key, reveal};
 use keyhost_guest::{
     Attribute, AttributeType, Descriptor, Error, HashFunction, Key, KeyProvider, Keys, Plugin,
 };
@@ -95,10 +95,12 @@ impl KeyProvider for Store {
             HashFunction::Sha256
         };
         let salt = [&metadata.salt, block.label.as_bytes()].concat();
-        Ok((
-            pbkdf2(&secret, &salt, used.iterations, used.length, hash),
-            metadata,
-        ))
+        let key = pbkdf2(&secret, &salt, used.iterations, used.length, hash);
+        if block.label == "revealed" {
+            // As for a check value.
+            reveal(&key);
+        }
+        Ok((key, metadata))
     }
 }
 

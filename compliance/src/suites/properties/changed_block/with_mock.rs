@@ -1,7 +1,10 @@
 //! Edits the main block of a network key provider, and lets its requests reach the mock. Offline,
 //! such a provider stops at its first request, before it derives a key.
 
+use std::iter;
+
 use keyhost_policy::descriptor::Attribute;
+use serde_json::Value;
 
 use super::{EXPECTED, Edit, Generated, UNREADABLE, differs_in_parameters, problem};
 use crate::generator::{Block, KeySource, Probe, Recipe, Written};
@@ -147,16 +150,13 @@ fn takes_parameter_from_block(attribute: &Attribute, edit: &Edit<'_>, read: &Key
         return false;
     };
 
-    // Another secret may come with its own length or cost, so only a length that the block states
+    // Another secret may come with its own length or cost, so only a parameter that the block states
     // is certainly the block's.
     if !key.has_same_secrets(read) {
-        let states_length = |block: &Block, recipe: &Recipe| {
-            let bytes = recipe.outline().length;
-            block
-                .value(attribute)
-                .is_some_and(|value| *value == bytes || *value == 8 * bytes)
-        };
-        return states_length(edit.before, key) && states_length(&edit.after, read);
+        let before = edit.before.value(attribute).map(spelling);
+        let after = edit.after.value(attribute).map(spelling);
+        return iter::zip(parameters(key), parameters(read))
+            .any(|(old, new)| old != new && Some(old) == before && Some(new) == after);
     }
 
     // With `choose_keys`, a salt may be a label that selects the key, so its length does not count.
@@ -169,4 +169,25 @@ fn takes_parameter_from_block(attribute: &Attribute, edit: &Edit<'_>, read: &Key
             .collect()
     };
     key.differs_in_parameters(read) && without_salts(key) != without_salts(read)
+}
+
+/// A key's length in bytes and bits, and each cost and hash, in the form of [`spelling`].
+fn parameters(recipe: &Recipe) -> Vec<String> {
+    let outline = recipe.outline();
+    let mut all = vec![outline.length.to_string(), (8 * outline.length).to_string()];
+    for kdf in &outline.derivations {
+        let algorithm = &kdf.algorithm;
+        all.extend(algorithm.costs().iter().map(|(_, cost)| cost.to_string()));
+        all.extend(
+            algorithm
+                .hash_function()
+                .map(|hash| hash.name().to_lowercase()),
+        );
+    }
+    all
+}
+
+/// Makes `"SHA-256"` equal to `"sha256"`.
+fn spelling(value: &Value) -> String {
+    value.to_string().to_lowercase().replace(['"', '-'], "")
 }
