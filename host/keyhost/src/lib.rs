@@ -121,14 +121,14 @@
 //! #       key_provider "my-provider" "main" {{}}
 //! #     }}
 //! # "#))?;
-//! std::fs::write(directory.join("my-provider.wasm"), b"another file")?;
+//! std::fs::write(directory.join("my-provider.wasm"), b"\0asm, but another file")?;
 //! let config = Config::load(&path, &Inputs::default())?;
 //! let providers = KeyProviders::new(&config, Cache::none(), Arc::new(Warnings));
 //!
 //! match providers.new_key(&"key_provider.my-provider.main".parse()?) {
 //!     Err(Error::Refused { cause: Refused::Pin { expected, actual, .. }, .. }) => {
 //!         assert_eq!(expected, reviewed_digest);
-//!         assert_eq!(actual, Digest::of(b"another file"));
+//!         assert_eq!(actual, Digest::of(b"\0asm, but another file"));
 //!     }
 //!     _ => panic!("the file must be refused"),
 //! }
