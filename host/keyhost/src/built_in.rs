@@ -7,7 +7,7 @@ use crate::keys::key_provider::provider::external;
 use crate::keys::key_provider::registry::{ProviderType, Registry, descriptor};
 use crate::keys::team;
 
-pub(crate) use crate::kms::provider_type as kms_type;
+pub(crate) use crate::kms::{provider_type as kms_type, wrap_version};
 
 impl Default for Registry {
     fn default() -> Self {

@@ -17,9 +17,9 @@ use serde_json::Value;
 use super::KeyProviders;
 use super::class::Class;
 use super::provider::native::NativeProvider;
+use crate::built_in::wrap_version;
 use crate::error::Error;
 use crate::keys::cache::Cache;
-use crate::kms::wrap_version;
 
 /// The longest version that is shown, in bytes. Oracle's, which are OCIDs, have over 100.
 const MAXIMUM_LENGTH: usize = 255;
