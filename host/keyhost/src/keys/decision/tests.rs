@@ -26,8 +26,8 @@ const TABLE: [[&str; 5]; 27] = [
     ["State", "`state: team`", "`--migrate-from unencrypted`", "team", "team, plain"],
     ["State", "`state: team`", "`--migrate-from opentofu`", "team", "team, opentofu"],
     ["State", "`state: team`", "`--migrate-to opentofu`", "opentofu", "opentofu, team"],
-    ["State", "`state: new` (enforced)", "This run also evaluated the configuration for another workspace", "new", "new"],
-    ["State", "`state: team`", "This run also evaluated the configuration for another workspace", "team", "team"],
+    ["State", "`state: new` (enforced)", "The same `exec` also uses a workspace that has another key", "new", "new"],
+    ["State", "`state: team`", "The same `exec` also uses a workspace that has another key", "team", "team"],
     ["State", "`state: new` (enforced)", "Terragrunt reads a dependency that keyhost cannot identify", "new", "new, parent"],
     ["State", "`state: team`", "Terragrunt reads a dependency that keyhost cannot identify", "team", "team"],
     ["State", "`state: team`; parent `state: team2`", "Terragrunt reads a dependency that keyhost cannot identify", "team", "team, team2"],
@@ -118,7 +118,7 @@ fn decision(data: &str, targets: &str, command: &str) -> [String; 2] {
         "`--migrate-from unencrypted`" => migration = Migration::From(OtherMethod::Unencrypted),
         "`--migrate-from opentofu`" => migration = Migration::From(OtherMethod::OpenTofu),
         "`--migrate-to opentofu`" => migration = Migration::To(OtherMethod::OpenTofu),
-        "This run also evaluated the configuration for another workspace" => {
+        "The same `exec` also uses a workspace that has another key" => {
             unit.relatives = &relatives;
         }
         "Terragrunt reads a dependency that keyhost cannot identify" => unit.is_dependency = true,

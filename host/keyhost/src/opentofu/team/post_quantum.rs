@@ -41,11 +41,11 @@ impl TeamKey<'_> {
         let was_post_quantum = earlier.iter().any(KeyTypes::is_post_quantum);
         if was_post_quantum && new.has_classical() && !self.allows_classical {
             let keys = new.classical.iter().map(|key| {
-                format!("{key} is a classical key, and Git would keep its entry for good")
+                format!("{key} is a classical key, and Git would keep its entry permanently")
             });
             let providers = new.classical_providers.iter().map(|address| {
                 format!(
-                    "{address} has a classical recipient, and Git would keep its entry for good"
+                    "{address} has a classical recipient, and Git would keep its entry permanently"
                 )
             });
             return Err(refused(message!(
