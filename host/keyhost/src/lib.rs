@@ -8,6 +8,8 @@
 //! | Load a configuration | [`Config`] and [`Inputs`]; [`lookup::find`] and [`Context`] for a module's configuration |
 //! | Encrypt or decrypt a state or plan | [`StateEncryption`], [`Contents`], [`Kind`] |
 //! | Generate a key, or recover one | [`KeyProviders::new_key`], [`KeyProviders::decryption_key`] |
+//! | Recover a key that will also encrypt new data | [`KeyProviders::lasting_key`] |
+//! | Recover a key that another program will receive | [`KeyProviders::shared_decryption_key`] |
 //! | Decrypt with a recovery key | [`RecoveryIdentity`] |
 //! | Show warnings, and answer or refuse prompts | [`Callbacks`], [`Reply`] |
 //! | Add a type of key provider | [`KeyProvider`], [`Registry`] |
@@ -239,7 +241,8 @@
 //! # Compatibility
 //!
 //! Public items may be deprecated, but are never removed. A deprecation note names the replacement,
-//! if there is one. Items that this documentation hides are internal to keyhost's workspace.
+//! if there is one. This also applies to the public items that this documentation hides, although
+//! they are meant only for keyhost's own crates.
 //!
 //! [`run`] and [`tofu::names`] are deprecated.
 //!
