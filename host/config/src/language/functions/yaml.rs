@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::LazyLock;
 
-use num_bigint_dig::BigUint;
-use regex_lite::Regex;
-use serde_saphyr::granit_parser::{
+use granit_parser::{
     ErrorKind, Event, Parser, ScalarStyle, ScanError, StrInput, StructureStyle, Tag,
 };
+use num_bigint_dig::BigUint;
+use regex_lite::Regex;
 
 use super::arguments::strings;
 use super::encoding::base64_bytes;
