@@ -381,6 +381,10 @@ impl Callbacks for Terminal {
         stderr::warning(message);
     }
 
+    fn announce_wait(&self, message: &str) {
+        stderr::on_terminal(message);
+    }
+
     fn can_prompt(&self) -> bool {
         io::stdin().is_terminal()
     }

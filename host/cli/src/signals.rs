@@ -10,11 +10,14 @@ use signal_hook::flag;
 use signal_hook::iterator::Signals;
 use signal_hook::low_level::emulate_default_handler;
 
-use crate::background;
+use crate::{background, stderr};
 
 pub(crate) const FATAL: [i32; 7] = [SIGALRM, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2];
 
 const INTERRUPTS: [i32; 2] = [SIGINT, SIGTERM];
+
+/// The line break ends the terminal's `^C`.
+const STOPPING: &str = "\nstopping after the states in progress; press Ctrl-C again to quit now, which can leave a lock";
 
 static DEFERS_INTERRUPT: AtomicBool = AtomicBool::new(false);
 
@@ -25,7 +28,10 @@ pub(crate) fn clean_up_on_exit() -> anyhow::Result<()> {
         for signal in signals.forever() {
             let is_deferred =
                 INTERRUPTS.contains(&signal) && DEFERS_INTERRUPT.swap(false, Ordering::SeqCst);
-            if !is_deferred {
+            if is_deferred {
+                // Printing waits for a prompt to end, but the next signal must not.
+                let _ = background::start(|| stderr::on_terminal(STOPPING));
+            } else {
                 keyhost::tofu::clean_up_before(|| drop(emulate_default_handler(signal)));
             }
         }

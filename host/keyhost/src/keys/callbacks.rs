@@ -22,6 +22,9 @@ pub trait Callbacks: Send + Sync {
     /// Shows a warning. It contains no secret.
     fn warn(&self, _message: &str) {}
 
+    /// Says what keyhost has begun to wait for, such as a state's lock.
+    fn announce_wait(&self, _message: &str) {}
+
     /// Whether a user can answer a prompt from a variable's `command`. If so, a passphrase from the
     /// environment is compared with that command's output before it encrypts anything.
     fn can_prompt(&self) -> bool {

@@ -191,6 +191,10 @@ impl Agent {
         }
     }
 
+    pub(crate) fn announce_wait(&self, message: &str) {
+        self.options.callbacks.announce_wait(message);
+    }
+
     /// Warns if the checks so far have relied on an incomplete search of the repository.
     #[doc(hidden)]
     pub fn warn_about_search(&self) {

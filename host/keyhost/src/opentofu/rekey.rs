@@ -341,9 +341,15 @@ impl Module<'_> {
 
         let suffix = hex::encode(random::bytes(16).map_err(failure)?);
         let address = format!("keyhost_rekey.none_{suffix}");
-        let timeout = format!("-lock-timeout={}ms", lock_timeout.as_millis());
-        // `-lock` overrides an option that a wrapper of `tofu` adds.
-        let arguments = ["state", "rm", "-no-color", "-lock=true", &timeout, &address];
+        // The lock options override those that a wrapper of `tofu` adds. `observe` does the waiting.
+        let arguments = [
+            "state",
+            "rm",
+            "-no-color",
+            "-lock=true",
+            "-lock-timeout=0s",
+            &address,
+        ];
 
         let agent = self.runner.agent();
         let watch = Watch::Allow(snapshot.fields.clone());

@@ -3,6 +3,7 @@
 pub(super) mod alias;
 pub(super) mod command;
 pub(crate) mod error;
+pub(super) mod lock_wait;
 pub(super) mod messages;
 pub(super) mod module;
 pub(super) mod process;

@@ -6,17 +6,16 @@
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use keyhost_secrets::message::{Explain, message};
-use keyhost_secrets::terminal;
 
 use crate::error::Result;
 use crate::keys::file::{Access, LockedFile};
 use crate::opentofu::encryption::Encryption;
 use crate::opentofu::paths::shown;
 use crate::opentofu::runner::error::TofuError;
+use crate::opentofu::runner::lock_wait::LockWait;
 use crate::opentofu::runner::module::Module;
 
 const LOCK_RETRY_DELAY: Duration = Duration::from_millis(100);
@@ -42,7 +41,8 @@ impl<'m, 'a> LocalCopy<'m, 'a> {
         state: &Path,
         lock_timeout: Duration,
     ) -> Result<Option<Self>> {
-        let Some(original) = lock(state, lock_timeout)?.filter(|file| !file.is_empty()) else {
+        let wait = LockWait::new(source, workspace, lock_timeout);
+        let Some(original) = lock(state, wait)?.filter(|file| !file.is_empty()) else {
             return Ok(None);
         };
 
@@ -117,16 +117,13 @@ impl<'m, 'a> LocalCopy<'m, 'a> {
 }
 
 /// Waits for the lock on a state. Returns `None` if the file does not exist.
-fn lock(state: &Path, timeout: Duration) -> Result<Option<LockedFile>> {
+fn lock(state: &Path, mut wait: LockWait<'_>) -> Result<Option<LockedFile>> {
     const SUMMARY: &str = "failed to lock the state";
 
-    let start = Instant::now();
     loop {
         match LockedFile::try_open_exclusive(state) {
             Ok(Some(file)) => return Ok(Some(file)),
-            Ok(None) if start.elapsed() < timeout && !terminal::is_interrupted() => {
-                thread::sleep(LOCK_RETRY_DELAY);
-            }
+            Ok(None) if wait.pause(LOCK_RETRY_DELAY) => {}
             Ok(None) => {
                 return Err(TofuError::Locked {
                     summary: SUMMARY,

@@ -43,8 +43,7 @@ pub(super) const LOCK_IS_HELD: [&str; 8] = [
     "LeaseAlreadyPresent",
 ];
 
-/// The errors of backends that lock a workspace as soon as they open it. They ignore
-/// `-lock-timeout` at that point, so keyhost has to retry.
+/// The errors of backends that lock a workspace as soon as they open it, even for reading.
 pub(super) const LOCKED_ON_OPENING: [&str; 5] = [
     "failed to lock state in",
     "failed to lock s3 state",

@@ -1,10 +1,10 @@
 //! Accesses the states in one backend location through `tofu`, which supports every backend.
 
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
-use std::{fs, thread};
+use std::time::Duration;
 
 use keyhost_config::inputs::Inputs;
 use keyhost_config::module_values::encryption_needs_module;
@@ -18,6 +18,7 @@ use zeroize::Zeroizing;
 
 use super::command::{self, start_quickly};
 use super::error::TofuError;
+use super::lock_wait::LockWait;
 use super::messages::{self, LISTING_DENIED, NO_PROVIDERS, NO_WORKSPACES, NOT_INITIALIZED};
 use super::process::{self, Finished, Observed};
 use super::scratch::{OVERRIDE_FILE, Scratch};
@@ -42,7 +43,9 @@ use crate::opentofu::unit::site::Location;
 
 const LIST_WORKSPACES: [&str; 3] = ["workspace", "list", "-no-color"];
 
-const LOCK_RETRY_DELAY: Duration = Duration::from_secs(1);
+/// The delay between attempts to lock a state doubles, because each one starts `tofu`.
+const FIRST_LOCK_DELAY: Duration = Duration::from_secs(1);
+const MAXIMUM_LOCK_DELAY: Duration = Duration::from_secs(8);
 
 /// Up to this size in bytes, a state adds little to the memory that `tofu` needs to start.
 const SMALL_STATE: u64 = 1 << 20;
@@ -670,7 +673,7 @@ impl<'a> Module<'a> {
         arguments: &[&str],
         lock_timeout: Duration,
     ) -> Result<Finished> {
-        let start = Instant::now();
+        let loaded = self.unit(workspace)?.loaded;
         let mut command = self.command(workspace, encryption, arguments)?;
         if self
             .state_size(workspace)
@@ -680,6 +683,8 @@ impl<'a> Module<'a> {
         }
 
         let journal = &self.runner.agent().journal;
+        let mut wait = LockWait::new(self, workspace, lock_timeout);
+        let mut delay = FIRST_LOCK_DELAY;
         let mut is_repeated = false;
         loop {
             journal.take_events_of(&self.directory(), workspace);
@@ -701,10 +706,20 @@ impl<'a> Module<'a> {
                 continue;
             }
 
-            if !process.was_locked_on_opening() || start.elapsed() >= lock_timeout {
+            if !process.was_locked() || !wait.pause(delay) {
                 return Ok(process);
             }
-            thread::sleep(LOCK_RETRY_DELAY);
+            delay = (delay * 2).min(MAXIMUM_LOCK_DELAY);
+
+            // The next `tofu` would get its key from files that the rewrite has not checked.
+            let is_same = |unit: Unit| Arc::ptr_eq(&unit.loaded, &loaded);
+            if encryption.access == Access::Rewrite && !self.unit(workspace).is_ok_and(is_same) {
+                return Err(TofuError::Locked {
+                    summary: "stopped waiting for the state's lock",
+                    diagnostic: "the configuration or its key file has changed".to_owned(),
+                }
+                .into());
+            }
         }
     }
 

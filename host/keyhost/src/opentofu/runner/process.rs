@@ -177,8 +177,11 @@ impl Finished {
         self.signal == Some(Signal::INT.as_raw()) || self.failed_with(INTERRUPTED)
     }
 
-    pub(super) fn was_locked_on_opening(&self) -> bool {
-        self.failed_with_any(&LOCKED_ON_OPENING) && self.failed_with_any(&LOCK_IS_HELD)
+    /// Whether `tofu` failed because another process holds the lock.
+    pub(super) fn was_locked(&self) -> bool {
+        let is_lock_error =
+            self.failed_with(LOCK_ADVICE) || self.failed_with_any(&LOCKED_ON_OPENING);
+        is_lock_error && self.failed_with_any(&LOCK_IS_HELD)
     }
 
     /// Whether `tofu` reported a lock error, although no other process holds the lock.
@@ -203,8 +206,7 @@ impl Finished {
     /// Like [`Self::error`], for a state that is known to be encrypted.
     fn quoted_error(&self, summary: &'static str) -> TofuError {
         let diagnostic = self.diagnostic().join("\n  ");
-        let is_locked = self.printed(LOCK_ADVICE) && !self.blames_free_lock();
-        if is_locked || self.was_locked_on_opening() {
+        if self.was_locked() {
             TofuError::Locked {
                 summary,
                 diagnostic,
