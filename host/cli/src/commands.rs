@@ -27,12 +27,12 @@ pub(crate) mod team;
 mod terraform;
 
 use crate::cli::{Cli, Command};
-use crate::{advice, stderr};
+use crate::{advice, color};
 
 /// Runs the selected command.
 pub(crate) fn run(cli: Cli) -> anyhow::Result<()> {
     let global = &cli.global;
-    stderr::set_color(global.color);
+    color::set(global.color);
     advice::start(&cli);
 
     match &cli.command {

@@ -5,6 +5,7 @@ mod advice;
 mod allocator;
 mod background;
 mod cli;
+mod color;
 mod commands;
 mod componentize;
 mod contract;

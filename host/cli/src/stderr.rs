@@ -14,8 +14,7 @@ use keyhost_secrets::{shown_text, terminal};
 
 use crate::advice::{self, Advice};
 use crate::cli::LogLevel;
-
-static COLOURED: AtomicBool = AtomicBool::new(false);
+use crate::color::Color;
 
 static COPIES_WARNINGS: AtomicBool = AtomicBool::new(false);
 
@@ -72,16 +71,6 @@ fn copy_to_terminal(text: &str) {
     }
 }
 
-/// Decides whether messages are coloured.
-pub(crate) fn set_color(choice: clap::ColorChoice) {
-    let coloured = match choice {
-        clap::ColorChoice::Always => true,
-        clap::ColorChoice::Never => false,
-        clap::ColorChoice::Auto => std::io::stderr().is_terminal() && !is_colourless(),
-    };
-    COLOURED.store(coloured, Ordering::Relaxed);
-}
-
 /// Prints an error.
 pub(crate) fn error(error: &anyhow::Error) {
     error_with(&advice::current(), error);
@@ -90,13 +79,17 @@ pub(crate) fn error(error: &anyhow::Error) {
 /// Prints an error whose commands need other options than the running one's.
 pub(crate) fn error_with(advice: &Advice, error: &anyhow::Error) {
     let text = crate::error::with_help(error).to_string();
-    note(&log_and_label("error", "31", &advice.complete_help(&text)));
+    note(&log_and_label(
+        "error",
+        Color::Red,
+        &advice.complete_help(&text),
+    ));
 }
 
 /// Prints a warning.
 pub(crate) fn warning(message: &(impl Display + ?Sized)) {
     let text = advice::current().complete_help(&message.to_string());
-    print_or_hold(log_and_label("warning", "33", &text));
+    print_or_hold(log_and_label("warning", Color::Yellow, &text));
     copy_warning(&format!("warning: {text}"));
 }
 
@@ -155,25 +148,17 @@ pub(crate) fn ask(question: &str) -> std::io::Result<String> {
 }
 
 /// Appends a message to the log file, and returns it in the form for standard error.
-fn log_and_label(kind: &str, colour: &str, text: &str) -> String {
+fn log_and_label(kind: &str, color: Color, text: &str) -> String {
     // File names can contain control characters.
     let text = shown_text::lines(text);
     append_to_log(&format!("{kind}: {text}"));
 
-    if COLOURED.load(Ordering::Relaxed) {
-        format!("\u{1b}[1;{colour}m{kind}:\u{1b}[0m {text}")
-    } else {
-        format!("{kind}: {text}")
-    }
+    let label = color.paint(&format!("{kind}:"), &std::io::stderr());
+    format!("{label} {text}")
 }
 
 fn append_to_log(text: &str) {
     log_file::append(text, |failure| print_or_hold(format!("warning: {failure}")));
-}
-
-/// Whether the user wants no colours (no-color.org).
-pub(crate) fn is_colourless() -> bool {
-    std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty())
 }
 
 /// Prints components' log messages to standard error.

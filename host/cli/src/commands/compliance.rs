@@ -1,6 +1,5 @@
 //! `keyhost compliance`.
 
-use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 use std::slice;
 use std::sync::Arc;
@@ -16,7 +15,7 @@ use serde_json::{Value, json};
 
 use crate::cli::{Compliance, Global, LogLevel, ReportFormat};
 use crate::error::{NotCompliant, UsageError};
-use crate::{files, progress, stderr};
+use crate::{color, files, progress, stderr};
 
 /// Runs the compliance suite on components, and writes the report.
 pub(crate) fn run(global: &Global, command: &Compliance) -> anyhow::Result<()> {
@@ -195,8 +194,7 @@ fn rerun_flags(command: &Compliance) -> Vec<String> {
 
 /// Writes the report in the chosen format.
 fn write_report(command: &Compliance, results: &[Report]) -> anyhow::Result<()> {
-    let coloured =
-        command.output.is_none() && std::io::stdout().is_terminal() && !stderr::is_colourless();
+    let coloured = command.output.is_none() && color::is_enabled(&std::io::stdout());
     let strict = command.strict;
     let verdicts: Vec<_> = results
         .iter()

@@ -33,6 +33,7 @@ use keyhost_storage::{MemoryStorage, Storage};
 
 use super::init::{guard, own_config, passphrase};
 use crate::cli::{Global, Search};
+use crate::color::Color;
 use crate::error::{self, CommandEnded, exit_code};
 use crate::{advice, files};
 
@@ -61,25 +62,26 @@ struct Report {
 impl Report {
     fn add(&mut self, subject: &str, result: anyhow::Result<String>) {
         match result {
-            Ok(message) => self.row("ok", subject, &message),
+            Ok(message) => self.row("ok", Color::Green, subject, &message),
             Err(error) => {
                 self.exit_code.get_or_insert(exit_code(&error));
                 let message = error::explain(&error).without_subject(subject);
-                self.row("PROBLEM", subject, &message.to_string());
+                self.row("PROBLEM", Color::Red, subject, &message.to_string());
             }
         }
     }
 
     /// Adds a row that is neither a success nor a problem.
     fn note(&mut self, subject: &str, message: &(impl Display + ?Sized)) {
-        self.row("-", subject, &message.to_string());
+        self.row("-", Color::Yellow, subject, &message.to_string());
     }
 
-    fn row(&mut self, mark: &str, subject: &str, message: &str) {
+    fn row(&mut self, mark: &str, color: Color, subject: &str, message: &str) {
         let message = advice::current()
             .complete_help(message)
             .replace('\n', "\n         ");
-        self.text += &shown_text::lines(&format!("{mark:7}  {subject}: {message}\n"));
+        self.text += &color.paint(&format!("{mark:7}"), &io::stdout());
+        self.text += &shown_text::lines(&format!("  {subject}: {message}\n"));
     }
 }
 

@@ -3,6 +3,7 @@
 mod text;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 
 use anyhow::bail;
 use keyhost::team::{Access, AccessReport, Exposures, Who, recovery_advice};
@@ -14,10 +15,13 @@ use serde_json::{Value, json};
 use self::text::Keys;
 use crate::advice::{self, Advice};
 use crate::cli::{Format, Global, Status};
+use crate::color::Color;
 use crate::error::{self, UsageError};
 use crate::key_versions::KeyVersions;
 use crate::modules::{self, Place, Purpose};
 use crate::{files, stderr};
+
+const NO_ACCESS: &str = "no access found";
 
 /// Shows how states are encrypted, and whether they match the configuration.
 pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
@@ -207,7 +211,11 @@ fn conclude_access(
     }
 
     let states = modules::count(report.states);
-    print(format!("\nno access found; {states} checked\n"))
+    let verdict = match command.format {
+        Format::Text => Color::Green.paint(NO_ACCESS, &io::stdout()),
+        Format::Json => Color::Green.paint(NO_ACCESS, &io::stderr()),
+    };
+    print(format!("\n{verdict}; {states} checked\n"))
 }
 
 fn json(place: &Place<'_>, result: Result<&tofu::Status, &anyhow::Error>) -> Value {

@@ -1,5 +1,6 @@
 //! The text output of `keyhost status`.
 
+use std::io;
 use std::path::PathBuf;
 
 use keyhost::TeamError;
@@ -11,6 +12,7 @@ use keyhost_secrets::shown_text;
 
 use crate::advice::{self, Advice};
 use crate::cli::{self, Global};
+use crate::color::Color;
 use crate::files;
 use crate::modules::Place;
 
@@ -136,7 +138,16 @@ fn heading(place: &Place<'_>, status: &Status, is_drill: bool) -> String {
     } else {
         "does not match the configuration"
     };
-    format!("{name}: {encrypted}, {verdict}\n")
+
+    let color = if !matches {
+        Color::Red
+    } else if status.encrypted {
+        Color::Green
+    } else {
+        Color::Yellow
+    };
+    let verdict = color.paint(&format!("{encrypted}, {verdict}"), &io::stdout());
+    format!("{name}: {verdict}\n")
 }
 
 /// The key providers and readers of a state.
