@@ -3,8 +3,8 @@
 /// The command, what the example does, and its command line.
 #[rustfmt::skip]
 pub(super) const EXAMPLES: &[(&str, &str, &str)] = &[
-    ("", "Encrypt the state of the module in this directory",
-        "keyhost init"),
+    ("", "Encrypt the state of the module in this directory for two people",
+        "keyhost team init alice.pub bob.pub"),
     ("", "Run tofu with that state encrypted",
         "keyhost exec -- tofu apply"),
     ("", "Show a command's options and examples",

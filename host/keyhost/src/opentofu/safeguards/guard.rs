@@ -22,7 +22,7 @@ pub const FILE_NAME: &str = keyhost_config::module::GUARD_FILE;
 /// The file's contents.
 pub const CONTENTS: &str = "\
 # Stops tofu from writing an unencrypted state when it runs without keyhost. Commit this file.
-# Delete it if the module gets its own `encryption` block, or after `keyhost exec --migrate-to`.
+# Delete it if the module gets its own `encryption` block.
 terraform {
   encryption {
     state {
