@@ -19,7 +19,7 @@
 # make check-macos    type-check and lint the workspace for Apple silicon
 # make check-arm      decrypt the fixtures with an aarch64 build, under QEMU
 # make check-deb      run the quick start and both tutorials with the Debian package
-# make check-install  run the quick start with the program from `cargo install --git`
+# make check-install  run the quick start with the program from `cargo install --git`; see also check-author-install
 # make packed         check that the packaged crates compile
 # make picture        draw docs/run.svg from the transcript picture.md
 

@@ -29,7 +29,7 @@ KEYHOST_FILES = bin/keyhost $(SHIM) share/man/man1/keyhost.1 \
 	share/fish/vendor_completions.d/keyhost.fish
 
 .PHONY: programs install uninstall dist archive deb notices sbom packed picture packaging-tools
-.PHONY: check-deb check-picture check-install check-dist check-macos check-arm
+.PHONY: check-deb check-picture check-install check-author-install check-dist check-macos check-arm
 
 programs: setup $(if $(CROSS),packaging-tools)
 	$(if $(CROSS),$(CROSS_CARGO) $(CROSS),$(CARGO)) build --profile $(PROFILE) --locked --workspace \
@@ -110,6 +110,11 @@ check-deb: tools rust-guests deb
 check-install: basic-tools
 	$(TEMPORARY_ROOT) && $(SHARE_BUILD_DIR) RUSTC_WORKSPACE_WRAPPER=env $(CARGO) install --locked --profile $(PROFILE) \
 		--git "file://$(CURDIR)" --root "$$root/usr" --target-dir "$$root/target" keyhost-cli && $(WITH_INSTALLED) $(QUICK_START)
+
+# Installs the smaller build of docs/reference/installation.md.
+check-author-install: tools rust-guests
+	$(TEMPORARY_ROOT) && $(SHARE_BUILD_DIR) $(CARGO) install --locked --debug --path host/cli --no-default-features --features compiler \
+		--root "$$root/usr" --target-dir "$$root/target" && $(WITH_INSTALLED) host/packaging/tests/author.md
 
 # Tests the files that `make dist` wrote.
 check-dist: guests
