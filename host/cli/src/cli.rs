@@ -1,5 +1,6 @@
 //! The command-line arguments and options. Their doc comments are the help text.
 
+mod candidates;
 mod credentials;
 pub(crate) mod help;
 #[cfg(feature = "oci")]
@@ -15,7 +16,7 @@ use std::time::Duration;
 
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::{Args, Parser, Subcommand, ValueEnum};
-use clap_complete::Shell;
+use clap_complete::{ArgValueCandidates, ArgValueCompleter, Shell};
 use keyhost::defaults;
 use keyhost::recovery::RecoveryIdentity;
 use keyhost::tofu::{Callback, Migration, OtherMethod};
@@ -324,10 +325,12 @@ pub(crate) struct Exec {
     /// configured settings, which gives tofu the passphrase), or parent (the key of a parent
     /// configuration, for an enforced state or one with a team key)
     #[arg(long, value_name = "METHOD", value_parser = parse_old_method, conflicts_with = "migrate_to")]
+    #[arg(add = ArgValueCandidates::new(candidates::old_methods))]
     pub(crate) migrate_from: Option<OtherMethod>,
     /// Write states with METHOD instead, to stop using keyhost; takes the same values as
     /// --migrate-from, except parent
     #[arg(long, value_name = "METHOD", value_parser = parse_method)]
+    #[arg(add = ArgValueCandidates::new(candidates::methods))]
     pub(crate) migrate_to: Option<OtherMethod>,
     /// Keep KEYHOST_VAR_NAME, KEYHOST_AGE_IDENTITY and sensitive TF_VAR_NAME in the command's
     /// environment
@@ -374,6 +377,7 @@ pub(crate) struct Modules {
     /// Also accept states that use this method: unencrypted, opentofu, parent, or a
     /// method.TYPE.NAME of the module
     #[arg(long, value_name = "METHOD", value_parser = parse_old_method)]
+    #[arg(add = ArgValueCandidates::new(candidates::old_methods))]
     pub(crate) migrate_from: Option<OtherMethod>,
     /// Cover only the states that are configured for this team key file
     #[arg(long, value_name = "FILE")]
@@ -404,6 +408,7 @@ pub(crate) struct Rekey {
     /// Write states with this method instead, to stop using keyhost: unencrypted, opentofu, or a
     /// method.TYPE.NAME of the module
     #[arg(long, value_name = "METHOD", value_parser = parse_method, conflicts_with = "migrate_from")]
+    #[arg(add = ArgValueCandidates::new(candidates::methods))]
     pub(crate) migrate_to: Option<OtherMethod>,
     /// Cover only the states of this workspace [default: all workspaces]
     #[arg(long, value_name = "NAME")]
@@ -425,6 +430,7 @@ pub(crate) struct Status {
     pub(crate) check: bool,
     /// Also fail unless this person has lost all access: a member's name or public key (repeatable)
     #[arg(long, value_name = "WHO", requires = "check", conflicts_with_all = ["key_file", "migrate_from"])]
+    #[arg(add = ArgValueCompleter::new(candidates::present_and_former_members))]
     pub(crate) without: Vec<String>,
     /// Output format
     #[arg(long, value_name = "FORMAT", default_value = "text")]

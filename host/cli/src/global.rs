@@ -158,6 +158,18 @@ impl Global {
         })
     }
 
+    /// Like [`Self::load_config_without_state`], but uses none of the standard streams.
+    pub(crate) fn load_config_silently(&self) -> Option<Config> {
+        let path = self.find_config(Path::new("")).ok()?;
+        if files::is_standard_stream(&path) {
+            return None;
+        }
+
+        let is_found = self.named_config().is_none();
+        let inputs = self.inputs().ok()?;
+        unit::load_config_without_state(&path, is_found, &inputs, &self.workspace()).ok()
+    }
+
     /// Like [`Self::load_config_without_state`], for a subdirectory's configuration, which need not
     /// declare the `--var` variables.
     #[cfg(feature = "oci")]

@@ -3,14 +3,20 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
+use clap_complete::ArgValueCompleter;
 use keyhost_config::reference::Address;
 use keyhost_policy::kind::PluginKind;
 
-use super::Guards;
 use super::values::Format;
+use super::{Guards, Search, candidates};
 
 /// What a configuration must declare if `--key` is absent.
 pub(crate) const PROVIDER: &str = "key_provider.team";
+
+/// How a `team` command with this `--key` finds its configuration.
+pub(crate) fn search_for(key: Option<&Address>) -> Search {
+    Search::Provider(key.map_or(PROVIDER.to_owned(), Address::to_string))
+}
 
 #[derive(Args)]
 pub(crate) struct Team {
@@ -38,6 +44,7 @@ pub(crate) enum TeamCommand {
     Remove {
         /// A name, a fingerprint, a public key, a .pub file or key_provider.TYPE.NAME
         #[arg(required = true, value_name = "MEMBER")]
+        #[arg(add = ArgValueCompleter::new(candidates::members))]
         names: Vec<String>,
         #[command(flatten)]
         revoked: Revoked,

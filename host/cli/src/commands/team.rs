@@ -19,8 +19,8 @@ use keyhost_secrets::message::{message, shell_word};
 use zeroize::Zeroizing;
 
 use crate::advice::{self, Advice};
-use crate::cli::team::{PROVIDER, Revoked, Team, TeamAdd, TeamCommand, TeamRetire};
-use crate::cli::{Format, Global, Search};
+use crate::cli::team::{Revoked, Team, TeamAdd, TeamCommand, TeamRetire, search_for};
+use crate::cli::{Format, Global};
 use crate::error::UsageError;
 use crate::{files, modules, stderr};
 use editable::Editable;
@@ -39,11 +39,7 @@ pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
         return Err(UsageError::new(message).into());
     }
 
-    let provider = team
-        .key
-        .as_ref()
-        .map_or(PROVIDER.to_owned(), Address::to_string);
-    let global = &global.searching(Search::Provider(provider));
+    let global = &global.searching(search_for(team.key.as_ref()));
     let edit = |change: &dyn Fn(&TeamKey<'_>) -> keyhost::Result<Outcome>| {
         with_key(global, team, |key| report(global, key, &change(key)?, ""))
     };

@@ -29,17 +29,18 @@ use keyhost_config::Config;
 use keyhost_config::reference::Address;
 use keyhost_config::source::ConfigError;
 use keyhost_config::target::TargetName;
+use keyhost_native::Settings;
 use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::message::{Message, message};
 
 use crate::error::Result;
 use crate::keys::key_provider::KeyProviders;
-use crate::keys::team::TeamBlock;
 use crate::keys::team::contents::Contents;
 use crate::keys::team::file::KeyFile;
 use crate::keys::team::keys::PrivateKeys;
 use crate::keys::team::metadata::GenerationRef;
 use crate::keys::team::recovery::unrecoverable;
+use crate::keys::team::{FILE_NAME, TeamBlock};
 
 pub use crate::keys::team::Unlocked;
 pub use crate::keys::team::file::MAXIMUM_SIZE;
@@ -69,33 +70,7 @@ impl<'a> TeamKey<'a> {
     /// # Errors
     /// [`Error::Config`](crate::Error::Config) if there is no such block.
     pub fn find(providers: &'a KeyProviders<'a>, named: Option<&Address>) -> Result<Self> {
-        let all = blocks(providers);
-        let chosen = named
-            .cloned()
-            .or(providers.blocks.team_of(&TargetName::State));
-
-        let message = match (chosen, &all[..]) {
-            (Some(address), _) if all.contains(&address) => return Self::new(providers, &address),
-            (Some(address), _) => message!("the configuration has no team key {address}"),
-            (None, [only]) => return Self::new(providers, only),
-            (None, []) if providers.config.has_target(&TargetName::State) => {
-                message!(
-                    "the configuration has no team key",
-                    help = "run `keyhost team convert`"
-                )
-            }
-            (None, []) => {
-                message!(
-                    "the configuration has no team key",
-                    help = "run `keyhost team init`"
-                )
-            }
-            (None, [first, ..]) => message!(
-                "the configuration has several team keys",
-                help = "choose one, as in `--key {first}`"
-            ),
-        };
-        Err(ConfigError::from(message).into())
+        Self::new(providers, &choose(providers, named)?)
     }
 
     /// Whether the configuration has a team key.
@@ -189,4 +164,48 @@ pub fn describe_for_fuzzing(bytes: &[u8]) -> String {
         .flat_map(|generation| generation.removed);
     let changes = changes::describe(&Contents::default(), &file.contents);
     services.chain(removed).chain(changes).collect()
+}
+
+/// The block for [`TeamKey::find`].
+fn choose(providers: &KeyProviders<'_>, named: Option<&Address>) -> Result<Address> {
+    let all = blocks(providers);
+    let chosen = named
+        .cloned()
+        .or(providers.blocks.team_of(&TargetName::State));
+
+    let message = match (chosen, &all[..]) {
+        (Some(address), _) if all.contains(&address) => return Ok(address),
+        (Some(address), _) => message!("the configuration has no team key {address}"),
+        (None, [only]) => return Ok(only.clone()),
+        (None, []) if providers.config.has_target(&TargetName::State) => {
+            message!(
+                "the configuration has no team key",
+                help = "run `keyhost team convert`"
+            )
+        }
+        (None, []) => {
+            message!(
+                "the configuration has no team key",
+                help = "run `keyhost team init`"
+            )
+        }
+        (None, [first, ..]) => message!(
+            "the configuration has several team keys",
+            help = "choose one, as in `--key {first}`"
+        ),
+    };
+    Err(ConfigError::from(message).into())
+}
+
+/// The key file of a block. Its `identity` is not evaluated, since that may run a command, or be
+/// someone else's.
+fn file_of_block(providers: &KeyProviders<'_>, address: &Address) -> Result<PathBuf> {
+    let attributes = providers.blocks.plain_attributes(address)?;
+    let file = attributes.get("file").and_then(|value| value.as_str());
+
+    let settings = Settings {
+        directory: providers.config.directory().to_owned(),
+        ..Settings::default()
+    };
+    Ok(settings.path(file.unwrap_or(FILE_NAME)))
 }

@@ -8,17 +8,16 @@ use std::path::{Path, PathBuf};
 use keyhost_config::inputs::Inputs;
 use keyhost_config::target::TargetName;
 use keyhost_config::{Config, Context};
-use keyhost_native::Settings;
 use keyhost_secrets::message::message;
 
 use super::key_files::{read_all, top_of};
-use super::{NewMember, TeamKey};
+use super::{NewMember, TeamKey, file_of_block};
 use crate::error::Result;
 use crate::keys::team::contents::Contents;
 use crate::keys::team::error::refused;
 use crate::keys::team::file::KeyFile;
 use crate::keys::team::member::{Holder, Member};
-use crate::keys::team::{FILE_NAME, recovery};
+use crate::keys::team::recovery;
 use crate::opentofu::paths::{canonical, identity, shown};
 use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::lookup::Lookup;
@@ -69,20 +68,14 @@ impl TeamKey<'_> {
         self.others.iter().map(|(path, _)| path.as_path())
     }
 
-    /// The key file of a configuration's states. Its `identity` is not evaluated, since it may be
-    /// someone else's.
+    /// The key file of a configuration's states.
     pub(super) fn file_of(&self, config: &Config) -> Option<PathBuf> {
-        let blocks = &self.providers.for_config(config).blocks;
-        let attributes = blocks
-            .plain_attributes(&blocks.team_of(&TargetName::State)?)
-            .ok()?;
-
-        let settings = Settings {
-            directory: config.directory().to_owned(),
-            ..Settings::default()
-        };
-        let file = attributes.get("file").and_then(|value| value.as_str());
-        settings.path(file.unwrap_or(FILE_NAME)).canonicalize().ok()
+        let providers = self.providers.for_config(config);
+        let address = providers.blocks.team_of(&TargetName::State)?;
+        file_of_block(&providers, &address)
+            .ok()?
+            .canonicalize()
+            .ok()
     }
 
     /// Refuses to drop a key that a `recovery` block lists, since every later write would fail.

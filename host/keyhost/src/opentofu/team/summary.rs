@@ -1,9 +1,11 @@
 //! The output of `keyhost team list`.
 
+use keyhost_config::reference::Address;
 use serde::Serialize;
 
-use super::TeamKey;
+use super::{TeamKey, choose, file_of_block};
 use crate::error::{Error, Result};
+use crate::keys::key_provider::KeyProviders;
 use crate::keys::team::Effort;
 use crate::keys::team::error::TeamError;
 use crate::keys::team::file::KeyFile;
@@ -72,6 +74,15 @@ impl TeamKey<'_> {
 }
 
 impl Summary {
+    /// Describes the file of [`TeamKey::find`] without reading any secret.
+    ///
+    /// # Errors
+    /// If there is no such block, or its file is unreadable or malformed.
+    pub fn unverified(providers: &KeyProviders<'_>, named: Option<&Address>) -> Result<Self> {
+        let path = file_of_block(providers, &choose(providers, named)?)?;
+        Ok(Self::of(&KeyFile::read(&path)?, false))
+    }
+
     pub(super) fn of(file: &KeyFile, verified: bool) -> Self {
         let contents = &file.contents;
         let members = contents.members.iter().map(|member| match &member.holder {
