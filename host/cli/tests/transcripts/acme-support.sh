@@ -86,24 +86,6 @@ as_alice() { KEYHOST_AGE_IDENTITY=$(cat "$TRANSCRIPT_DATA/people/alice") "$@"; }
 
 apply() { brief keyhost exec -- tofu apply "$@"; }
 
-# verdict COMMAND...: leaves out the rows of `status` that all providers share.
-verdict() {
-    "$@" 2>&1 | sed -E "/^  (location|readers|recipient|team key) /d; s/$ACME_HOST/HOST/g"
-    return "${PIPESTATUS[0]}"
-}
-
-# notes COMMAND...: prints only the notes.
-notes() {
-    "$@" 2>&1 | grep '^note: '
-    return "${PIPESTATUS[0]}"
-}
-
-# first_error COMMAND...: prints the summary of keyhost's error, and its first cause.
-first_error() {
-    "$@" 2>&1 | own_error | sed -n "s/$ACME_HOST/HOST/g; 1,2p"
-    return "${PIPESTATUS[0]}"
-}
-
 # master_key [FILE]: prints the name of the master key that a state needs.
 master_key() {
     python3 -Sc '

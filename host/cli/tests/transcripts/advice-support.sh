@@ -4,9 +4,6 @@
 # shellcheck source=/dev/null
 . "$(dirname "${BASH_SOURCE[0]}")/team-support.sh"
 
-TOP=$PWD
-MESSAGE=$TOP/message
-
 # repository NAME: enters a new Git repository.
 repository() { git init -q -b main "$TOP/$1" && cd "$TOP/$1" || return; }
 

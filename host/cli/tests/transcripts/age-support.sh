@@ -1,11 +1,8 @@
 # shellcheck shell=bash
-# team-support.sh and message-support.sh, with an age that has post-quantum keys. age-plugin-pq is not
-# on PATH.
+# team-support.sh, with an age that has post-quantum keys. age-plugin-pq is not on PATH.
 
 # shellcheck source=/dev/null
 . "$(dirname "${BASH_SOURCE[0]}")/team-support.sh"
-# shellcheck source=/dev/null
-. "$(dirname "${BASH_SOURCE[0]}")/message-support.sh"
 
 mkdir ~/bin
 ln -s "$TOOLS"/current-age/{age,age-keygen} "$TRANSCRIPT_DATA"/age-plugin-* ~/bin

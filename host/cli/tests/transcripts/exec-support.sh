@@ -21,20 +21,6 @@ END
 # block: wraps standard input in a block that both a module and keyhost.hcl accept.
 block() { printf 'terraform {\nencryption {\n%s\n}\n}\n' "$(cat)"; }
 
-# advice COMMAND...: prints only keyhost's own warnings and errors.
-advice() {
-    "$@" 2>&1 >/dev/null | awk '/^(warning|error): / && !/message below/ { shown = 1 } /^(Error|$)/ { shown = 0 } shown'
-    return "${PIPESTATUS[0]}"
-}
-
-# quietly COMMAND...: prints the command's output only if it fails.
-quietly() {
-    local output status=0
-    output=$("$@" 2>&1) || status=$?
-    [ $status = 0 ] || echo "$output"
-    return $status
-}
-
 # on_terminal COMMAND: runs a shell command on a pseudo-terminal.
 on_terminal() {
     NO_COLOR=1 script -qec "$1" /dev/null </dev/null | tr -d '\r'

@@ -34,8 +34,3 @@ accept_offer() {
         states "$offer"
     fi
 }
-
-# findings COMMAND...: prints the states that match, and each warning and error with its causes.
-findings() { through matches_and_gaps "$@"; }
-
-matches_and_gaps() { awk '!/^  / { shown = /^(warning|error): / } shown || /, matches/'; }

@@ -6,7 +6,6 @@
 
 # Stand-ins add a word to $LOG for each prompt, touch or run.
 export LOG=$PWD/log PATH=$PWD/bin:$PATH PINENTRY_PROGRAM=$PWD/bin/pinentry
-TOP=$PWD
 SCREEN=$PWD/screen
 mkdir bin
 : >"$LOG"

@@ -21,6 +21,3 @@ use_plugin() {
     terraform-provider-keyhost dev-overrides >"$SERVERS/overrides.tfrc"
     export TF_CLI_CONFIG_FILE=$SERVERS/overrides.tfrc
 }
-
-# hide_port: replaces the ports in its input.
-hide_port() { sed -E 's/127.0.0.1:[0-9]+/HOST/g'; }

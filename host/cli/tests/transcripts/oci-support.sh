@@ -6,7 +6,6 @@
 
 unset "${!COSIGN_@}" "${!SIGSTORE_@}" "${!DOCKER_@}" "${!REGISTRY_@}" "${!XDG_@}" KEYHOST_COMPONENT_DIR
 export CARGO_HOME=${CARGO_HOME:-$HOME/.cargo} RUSTUP_HOME=${RUSTUP_HOME:-$HOME/.rustup}
-TOP=$PWD
 
 # become NAME: moves to the home directory of another user.
 become() {
@@ -40,20 +39,6 @@ stored_blob() {
     local digest
     digest=$(sha256sum <"$1")
     echo "$SERVERS/registry/docker/registry/v2/blobs/sha256/${digest:0:2}/${digest:0:64}/data"
-}
-
-# quietly COMMAND...: prints the command's output only if it fails.
-quietly() {
-    local status=0
-    "$@" >"$SERVERS/output" 2>&1 || status=$?
-    [ $status = 0 ] || cat "$SERVERS/output"
-    return $status
-}
-
-# masked COMMAND...: replaces the registry's port, digests and the test directory in the output.
-masked() {
-    "$@" 2>&1 | sed -E "s/$REGISTRY/REGISTRY/g; s/[0-9a-f]{64}/HEX/g; s|$TOP/||g"
-    return "${PIPESTATUS[0]}"
 }
 
 # The test registry is cosign's proxy and TUF mirror, so no request can leave this machine.

@@ -28,9 +28,3 @@ method "external" "own" {
 }
 END
 }
-
-# totals COMMAND...: prints the first line of each error, and the totals of `rekey`.
-totals() { through errors_and_totals "$@"; }
-
-# States finish in any order, so the errors are sorted.
-errors_and_totals() { grep -E '^error: |, [0-9]+ failed' | sort -r; }

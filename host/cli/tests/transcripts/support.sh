@@ -3,8 +3,8 @@
 #
 #     $ . "$TESTDIR/../support.sh"
 #
-# Servers listen on a free loopback port and stop when the transcript ends. A helper that filters
-# the output of a command returns that command's exit status.
+# Servers listen on a free loopback port and stop when the transcript ends. The output filters are
+# in message-support.sh.
 
 REPOSITORY=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../../.." && pwd)
 # shellcheck disable=SC2034 # The other helper files use it.
@@ -23,6 +23,12 @@ export TF_INPUT=0 TF_CLI_ARGS=-no-color TF_CLI_ARGS_apply=-auto-approve
 export TG_TF_PATH=tofu TG_NON_INTERACTIVE=true TG_NO_COLOR=true
 # A short run of tofu otherwise spends a quarter of its time collecting garbage.
 export GOGC=400
+
+# shellcheck source=/dev/null
+. "$REPOSITORY/host/cli/tests/transcripts/message-support.sh"
+
+# inside DIRECTORY COMMAND...: runs a command in another directory.
+inside() { (cd "$1" && "${@:2}"); }
 
 # new_module [DIRECTORY]: writes a module that needs no provider download. Its output `secret`
 # is "swordfish"; `-var secret=...` changes the state.
@@ -91,18 +97,6 @@ output "secret" {
 }
 END
 }
-
-# brief COMMAND...: prints the command's stderr, then only tofu's summary lines from its stdout.
-brief() {
-    local output status=0
-    output=$("$@") || status=$?
-    grep -oE '^(Apply|Destroy) complete!' <<<"$output" ||
-        grep -oE '^(No changes\.|Plan: .*)' <<<"$output" || true
-    return $status
-}
-
-# unwrap: joins its input into one line, because tofu wraps its diagnostics.
-unwrap() { tr -s ' \n' ' '; }
 
 # start_server NAME COMMAND...: replaces @PORT@ in the arguments, waits until the server accepts
 # connections, and sets PORT. The server's log is $SERVERS/NAME.log.
@@ -327,13 +321,4 @@ terraform {
   }
 }
 END
-}
-
-# own_error: prints keyhost's first explanation in its input, even if tofu quotes it.
-own_error() { awk '/^error: / && !/message below/ { shown = !count++ } /^$/ { shown = 0 } shown'; }
-
-# refused_key COMMAND...: prints keyhost's error, without tofu's wrapping.
-refused_key() {
-    "$@" 2>&1 | own_error | paste -sd ' ' | sed -E 's/ +$//; s/   | (help: )/\n\1/g'
-    return "${PIPESTATUS[0]}"
 }

@@ -35,18 +35,6 @@ print(json.loads(entry["external_data"]["metadata"]["key_provider.age.team"])["e
 # backend BLOCK: prints a `terraform` block with `backend BLOCK`.
 backend() { printf 'terraform {\n  backend %s\n}\n' "$1"; }
 
-# short COMMAND...: leaves out fingerprints, ports and the closing note of `rekey`.
-short() {
-    "$@" 2>&1 | sed -E 's/ \(ssh-ed25519[^)]*\)//; s/127.0.0.1:[0-9]+/HOST/; /^note:/d'
-    return "${PIPESTATUS[0]}"
-}
-
-# refusal COMMAND...: prints the first line of keyhost's error, which tofu may wrap and quote.
-refusal() {
-    "$@" 2>&1 | own_error | sed -E '/^(  |help: |$)/,$d' | paste -sd ' '
-    return "${PIPESTATUS[0]}"
-}
-
 # as NAME COMMAND...: runs a command with this person's private key.
 as() { KEYHOST_AGE_IDENTITY_FILE=$PEOPLE/$1 "${@:2}"; }
 
@@ -59,19 +47,3 @@ team_key() {
 
 # add_block: adds standard input to the `encryption` block of keyhost.hcl.
 add_block() { sed -i '/^encryption {/r /dev/stdin' keyhost.hcl; }
-
-# changes COMMAND...: like `short`, without the advice after the first empty line.
-changes() {
-    short "$@" | sed '/^$/,$d'
-    return "${PIPESTATUS[0]}"
-}
-
-# cause COMMAND...: prints why the team key refused some data.
-cause() {
-    "$@" 2>&1 | sed -nE 's/^ *(method.aes_gcm.[a-z]*|error): (the (data|plan|team key).*)/\2/p' | sort -u
-    return "${PIPESTATUS[0]}"
-}
-
-# first PATTERN: prints the first match. It reads to the end, because a closed pipe would kill
-# `tofu` while it holds the lock.
-first() { grep -oE "$1" | sed -n 1p; }

@@ -42,10 +42,4 @@ requests() {
     rm "$KMS/requests"
 }
 
-# stable COMMAND...: hides the emulator's port in the command's output.
-stable() {
-    "$@" 2>&1 | sed "s/:${KMS_URL##*:}/:PORT_/g"
-    return "${PIPESTATUS[0]}"
-}
-
 round_trip() { keyhost state encrypt plain.tfstate | keyhost state decrypt - | cmp - plain.tfstate; }

@@ -30,14 +30,6 @@ set_ttl() {
         creation_statements="CREATE ROLE \"{{name}}\" LOGIN PASSWORD '{{password}}'"
 }
 
-# quietly COMMAND...: prints the command's output only if it fails.
-quietly() {
-    local status=0
-    "$@" >"$SERVERS/output" 2>&1 || status=$?
-    [ $status = 0 ] || cat "$SERVERS/output"
-    return $status
-}
-
 # new_project LANGUAGE SOURCE: enters a new project, and replaces its source with the example.
 new_project() {
     cd "$PROJECTS" && quietly keyhost new database --language "$1" --kind ephemeral-resource --directory "$1"
