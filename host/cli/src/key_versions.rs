@@ -61,9 +61,12 @@ impl KeyVersions {
 
             let cause = message!("{}: {problem}", version.file);
             let steps = |renew: &str| {
-                advice.complete(&format!(
-                    "run `keyhost team {renew}` for that file and commit it, then `keyhost rekey` and `keyhost team retire`"
-                ))
+                format!(
+                    "run `{}` for that file and commit it, then `{}` and `{}`",
+                    advice.script_line(&format!("keyhost team {renew}")),
+                    advice.script_line("keyhost rekey"),
+                    advice.script_line("keyhost team retire")
+                )
             };
             causes.push(if version.has_changed_block {
                 cause.help(steps(&format!("add {}", self.changed_members(&version.file))))
