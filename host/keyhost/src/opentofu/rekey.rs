@@ -18,13 +18,14 @@ mod spare_copy;
 
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use keyhost_config::method::Method;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::crypto::random;
 use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::terminal;
 
 use super::agent::Session;
 use super::agent::journal::Watch;
@@ -43,6 +44,7 @@ use crate::keys::decision::{Circumstances, Key, decide};
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::output::Output;
+use crate::keys::key_provider::selection::state_attributes;
 use crate::keys::migration::{Migration, OtherMethod};
 use crate::keys::overridden;
 use crate::keys::readers::Readers;
@@ -157,7 +159,48 @@ impl Module<'_> {
             .map(Some)
     }
 
+    /// Starts again, with all checks, if the configuration's files change during a wait for the lock.
     fn rekey_remote(
+        &self,
+        workspace: &str,
+        mut goal: Result<Goal>,
+        lock_timeout: Duration,
+    ) -> Result<Option<Rekeyed>> {
+        let intended = goal.as_ref().map(Goal::metadata).unwrap_or_default();
+        let attributes = state_attributes(self.session(workspace)?.providers());
+
+        let start = Instant::now();
+        let mut remaining = lock_timeout;
+        loop {
+            let loaded = self.unit(workspace)?.loaded;
+            let result = self.rewrite_remote(workspace, goal, remaining);
+
+            remaining = lock_timeout.saturating_sub(Duration::from_secs(start.elapsed().as_secs()));
+            let is_locked = matches!(result, Err(Error::Tofu(TofuError::Locked { .. })));
+            let may_wait = !remaining.is_zero() && !terminal::is_interrupted();
+            if !is_locked || !may_wait || !self.has_reloaded(workspace, &loaded) {
+                return result;
+            }
+
+            let session = self.session(workspace)?;
+            overridden::check(session.providers())?;
+            let current = self.goal(workspace)?;
+            if attributes != state_attributes(session.providers())
+                || !access_changes(&intended, &current.metadata()).is_empty()
+            {
+                let cause = message!(
+                    "the configuration now gives the state another key or other readers",
+                    help = "check your checkout, then run the command again"
+                );
+                return Err(
+                    TofuError::failed("stopped waiting for the state's lock", cause).into(),
+                );
+            }
+            goal = Ok(current);
+        }
+    }
+
+    fn rewrite_remote(
         &self,
         workspace: &str,
         goal: Result<Goal>,
@@ -256,9 +299,10 @@ impl Module<'_> {
     }
 
     fn result(&self, workspace: &str, goal: &Goal, before: Before) -> Result<Rekeyed> {
-        let (after, migrated_to) = match goal {
-            Goal::Key(key) => (key.metadata.clone(), None),
-            Goal::Other(method) => (StoredMetadata::new(), Some(method.clone())),
+        let after = goal.metadata();
+        let migrated_to = match goal {
+            Goal::Key(_) => None,
+            Goal::Other(method) => Some(method.clone()),
         };
 
         let session = self.session(workspace)?;
@@ -404,6 +448,16 @@ enum Goal {
     /// Encryption with this key of keyhost.
     Key(Output),
     Other(OtherMethod),
+}
+
+impl Goal {
+    /// What keyhost stores with the rewritten state.
+    fn metadata(&self) -> StoredMetadata {
+        match self {
+            Self::Key(key) => key.metadata.clone(),
+            Self::Other(_) => StoredMetadata::new(),
+        }
+    }
 }
 
 /// The result of a `tofu` command that rewrites a state.

@@ -129,6 +129,22 @@ pub(crate) fn selects_key(providers: &KeyProviders<'_>, address: &Address, name:
         && !credentials.iter().any(|credential| credential == name)
 }
 
+/// For each block behind the key of states, the attributes that select it and are not secret.
+pub(crate) fn state_attributes(providers: &KeyProviders<'_>) -> Vec<(Address, Value)> {
+    writer(providers, &TargetName::State)
+        .iter()
+        .flat_map(|writer| providers.config.providers_behind(writer))
+        .map(|address| {
+            let mut attributes = providers
+                .blocks
+                .plain_attributes(&address)
+                .unwrap_or_default();
+            attributes.retain(|name, _| selects_key(providers, &address, name));
+            (address, attributes.into())
+        })
+        .collect()
+}
+
 /// Names the providers of a key, with the key file or the service of each that has one.
 pub(crate) fn describe(providers: &KeyProviders<'_>, address: &Address) -> String {
     let descriptions: Vec<_> = providers

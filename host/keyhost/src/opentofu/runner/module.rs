@@ -37,6 +37,7 @@ use crate::opentofu::paths::module_name;
 use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::backend::Backend;
 use crate::opentofu::unit::gap::{Gap, Sign};
+use crate::opentofu::unit::loader::Loaded;
 use crate::opentofu::unit::neighbour;
 use crate::opentofu::unit::resolver::Unit;
 use crate::opentofu::unit::site::Location;
@@ -712,15 +713,17 @@ impl<'a> Module<'a> {
             delay = (delay * 2).min(MAXIMUM_LOCK_DELAY);
 
             // The next `tofu` would get its key from files that the rewrite has not checked.
-            let is_same = |unit: Unit| Arc::ptr_eq(&unit.loaded, &loaded);
-            if encryption.access == Access::Rewrite && !self.unit(workspace).is_ok_and(is_same) {
-                return Err(TofuError::Locked {
-                    summary: "stopped waiting for the state's lock",
-                    diagnostic: "the configuration or its key file has changed".to_owned(),
-                }
-                .into());
+            if encryption.access == Access::Rewrite && self.has_reloaded(workspace, &loaded) {
+                return Ok(process);
             }
         }
+    }
+
+    /// Whether a file of the configuration `loaded` has changed, such as its key file or a token.
+    pub(crate) fn has_reloaded(&self, workspace: &str, loaded: &Arc<Loaded>) -> bool {
+        !self
+            .unit(workspace)
+            .is_ok_and(|unit| Arc::ptr_eq(&unit.loaded, loaded))
     }
 
     /// The size of a state, if it is a local file or the agent has already decrypted it.
