@@ -23,9 +23,13 @@ updates:
         update-types: ["version-update:semver-major"]
       # These generate the components' bindings, or write their files.
       - dependency-name: "wit-*"
+        update-types: ["version-update:semver-major", "version-update:semver-minor"]
       - dependency-name: "wasm-*"
+        update-types: ["version-update:semver-major", "version-update:semver-minor"]
       - dependency-name: wasmparser
+        update-types: ["version-update:semver-major", "version-update:semver-minor"]
       - dependency-name: wasi-preview1-component-adapter-provider
+        update-types: ["version-update:semver-major", "version-update:semver-minor"]
 
   - package-ecosystem: github-actions
     directories: [/, /compliance]

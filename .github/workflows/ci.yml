@@ -43,6 +43,8 @@ jobs:
       - run: bash .ci/run "$PART"
         env:
           PART: ${{ matrix.part }}
+      - if: matrix.part == 'release'
+        run: make check-author-install TOOLS="$HOME/.cache/keyhost-ci/tools"
 
   advisories:
     runs-on: ubuntu-24.04
