@@ -96,6 +96,7 @@ fn each_module_of_the_program_uses_only_those_before_it() {
     let layers = [
         "allocator",
         "background",
+        "color",
         "embedded",
         "contract",
         "componentize",
