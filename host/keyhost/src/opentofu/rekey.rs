@@ -26,6 +26,7 @@ use keyhost_config::target::TargetName;
 use keyhost_secrets::crypto::random;
 use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::terminal;
+use serde_json::Value;
 
 use super::agent::Session;
 use super::agent::journal::Watch;
@@ -39,6 +40,8 @@ use super::runner::module::Module;
 use super::server::checks::check_own_block;
 use super::server::proof::Proof;
 use super::server::rewrites::{Run, check_rekey};
+use super::unit::loader::Loaded;
+use super::unit::resolver::Unit;
 use crate::error::{Error, Result, failure};
 use crate::keys::decision::{Circumstances, Key, decide};
 use crate::keys::key_provider::KeyProviders;
@@ -121,10 +124,10 @@ impl Module<'_> {
         overridden::check(self.session(workspace)?.providers())?;
 
         // A missing state needs no key, so an error here counts only once a state is found.
-        let goal = self.goal(workspace);
+        let intent = self.intent(workspace);
         match self.location.site.backend.state_path(workspace) {
-            Some(state) => self.rekey_local(workspace, &state, goal, lock_timeout),
-            None => self.rekey_remote(workspace, goal, lock_timeout),
+            Some(state) => self.rekey_local(workspace, &state, intent, lock_timeout),
+            None => self.rekey_remote(workspace, intent, lock_timeout),
         }
     }
 
@@ -133,13 +136,16 @@ impl Module<'_> {
         &self,
         workspace: &str,
         state: &Path,
-        goal: Result<Goal>,
+        intent: Result<Intent>,
         lock_timeout: Duration,
     ) -> Result<Option<Rekeyed>> {
         let Some(copy) = LocalCopy::new(self, workspace, state, lock_timeout)? else {
             return Ok(None);
         };
-        let goal = goal?;
+        let mut intent = intent?;
+        self.renew(workspace, &mut intent)?;
+        let goal = intent.goal;
+
         let module = &copy.module;
         let Some(snapshot) = take_snapshot(module, workspace, lock_timeout)? else {
             return Ok(None);
@@ -159,80 +165,59 @@ impl Module<'_> {
             .map(Some)
     }
 
-    /// Starts again, with all checks, if the configuration's files change during a wait for the lock.
     fn rekey_remote(
         &self,
         workspace: &str,
-        mut goal: Result<Goal>,
-        lock_timeout: Duration,
-    ) -> Result<Option<Rekeyed>> {
-        let intended = goal.as_ref().map(Goal::metadata).unwrap_or_default();
-        let attributes = state_attributes(self.session(workspace)?.providers());
-
-        let start = Instant::now();
-        let mut remaining = lock_timeout;
-        loop {
-            let loaded = self.unit(workspace)?.loaded;
-            let result = self.rewrite_remote(workspace, goal, remaining);
-
-            remaining = lock_timeout.saturating_sub(Duration::from_secs(start.elapsed().as_secs()));
-            let is_locked = matches!(result, Err(Error::Tofu(TofuError::Locked { .. })));
-            let may_wait = !remaining.is_zero() && !terminal::is_interrupted();
-            if !is_locked || !may_wait || !self.has_reloaded(workspace, &loaded) {
-                return result;
-            }
-
-            let session = self.session(workspace)?;
-            overridden::check(session.providers())?;
-            let current = self.goal(workspace)?;
-            if attributes != state_attributes(session.providers())
-                || !access_changes(&intended, &current.metadata()).is_empty()
-            {
-                let cause = message!(
-                    "the configuration now gives the state another key or other readers",
-                    help = "check your checkout, then run the command again"
-                );
-                return Err(
-                    TofuError::failed("stopped waiting for the state's lock", cause).into(),
-                );
-            }
-            goal = Ok(current);
-        }
-    }
-
-    fn rewrite_remote(
-        &self,
-        workspace: &str,
-        goal: Result<Goal>,
+        intent: Result<Intent>,
         lock_timeout: Duration,
     ) -> Result<Option<Rekeyed>> {
         let Some(mut snapshot) = take_snapshot(self, workspace, lock_timeout)? else {
             return Ok(None);
         };
-        let goal = goal?;
+        let mut intent = intent?;
         let before = Before::of(&snapshot);
-        self.require_encryption(workspace, &goal)?;
-        self.check_key(workspace, &goal, &snapshot, Run::Real)?;
+        self.renew(workspace, &mut intent)?;
+        self.require_encryption(workspace, &intent.goal)?;
+        self.check_key(workspace, &intent.goal, &snapshot, Run::Real)?;
 
+        let mut remaining = lock_timeout;
         let mut attempts = 1;
         loop {
-            let spare = match &goal {
+            let goal = &intent.goal;
+            let spare = match goal {
                 Goal::Key(key) => SpareCopy::with_key(&*self.session(workspace)?, &snapshot, key)?,
                 Goal::Other(_) => {
-                    SpareCopy::with_method(self, workspace, &snapshot, &self.verifying(&goal))?
+                    SpareCopy::with_method(self, workspace, &snapshot, &self.verifying(goal))?
                 }
             };
 
-            let (error, may_retry) = match self.write(workspace, &goal, &snapshot, lock_timeout) {
+            let start = Instant::now();
+            let (error, may_retry) = match self.write(workspace, goal, &snapshot, remaining) {
                 Ok(Write::NoState) => return Ok(None),
-                Ok(Write::Done) => match self.read_back(workspace, &goal, lock_timeout) {
+                Ok(Write::Done) => match self.read_back(workspace, goal, lock_timeout) {
                     Ok(()) => {
-                        return self.result(workspace, &goal, before).map(Some);
+                        return self.result(workspace, goal, before).map(Some);
                     }
                     Err(error) => (error, true),
                 },
                 Ok(Write::Withheld) => (RekeyError::NotVerified.into(), true),
-                Err(error @ Error::Tofu(TofuError::Locked { .. })) => return Err(error),
+                Err(error @ Error::Tofu(TofuError::Locked { .. })) => {
+                    let waited = Duration::from_secs(start.elapsed().as_secs().max(1));
+                    remaining = remaining.saturating_sub(waited);
+                    let may_wait = !remaining.is_zero() && !terminal::is_interrupted();
+                    if !may_wait || !self.renew(workspace, &mut intent)? {
+                        return Err(error);
+                    }
+
+                    // A changed file ended the wait early. Repeat the checks, then wait again.
+                    let Some(current) = take_snapshot(self, workspace, remaining)? else {
+                        return Ok(None);
+                    };
+                    snapshot = current;
+                    self.renew(workspace, &mut intent)?;
+                    self.check_key(workspace, &intent.goal, &snapshot, Run::Real)?;
+                    continue;
+                }
                 Err(error) => (error, false),
             };
 
@@ -246,8 +231,44 @@ impl Module<'_> {
                     return Err(RekeyError::unconfirmed(&error, &spare.keep(), location).into());
                 }
             };
+            if self.renew(workspace, &mut intent)? {
+                self.check_key(workspace, &intent.goal, &snapshot, Run::Real)?;
+            }
             attempts += 1;
         }
+    }
+
+    fn intent(&self, workspace: &str) -> Result<Intent> {
+        let unit = self.unit(workspace)?;
+        let session = self.runner.agent().session(&unit.loaded);
+        Ok(Intent {
+            goal: self.goal(&unit)?,
+            attributes: state_attributes(session.providers()),
+            loaded: unit.loaded,
+        })
+    }
+
+    /// Updates `intent` if a file of its configuration has changed, and returns whether one has.
+    /// Call it after anything that can wait for a lock, because the next `tofu` uses the new files.
+    fn renew(&self, workspace: &str, intent: &mut Intent) -> Result<bool> {
+        if !self.has_reloaded(workspace, &intent.loaded) {
+            return Ok(false);
+        }
+
+        overridden::check(self.session(workspace)?.providers())?;
+        let current = self.intent(workspace)?;
+        if current.attributes != intent.attributes
+            || !access_changes(&intent.goal.metadata(), &current.goal.metadata()).is_empty()
+        {
+            let cause = message!(
+                "the configuration now gives the state another key or other readers",
+                help = "check your checkout, then run the command again"
+            );
+            return Err(TofuError::failed("stopped rekeying the state", cause).into());
+        }
+
+        *intent = current;
+        Ok(true)
     }
 
     fn session(&self, workspace: &str) -> Result<Arc<Session>> {
@@ -266,7 +287,7 @@ impl Module<'_> {
             return Ok(None);
         };
 
-        let goal = self.goal(workspace)?;
+        let goal = self.goal(&self.unit(workspace)?)?;
         self.check_key(workspace, &goal, &snapshot, Run::Preview)?;
         self.result(workspace, &goal, Before::of(&snapshot))
             .map(Some)
@@ -329,10 +350,9 @@ impl Module<'_> {
 
     /// Determines the encryption that the state must get. A new key is created here, before `tofu`
     /// takes the lock, because creating it may prompt the user.
-    fn goal(&self, workspace: &str) -> Result<Goal> {
+    fn goal(&self, unit: &Unit) -> Result<Goal> {
         let agent = self.runner.agent();
         let migration = &self.runner.migration;
-        let unit = self.unit(workspace)?;
         let session = agent.session(&unit.loaded);
         let providers = session.providers();
 
@@ -348,7 +368,7 @@ impl Module<'_> {
             .key_provider()
             .ok_or_else(|| RekeyError::NoKeyProvider(named.address.clone()))?;
         if migration.keeps_own_block() {
-            check_own_block(&unit, address, None)?;
+            check_own_block(unit, address, None)?;
         }
 
         let key = agent.encryption_key(&session, address)?;
@@ -441,6 +461,14 @@ impl Module<'_> {
             }
         }
     }
+}
+
+/// A goal, and the configuration that it came from.
+struct Intent {
+    goal: Goal,
+    loaded: Arc<Loaded>,
+    /// The non-secret attributes that select the key.
+    attributes: Vec<(Address, Value)>,
 }
 
 /// The encryption that the rewritten state must have.

@@ -674,7 +674,10 @@ impl<'a> Module<'a> {
         arguments: &[&str],
         lock_timeout: Duration,
     ) -> Result<Finished> {
-        let loaded = self.unit(workspace)?.loaded;
+        let checked = match encryption.access {
+            Access::Rewrite => Some(self.unit(workspace)?.loaded),
+            _ => None,
+        };
         let mut command = self.command(workspace, encryption, arguments)?;
         if self
             .state_size(workspace)
@@ -713,7 +716,9 @@ impl<'a> Module<'a> {
             delay = (delay * 2).min(MAXIMUM_LOCK_DELAY);
 
             // The next `tofu` would get its key from files that the rewrite has not checked.
-            if encryption.access == Access::Rewrite && self.has_reloaded(workspace, &loaded) {
+            if let Some(loaded) = &checked
+                && self.has_reloaded(workspace, loaded)
+            {
                 return Ok(process);
             }
         }
