@@ -53,7 +53,10 @@ EOF
 }
 
 # close_terminal: hangs up, as closing the window does.
-close_terminal() { kill -KILL "$terminal" && unset 'server_pids[-1]'; }
+close_terminal() {
+    kill -KILL "$terminal" || return
+    mapfile -t server_pids < <(printf '%s\n' "${server_pids[@]}" | grep -vx "$terminal")
+}
 
 # press KEYS: types without waiting. KEYS may have backslash escapes, such as \003 for Ctrl-C.
 press() { printf %b "$1" >&7; }

@@ -212,6 +212,7 @@ impl<'a> Inventory<'a> {
             migration: self.migration.clone(),
             program: self.program.clone(),
             key_versions: self.key_versions.clone(),
+            first_keys: None,
         }
     }
 

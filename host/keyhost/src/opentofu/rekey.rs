@@ -26,7 +26,6 @@ use keyhost_config::target::TargetName;
 use keyhost_secrets::crypto::random;
 use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::terminal;
-use serde_json::Value;
 
 use super::agent::Session;
 use super::agent::journal::Watch;
@@ -35,6 +34,7 @@ use super::encryption::{Access, Encryption};
 use super::git;
 use super::paths::shown;
 use super::runner::error::TofuError;
+use super::runner::first_keys::{FirstKeys, KeyDescription};
 use super::runner::messages::NO_MATCH;
 use super::runner::module::Module;
 use super::server::checks::check_own_block;
@@ -123,8 +123,9 @@ impl Module<'_> {
     pub fn rekey(&self, workspace: &str, lock_timeout: Duration) -> Result<Option<Rekeyed>> {
         overridden::check(self.session(workspace)?.providers())?;
 
+        let first_keys = self.runner.first_keys.clone().unwrap_or_default();
         // A missing state needs no key, so an error here counts only once a state is found.
-        let intent = self.intent(workspace);
+        let intent = self.intent(workspace, first_keys);
         match self.location.site.backend.state_path(workspace) {
             Some(state) => self.rekey_local(workspace, &state, intent, lock_timeout),
             None => self.rekey_remote(workspace, intent, lock_timeout),
@@ -175,7 +176,7 @@ impl Module<'_> {
             return Ok(None);
         };
         let mut intent = intent?;
-        let before = Before::of(&snapshot);
+        let mut before = Before::of(&snapshot);
         self.renew(workspace, &mut intent)?;
         self.require_encryption(workspace, &intent.goal)?;
         self.check_key(workspace, &intent.goal, &snapshot, Run::Real)?;
@@ -214,6 +215,7 @@ impl Module<'_> {
                         return Ok(None);
                     };
                     snapshot = current;
+                    before = Before::of(&snapshot);
                     self.renew(workspace, &mut intent)?;
                     self.check_key(workspace, &intent.goal, &snapshot, Run::Real)?;
                     continue;
@@ -238,13 +240,21 @@ impl Module<'_> {
         }
     }
 
-    fn intent(&self, workspace: &str) -> Result<Intent> {
+    fn intent(&self, workspace: &str, first_keys: FirstKeys) -> Result<Intent> {
         let unit = self.unit(workspace)?;
+        let goal = self.goal(&unit)?;
+
         let session = self.runner.agent().session(&unit.loaded);
-        Ok(Intent {
-            goal: self.goal(&unit)?,
+        let key = KeyDescription {
             attributes: state_attributes(session.providers()),
+            metadata: goal.metadata(),
+        };
+        first_keys.check(&unit.loaded.variant, &key)?;
+
+        Ok(Intent {
+            goal,
             loaded: unit.loaded,
+            first_keys,
         })
     }
 
@@ -256,18 +266,7 @@ impl Module<'_> {
         }
 
         overridden::check(self.session(workspace)?.providers())?;
-        let current = self.intent(workspace)?;
-        if current.attributes != intent.attributes
-            || !access_changes(&intent.goal.metadata(), &current.goal.metadata()).is_empty()
-        {
-            let cause = message!(
-                "the configuration now gives the state another key or other readers",
-                help = "check your checkout, then run the command again"
-            );
-            return Err(TofuError::failed("stopped rekeying the state", cause).into());
-        }
-
-        *intent = current;
+        *intent = self.intent(workspace, intent.first_keys.clone())?;
         Ok(true)
     }
 
@@ -467,8 +466,7 @@ impl Module<'_> {
 struct Intent {
     goal: Goal,
     loaded: Arc<Loaded>,
-    /// The non-secret attributes that select the key.
-    attributes: Vec<(Address, Value)>,
+    first_keys: FirstKeys,
 }
 
 /// The encryption that the rewritten state must have.

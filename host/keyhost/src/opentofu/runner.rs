@@ -3,6 +3,7 @@
 pub(super) mod alias;
 pub(super) mod command;
 pub(crate) mod error;
+pub(crate) mod first_keys;
 pub(super) mod lock_wait;
 pub(super) mod messages;
 pub(super) mod module;
@@ -29,6 +30,7 @@ use super::unit::resolver::Unit;
 use crate::error::Result;
 use crate::keys::key_provider::key_version::CurrentVersions;
 use crate::keys::migration::Migration;
+use first_keys::FirstKeys;
 
 /// The settings shared by all `tofu` and Terragrunt commands of one operation, such as `rekey`.
 #[derive(Clone)]
@@ -40,6 +42,8 @@ pub(crate) struct Runner<'a> {
     /// The `tofu` program, if the caller chose one.
     pub(crate) program: Option<OsString>,
     pub(crate) key_versions: CurrentVersions,
+    /// `None` for a module that an embedder opened, where each rekey stands alone.
+    pub(crate) first_keys: Option<FirstKeys>,
 }
 
 /// How `tofu` is started for a module.

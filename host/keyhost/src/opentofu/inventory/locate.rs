@@ -107,6 +107,7 @@ impl<'a> Module<'a> {
             migration,
             program: None,
             key_versions: CurrentVersions::default(),
+            first_keys: None,
         };
 
         let resolver = &server.agent().resolver;

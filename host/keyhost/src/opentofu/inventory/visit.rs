@@ -17,6 +17,7 @@ use crate::error::{Error, Result};
 use crate::keys::cache::lock;
 use crate::opentofu::runner::Runner;
 use crate::opentofu::runner::error::TofuError;
+use crate::opentofu::runner::first_keys::FirstKeys;
 use crate::opentofu::runner::module::{Coverage, Module};
 
 /// The settings of [`Inventory::visit`].
@@ -55,7 +56,10 @@ impl Inventory<'_> {
         mut report: impl FnMut(Visited<T>) -> ControlFlow<()> + Send,
     ) {
         let runners: Vec<_> = (0..self.servers.len())
-            .map(|server| self.runner(server))
+            .map(|server| Runner {
+                first_keys: Some(FirstKeys::default()),
+                ..self.runner(server)
+            })
             .collect();
         // To use a method that the module declares, `tofu` must run in the module's own directory.
         // All locations share one `.terraform` there, so only one job can run at a time.

@@ -276,6 +276,7 @@ fn read_with_own_key(
         migration: Migration::None,
         program: None,
         key_versions: CurrentVersions::default(),
+        first_keys: None,
     };
 
     let mut launch = Launch::direct(&runner);
