@@ -76,6 +76,7 @@ need redis-server redis-server
 need ssh-keygen openssh-client
 if [ "$(uname)" = Linux ]; then
     need dbus-run-session dbus-daemon
+    need dbus-send dbus-bin
     need gnome-keyring-daemon gnome-keyring
     need secret-tool libsecret-tools
     need strace strace
