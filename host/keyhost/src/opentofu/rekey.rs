@@ -121,15 +121,40 @@ impl Module<'_> {
     /// this user could not decrypt the result. The state is then still readable, except after
     /// [`RekeyError::Unconfirmed`].
     pub fn rekey(&self, workspace: &str, lock_timeout: Duration) -> Result<Option<Rekeyed>> {
-        overridden::check(self.session(workspace)?.providers())?;
-
         let first_keys = self.runner.first_keys.clone().unwrap_or_default();
-        // A missing state needs no key, so an error here counts only once a state is found.
-        let intent = self.intent(workspace, first_keys);
-        match self.location.site.backend.state_path(workspace) {
-            Some(state) => self.rekey_local(workspace, &state, intent, lock_timeout),
-            None => self.rekey_remote(workspace, intent, lock_timeout),
+        let start = Instant::now();
+        let mut remaining = lock_timeout;
+        let mut attempts = 1;
+        loop {
+            let unit = self.unit(workspace)?;
+            overridden::check(self.runner.agent().session(&unit.loaded).providers())?;
+
+            // A missing state needs no key, so an error here counts only once a state is found.
+            let intent = self.intent(&unit, &first_keys);
+            let result = match self.location.site.backend.state_path(workspace) {
+                Some(state) => self.rekey_local(workspace, &state, intent, remaining),
+                None => self.rekey_remote(workspace, intent, remaining),
+            };
+            if let Ok(_) | Err(Error::Rekey(RekeyError::Unconfirmed { .. })) = result {
+                return result;
+            }
+
+            // Start again, with all checks, if a file has changed. A token file can do so many
+            // times during one wait for a lock.
+            remaining = lock_timeout.saturating_sub(Duration::from_secs(start.elapsed().as_secs()));
+            let may_restart = attempts < ATTEMPTS || !remaining.is_zero();
+            if !may_restart || terminal::is_interrupted() || !self.has_reloaded(&unit) {
+                return result;
+            }
+            attempts += 1;
         }
+    }
+
+    /// Whether a file of the unit's configuration has changed, such as its key file or a token.
+    fn has_reloaded(&self, unit: &Unit) -> bool {
+        !self
+            .unit(&unit.workspace)
+            .is_ok_and(|current| Arc::ptr_eq(&current.loaded, &unit.loaded))
     }
 
     /// Leaves the file `state` untouched until a rewritten copy has been read back.
@@ -143,26 +168,25 @@ impl Module<'_> {
         let Some(copy) = LocalCopy::new(self, workspace, state, lock_timeout)? else {
             return Ok(None);
         };
-        let mut intent = intent?;
-        self.renew(workspace, &mut intent)?;
-        let goal = intent.goal;
+        let intent = intent?;
+        let goal = &intent.goal;
 
         let module = &copy.module;
         let Some(snapshot) = take_snapshot(module, workspace, lock_timeout)? else {
             return Ok(None);
         };
 
-        module.require_encryption(workspace, &goal)?;
-        self.check_key(workspace, &goal, &snapshot, Run::Real)?;
+        module.require_encryption(workspace, goal)?;
+        self.check_key(workspace, goal, &snapshot, Run::Real)?;
 
-        module.write(workspace, &goal, &snapshot, lock_timeout)?;
+        module.write(workspace, &intent, &snapshot, lock_timeout)?;
         module
-            .read_back(workspace, &goal, lock_timeout)
+            .read_back(workspace, goal, lock_timeout)
             .map_err(RekeyError::unreadable_copy)?;
-        copy.check_in_source(&self.verifying(&goal))?;
+        copy.check_in_source(&self.verifying(goal))?;
 
         copy.commit(matches!(goal, Goal::Other(OtherMethod::Unencrypted)))?;
-        self.result(workspace, &goal, Before::of(&snapshot))
+        self.result(workspace, goal, Before::of(&snapshot))
             .map(Some)
     }
 
@@ -175,16 +199,14 @@ impl Module<'_> {
         let Some(mut snapshot) = take_snapshot(self, workspace, lock_timeout)? else {
             return Ok(None);
         };
-        let mut intent = intent?;
-        let mut before = Before::of(&snapshot);
-        self.renew(workspace, &mut intent)?;
-        self.require_encryption(workspace, &intent.goal)?;
-        self.check_key(workspace, &intent.goal, &snapshot, Run::Real)?;
+        let intent = intent?;
+        let goal = &intent.goal;
+        let before = Before::of(&snapshot);
+        self.require_encryption(workspace, goal)?;
+        self.check_key(workspace, goal, &snapshot, Run::Real)?;
 
-        let mut remaining = lock_timeout;
         let mut attempts = 1;
         loop {
-            let goal = &intent.goal;
             let spare = match goal {
                 Goal::Key(key) => SpareCopy::with_key(&*self.session(workspace)?, &snapshot, key)?,
                 Goal::Other(_) => {
@@ -192,8 +214,7 @@ impl Module<'_> {
                 }
             };
 
-            let start = Instant::now();
-            let (error, may_retry) = match self.write(workspace, goal, &snapshot, remaining) {
+            let (error, may_retry) = match self.write(workspace, &intent, &snapshot, lock_timeout) {
                 Ok(Write::NoState) => return Ok(None),
                 Ok(Write::Done) => match self.read_back(workspace, goal, lock_timeout) {
                     Ok(()) => {
@@ -202,24 +223,8 @@ impl Module<'_> {
                     Err(error) => (error, true),
                 },
                 Ok(Write::Withheld) => (RekeyError::NotVerified.into(), true),
-                Err(error @ Error::Tofu(TofuError::Locked { .. })) => {
-                    let waited = Duration::from_secs(start.elapsed().as_secs().max(1));
-                    remaining = remaining.saturating_sub(waited);
-                    let may_wait = !remaining.is_zero() && !terminal::is_interrupted();
-                    if !may_wait || !self.renew(workspace, &mut intent)? {
-                        return Err(error);
-                    }
-
-                    // A changed file ended the wait early. Repeat the checks, then wait again.
-                    let Some(current) = take_snapshot(self, workspace, remaining)? else {
-                        return Ok(None);
-                    };
-                    snapshot = current;
-                    before = Before::of(&snapshot);
-                    self.renew(workspace, &mut intent)?;
-                    self.check_key(workspace, &intent.goal, &snapshot, Run::Real)?;
-                    continue;
-                }
+                Err(error @ Error::Tofu(TofuError::Locked { .. })) => return Err(error),
+                Err(error @ Error::Rekey(RekeyError::ConfigurationChanged)) => return Err(error),
                 Err(error) => (error, false),
             };
 
@@ -233,16 +238,12 @@ impl Module<'_> {
                     return Err(RekeyError::unconfirmed(&error, &spare.keep(), location).into());
                 }
             };
-            if self.renew(workspace, &mut intent)? {
-                self.check_key(workspace, &intent.goal, &snapshot, Run::Real)?;
-            }
             attempts += 1;
         }
     }
 
-    fn intent(&self, workspace: &str, first_keys: FirstKeys) -> Result<Intent> {
-        let unit = self.unit(workspace)?;
-        let goal = self.goal(&unit)?;
+    fn intent(&self, unit: &Unit, first_keys: &FirstKeys) -> Result<Intent> {
+        let goal = self.goal(unit)?;
 
         let session = self.runner.agent().session(&unit.loaded);
         let key = KeyDescription {
@@ -253,21 +254,8 @@ impl Module<'_> {
 
         Ok(Intent {
             goal,
-            loaded: unit.loaded,
-            first_keys,
+            loaded: Arc::clone(&unit.loaded),
         })
-    }
-
-    /// Updates `intent` if a file of its configuration has changed, and returns whether one has.
-    /// Call it after anything that can wait for a lock, because the next `tofu` uses the new files.
-    fn renew(&self, workspace: &str, intent: &mut Intent) -> Result<bool> {
-        if !self.has_reloaded(workspace, &intent.loaded) {
-            return Ok(false);
-        }
-
-        overridden::check(self.session(workspace)?.providers())?;
-        *intent = self.intent(workspace, intent.first_keys.clone())?;
-        Ok(true)
     }
 
     fn session(&self, workspace: &str) -> Result<Arc<Session>> {
@@ -388,15 +376,16 @@ impl Module<'_> {
     }
 
     /// Has `tofu` rewrite the state. `snapshot` was read without the lock, so the agent withholds a
-    /// state that has gained fields since.
+    /// state that has gained fields since. It also refuses a key from any other configuration than
+    /// that of `intent`.
     fn write(
         &self,
         workspace: &str,
-        goal: &Goal,
+        intent: &Intent,
         snapshot: &Snapshot,
         lock_timeout: Duration,
     ) -> Result<Write> {
-        let migration = match goal {
+        let migration = match &intent.goal {
             Goal::Key(_) => self.runner.migration.clone(),
             Goal::Other(method) => Migration::To(method.clone()),
         };
@@ -415,7 +404,10 @@ impl Module<'_> {
         ];
 
         let agent = self.runner.agent();
-        let watch = Watch::Allow(snapshot.fields.clone());
+        let watch = Watch::Allow {
+            fields: snapshot.fields.clone(),
+            loaded: Arc::clone(&intent.loaded),
+        };
         let (write, _) = agent
             .journal
             .watching(&self.directory(), workspace, watch, || {
@@ -423,7 +415,9 @@ impl Module<'_> {
             });
         let write = write?;
 
-        if write.has_no_state() {
+        if write.refusals.changed_configuration {
+            Err(RekeyError::ConfigurationChanged.into())
+        } else if write.has_no_state() {
             Ok(Write::NoState)
         } else if write.refusals.new_fields {
             Ok(Write::Withheld)
@@ -466,7 +460,6 @@ impl Module<'_> {
 struct Intent {
     goal: Goal,
     loaded: Arc<Loaded>,
-    first_keys: FirstKeys,
 }
 
 /// The encryption that the rewritten state must have.

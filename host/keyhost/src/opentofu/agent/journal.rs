@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 
 use keyhost_config::target::TargetName;
 use keyhost_secrets::message::Message;
@@ -14,12 +14,16 @@ use crate::keys::cache::lock;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::state::fields::Fields;
 use crate::opentofu::unit::caller::Caller;
+use crate::opentofu::unit::loader::Loaded;
 
 /// The maximum number of events kept. Beyond it, the oldest event is dropped.
 const MAXIMUM_EVENTS: usize = 4096;
 
 /// The error for a state that [`Watch::Allow`] does not allow.
 const NEW_FIELDS: &str = "the state has gained fields since keyhost checked it";
+
+/// The error for a configuration that [`Watch::Allow`] does not allow.
+const CHANGED_CONFIGURATION: &str = "the configuration has changed since keyhost checked the key";
 
 /// What `tofu` has requested, by directory and workspace.
 #[derive(Default)]
@@ -106,7 +110,7 @@ impl Journal {
                 *recorded = Some(fields);
                 false
             }
-            Some(Watch::Allow(kept)) => !fields.are_among(kept),
+            Some(Watch::Allow { fields: kept, .. }) => !fields.are_among(kept),
             None => false,
         };
         if is_withheld {
@@ -114,6 +118,28 @@ impl Journal {
             return Err(failure(NEW_FIELDS));
         }
         Ok(())
+    }
+
+    /// Fails if `rekey` has checked another configuration for the caller than `current`, which is
+    /// `None` if the configuration no longer loads.
+    pub(crate) fn check_configuration(
+        &self,
+        caller: &Caller,
+        current: Option<&Arc<Loaded>>,
+    ) -> Result<()> {
+        let key = (caller.directory().to_owned(), caller.workspace().to_owned());
+        let checked = match lock(&self.watches).get(&key) {
+            Some(Watch::Allow { loaded, .. }) => Arc::clone(loaded),
+            _ => return Ok(()),
+        };
+        if current.is_some_and(|current| Arc::ptr_eq(current, &checked)) {
+            return Ok(());
+        }
+
+        self.record(caller, |activity| {
+            activity.refusals.changed_configuration = true;
+        });
+        Err(failure(CHANGED_CONFIGURATION))
     }
 }
 
@@ -167,6 +193,8 @@ pub(crate) struct Refusals {
     pub(crate) write: bool,
     /// The state had other fields than [`Watch::Allow`] allows.
     pub(crate) new_fields: bool,
+    /// The key would have come from another configuration than [`Watch::Allow`] allows.
+    pub(crate) changed_configuration: bool,
     /// The first error that `tofu` got while it rewrote the state.
     pub(crate) rekey: Option<Message>,
     pub(crate) overridden: Option<Overridden>,
@@ -180,12 +208,12 @@ pub(crate) struct Overridden {
     pub(crate) data_directory: PathBuf,
 }
 
-/// What the agent does with a state that it has decrypted for `rekey`, before `tofu` decodes it.
+/// What the agent does for `rekey` while it serves a `tofu`.
 pub(crate) enum Watch {
-    /// It records the fields here.
+    /// It records here the fields of the state that it decrypts.
     Record(Option<Fields>),
-    /// It withholds a state with other fields than these.
-    Allow(Fields),
+    /// It withholds a state with other fields than these, and a key from another configuration.
+    Allow { fields: Fields, loaded: Arc<Loaded> },
 }
 
 /// A request from `tofu`. An unencrypted or missing state causes no decryption event.

@@ -41,6 +41,8 @@ pub enum RekeyError {
         /// The state's location in its backend.
         location: String,
     },
+    /// A file of the configuration changed between the check of the new key and the write.
+    ConfigurationChanged,
 }
 
 impl Explain for RekeyError {
@@ -85,6 +87,10 @@ impl Explain for RekeyError {
                 "cannot confirm that the state is still readable",
                 cause = cause.explain().nested(),
                 help = "a readable copy is in {copy}; if no one can read the state, store that file at {location}, and otherwise delete it"
+            ),
+            Self::ConfigurationChanged => message!(
+                "a file of the configuration changed before the state could be rewritten",
+                help = "check your checkout, then run the command again"
             ),
         }
     }

@@ -37,7 +37,6 @@ use crate::opentofu::paths::module_name;
 use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::backend::Backend;
 use crate::opentofu::unit::gap::{Gap, Sign};
-use crate::opentofu::unit::loader::Loaded;
 use crate::opentofu::unit::neighbour;
 use crate::opentofu::unit::resolver::Unit;
 use crate::opentofu::unit::site::Location;
@@ -674,10 +673,6 @@ impl<'a> Module<'a> {
         arguments: &[&str],
         lock_timeout: Duration,
     ) -> Result<Finished> {
-        let checked = match encryption.access {
-            Access::Rewrite => Some(self.unit(workspace)?.loaded),
-            _ => None,
-        };
         let mut command = self.command(workspace, encryption, arguments)?;
         if self
             .state_size(workspace)
@@ -714,21 +709,7 @@ impl<'a> Module<'a> {
                 return Ok(process);
             }
             delay = (delay * 2).min(MAXIMUM_LOCK_DELAY);
-
-            // The next `tofu` would get its key from files that the rewrite has not checked.
-            if let Some(loaded) = &checked
-                && self.has_reloaded(workspace, loaded)
-            {
-                return Ok(process);
-            }
         }
-    }
-
-    /// Whether a file of the configuration `loaded` has changed, such as its key file or a token.
-    pub(crate) fn has_reloaded(&self, workspace: &str, loaded: &Arc<Loaded>) -> bool {
-        !self
-            .unit(workspace)
-            .is_ok_and(|unit| Arc::ptr_eq(&unit.loaded, loaded))
     }
 
     /// The size of a state, if it is a local file or the agent has already decrypted it.

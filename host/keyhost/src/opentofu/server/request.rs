@@ -185,6 +185,7 @@ fn serve_call(
         Err(error @ Error::Unit(_)) => return Err(error),
         Ok(_) => return Ok(Response::Declined),
         Err(_) => {
+            agent.journal.check_configuration(caller, None)?;
             let configs = agent.resolver.configs_for(&lookup, caller);
             let changed = configs
                 .iter()
@@ -195,6 +196,9 @@ fn serve_call(
             });
         }
     };
+    agent
+        .journal
+        .check_configuration(caller, Some(&unit.loaded))?;
     lock(&agent.outdated).remove(&unit.loaded.variant.identity);
 
     let session = agent.session(&unit.loaded);
