@@ -67,6 +67,10 @@ pub use error::RekeyError;
 /// can replace the state between the write and its verification.
 const ATTEMPTS: usize = 3;
 
+/// How often a rekey starts again because a file has changed. A token file that is renewed every
+/// five minutes causes twelve restarts during an hour's wait for a lock.
+const MAXIMUM_RESTARTS: usize = 16;
+
 const LIST: [&str; 3] = ["state", "list", "-no-color"];
 
 /// The result of re-encrypting a state.
@@ -95,7 +99,7 @@ pub struct Rekeyed {
     pub member_versions: Vec<MemberVersion>,
 }
 
-/// What a [`Rekeyed`] says about the state as it was first read.
+/// What a [`Rekeyed`] says about the state that was replaced.
 struct Before {
     metadata: StoredMetadata,
     is_unencrypted: bool,
@@ -123,9 +127,11 @@ impl Module<'_> {
     pub fn rekey(&self, workspace: &str, lock_timeout: Duration) -> Result<Option<Rekeyed>> {
         let first_keys = self.runner.first_keys.clone().unwrap_or_default();
         let start = Instant::now();
-        let mut remaining = lock_timeout;
-        let mut attempts = 1;
+        let mut replaced = None;
+        let mut restarts = 0;
         loop {
+            let waited = Duration::from_secs(start.elapsed().as_secs());
+            let remaining = lock_timeout.saturating_sub(waited);
             let unit = self.unit(workspace)?;
             overridden::check(self.runner.agent().session(&unit.loaded).providers())?;
 
@@ -133,20 +139,18 @@ impl Module<'_> {
             let intent = self.intent(&unit, &first_keys);
             let result = match self.location.site.backend.state_path(workspace) {
                 Some(state) => self.rekey_local(workspace, &state, intent, remaining),
-                None => self.rekey_remote(workspace, intent, remaining),
+                None => self.rekey_remote(workspace, intent, &mut replaced, remaining),
             };
             if let Ok(_) | Err(Error::Rekey(RekeyError::Unconfirmed { .. })) = result {
                 return result;
             }
 
-            // Start again, with all checks, if a file has changed. A token file can do so many
-            // times during one wait for a lock.
-            remaining = lock_timeout.saturating_sub(Duration::from_secs(start.elapsed().as_secs()));
-            let may_restart = attempts < ATTEMPTS || !remaining.is_zero();
-            if !may_restart || terminal::is_interrupted() || !self.has_reloaded(&unit) {
+            // Start again, with all checks, if a file has changed.
+            let may_restart = restarts < MAXIMUM_RESTARTS && !terminal::is_interrupted();
+            if !may_restart || !self.has_reloaded(&unit) {
                 return result;
             }
-            attempts += 1;
+            restarts += 1;
         }
     }
 
@@ -186,14 +190,16 @@ impl Module<'_> {
         copy.check_in_source(&self.verifying(goal))?;
 
         copy.commit(matches!(goal, Goal::Other(OtherMethod::Unencrypted)))?;
-        self.result(workspace, goal, Before::of(&snapshot))
+        self.result(workspace, goal, &Before::of(&snapshot))
             .map(Some)
     }
 
+    /// The first write sets `replaced`, so that a repeated rekey still reports what has changed.
     fn rekey_remote(
         &self,
         workspace: &str,
         intent: Result<Intent>,
+        replaced: &mut Option<Before>,
         lock_timeout: Duration,
     ) -> Result<Option<Rekeyed>> {
         let Some(mut snapshot) = take_snapshot(self, workspace, lock_timeout)? else {
@@ -201,7 +207,6 @@ impl Module<'_> {
         };
         let intent = intent?;
         let goal = &intent.goal;
-        let before = Before::of(&snapshot);
         self.require_encryption(workspace, goal)?;
         self.check_key(workspace, goal, &snapshot, Run::Real)?;
 
@@ -216,12 +221,13 @@ impl Module<'_> {
 
             let (error, may_retry) = match self.write(workspace, &intent, &snapshot, lock_timeout) {
                 Ok(Write::NoState) => return Ok(None),
-                Ok(Write::Done) => match self.read_back(workspace, goal, lock_timeout) {
-                    Ok(()) => {
-                        return self.result(workspace, goal, before).map(Some);
+                Ok(Write::Done) => {
+                    let before = replaced.get_or_insert_with(|| Before::of(&snapshot));
+                    match self.read_back(workspace, goal, lock_timeout) {
+                        Ok(()) => return self.result(workspace, goal, before).map(Some),
+                        Err(error) => (error, true),
                     }
-                    Err(error) => (error, true),
-                },
+                }
                 Ok(Write::Withheld) => (RekeyError::NotVerified.into(), true),
                 Err(error @ Error::Tofu(TofuError::Locked { .. })) => return Err(error),
                 Err(error @ Error::Rekey(RekeyError::ConfigurationChanged)) => return Err(error),
@@ -243,6 +249,7 @@ impl Module<'_> {
     }
 
     fn intent(&self, unit: &Unit, first_keys: &FirstKeys) -> Result<Intent> {
+        self.runner.agent().resolver.check_deleted_configs(unit)?;
         let goal = self.goal(unit)?;
 
         let session = self.runner.agent().session(&unit.loaded);
@@ -276,7 +283,7 @@ impl Module<'_> {
 
         let goal = self.goal(&self.unit(workspace)?)?;
         self.check_key(workspace, &goal, &snapshot, Run::Preview)?;
-        self.result(workspace, &goal, Before::of(&snapshot))
+        self.result(workspace, &goal, &Before::of(&snapshot))
             .map(Some)
     }
 
@@ -306,7 +313,7 @@ impl Module<'_> {
         }
     }
 
-    fn result(&self, workspace: &str, goal: &Goal, before: Before) -> Result<Rekeyed> {
+    fn result(&self, workspace: &str, goal: &Goal, before: &Before) -> Result<Rekeyed> {
         let after = goal.metadata();
         let migrated_to = match goal {
             Goal::Key(_) => None,

@@ -184,8 +184,12 @@ fn serve_call(
         Ok(unit) if !is_overridden(agent, &unit.loaded, caller) => unit,
         Err(error @ Error::Unit(_)) => return Err(error),
         Ok(_) => return Ok(Response::Declined),
-        Err(_) => {
+        // keyhost runs this `tofu` itself, and needs the agent to see all of its requests.
+        Err(error) if call.expected.is_some() => {
             agent.journal.check_configuration(caller, None)?;
+            return Err(error);
+        }
+        Err(_) => {
             let configs = agent.resolver.configs_for(&lookup, caller);
             let changed = configs
                 .iter()

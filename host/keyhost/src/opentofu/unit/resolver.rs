@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-use keyhost_config::lookup::relative;
+use keyhost_config::lookup::{FILE_NAME, relative};
+use keyhost_config::source::ConfigError;
 use keyhost_config::workspace;
 use keyhost_secrets::file;
 
@@ -108,6 +109,25 @@ impl Resolver {
             workspace: workspace.to_owned(),
             loaded,
         })
+    }
+
+    /// Fails if the unit has its configuration only because a nearer one, which was loaded, has been
+    /// deleted since.
+    pub(crate) fn check_deleted_configs(&self, unit: &Unit) -> Result<()> {
+        let chosen = &unit.loaded.variant.identity;
+        let deleted = unit
+            .site
+            .source()
+            .ancestors()
+            .take_while(|directory| !chosen.starts_with(directory))
+            .map(|directory| directory.join(FILE_NAME))
+            .find(|path| !path.exists() && self.loader.changed_file(path).is_some());
+        let Some(path) = deleted else {
+            return Ok(());
+        };
+
+        let message = format!("{} was deleted after it was loaded", shown(&path));
+        Err(ConfigError::new(message).into())
     }
 
     /// The configurations that [`Resolver::resolve`] may load for a caller, nearest first.
