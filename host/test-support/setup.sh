@@ -68,12 +68,14 @@ has_postgres() { command -v initdb >/dev/null || ls /usr/lib/postgresql/*/bin/in
 need age age
 need argon2 argon2
 need curl curl
+need fish fish
 need gpg gnupg
 need npm "nodejs npm"
 need openssl openssl
 need pass pass
 need redis-server redis-server
 need ssh-keygen openssh-client
+need zsh zsh
 if [ "$(uname)" = Linux ]; then
     need dbus-run-session dbus-daemon
     need dbus-send dbus-bin

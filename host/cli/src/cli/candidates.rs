@@ -1,7 +1,7 @@
 //! The values that a shell offers for an argument. Finding them must not print, prompt or run a
 //! configuration's commands, so any failure only leaves them out.
 
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::path::Path;
 use std::sync::atomic::Ordering;
 
@@ -11,7 +11,7 @@ use keyhost::team;
 use keyhost_config::inputs::Inputs;
 use keyhost_config::outline::Outline;
 use keyhost_config::reference::Address;
-use keyhost_secrets::terminal;
+use keyhost_secrets::{env_path, terminal};
 
 use super::team::search_for;
 use super::{Cli, Global};
@@ -82,17 +82,28 @@ fn team_summary() -> Option<team::Summary> {
 
 /// Parses the unfinished command line, which the shell passes after `--`.
 fn typed_arguments() -> Option<ArgMatches> {
-    let words: Vec<_> = std::env::args_os()
+    let mut words: Vec<_> = std::env::args_os()
         .skip(2)
         .map(|word| word.to_string_lossy().into_owned())
         .collect();
 
-    // Bash keeps the quotes, and makes each `=` a word of its own.
-    let line = words.join(" ").replace(" = ", "=");
-    let words = shell_words::split(&line).unwrap_or(words);
+    // Only clap's scripts, which 0.8.0 installed, set this variable. They keep the quotes, and Bash
+    // makes each `=` a word of its own.
+    if std::env::var_os("_CLAP_IFS").is_some() {
+        let line = words.join(" ").replace(" = ", "=");
+        words = shell_words::split(&line).unwrap_or(words);
+    }
 
     Cli::command()
         .ignore_errors(true)
-        .try_get_matches_from(words)
+        .try_get_matches_from(words.into_iter().map(expand_home))
         .ok()
+}
+
+/// Expands `~/`, which a shell does only when it runs the line.
+fn expand_home(word: String) -> OsString {
+    match (word.strip_prefix("~/"), env_path::home()) {
+        (Some(path), Some(home)) => home.join(path).into(),
+        _ => word.into(),
+    }
 }

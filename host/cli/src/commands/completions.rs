@@ -1,4 +1,5 @@
 use anyhow::Context;
+use clap_complete::Shell;
 use clap_complete::env::Shells;
 
 use crate::cli::{COMPLETION_VARIABLE, Completions};
@@ -6,9 +7,19 @@ use crate::files;
 
 /// Prints the script that makes a shell request completions from keyhost.
 pub(crate) fn run(command: &Completions) -> anyhow::Result<()> {
+    // Unlike clap's scripts, these handle quotes, and fall back to file names.
+    match command.shell {
+        Shell::Bash => files::print(include_str!("completions/keyhost.sh")),
+        Shell::Fish => files::print(include_str!("completions/keyhost.fish")),
+        Shell::Zsh => files::print(include_str!("completions/keyhost.zsh")),
+        other => files::print(clap_script(other)?),
+    }
+}
+
+fn clap_script(shell: Shell) -> anyhow::Result<String> {
     let shells = Shells::builtins();
     let shell = shells
-        .completer(&command.shell.to_string())
+        .completer(&shell.to_string())
         .context("unsupported shell")?;
 
     let mut script = Vec::new();
@@ -19,8 +30,5 @@ pub(crate) fn run(command: &Completions) -> anyhow::Result<()> {
         "keyhost",
         &mut script,
     )?;
-
-    // Without `-o filenames`, bash inserts file names unquoted, and would run shell syntax in them.
-    let script = String::from_utf8(script)?.replace("complete -o ", "complete -o filenames -o ");
-    files::print(script)
+    Ok(String::from_utf8(script)?)
 }
