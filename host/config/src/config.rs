@@ -19,7 +19,7 @@ use crate::blocks::method::Method;
 use crate::blocks::plugins::{ComponentBlocks, component_blocks, only_plugins};
 use crate::blocks::recovery::RecoveryConfig;
 use crate::blocks::states::States;
-use crate::blocks::storage::{ClientCertificate, StorageConfig, storage};
+use crate::blocks::storage::{ClientCertificate, StorageBlock, StorageConfig, storage};
 use crate::blocks::target::{Encryption, NamedMethod, Target, TargetName, encryption};
 use crate::language::evaluate::{Evaluator, Scope};
 use crate::language::names::{Symbols, Uses, locals};
@@ -42,8 +42,7 @@ pub struct Config {
     blocks: ComponentBlocks,
     encryption: Encryption,
     recovery: Option<Block>,
-    storage: StorageConfig,
-    storage_client_certificate: Option<ClientCertificate>,
+    storage: StorageBlock,
     directory: PathBuf,
     file: Option<PathBuf>,
     is_strict: bool,
@@ -186,7 +185,7 @@ impl Config {
         let encryption = encryption(&sources, &body)?;
 
         // An error in the blocks above is reported before one in `storage`.
-        let (storage, storage_client_certificate) = storage.transpose()?.unwrap_or_default();
+        let storage = storage.transpose()?.unwrap_or_default();
 
         let uses: Vec<_> = body.expressions().into_iter().map(Uses::of).collect();
         Ok(Self {
@@ -197,7 +196,6 @@ impl Config {
             recovery: body.blocks("recovery").next().cloned(),
             encryption,
             storage,
-            storage_client_certificate,
             scope,
             sources,
             directory: directory.to_owned(),
@@ -354,12 +352,18 @@ impl Config {
 
     /// The store for tokens and components' values.
     pub fn storage(&self) -> &StorageConfig {
-        &self.storage
+        &self.storage.backend
+    }
+
+    /// Why the store's URL has no value.
+    #[doc(hidden)]
+    pub fn storage_error(&self) -> Option<&ConfigError> {
+        self.storage.url_error.as_ref()
     }
 
     /// The TLS client certificate for a Redis store.
     pub fn storage_client_certificate(&self) -> Option<&ClientCertificate> {
-        self.storage_client_certificate.as_ref()
+        self.storage.client_certificate.as_ref()
     }
 
     /// Every configured target. The remote `default` block has an empty name.

@@ -84,11 +84,19 @@ fn prepare_and_run(global: &Global, command: &Exec) -> anyhow::Result<()> {
     let is_nested = global
         .agent_client()
         .is_some_and(|outer| outer.is_available());
+
+    // The lease supervisor runs in the background, where it cannot prompt, so this process reads and
+    // confirms its variables.
+    let root = Arc::clone(setup.agent.root());
+    let variables = root.config().read_variables_for(&command.addresses)?;
     if !is_nested {
         setup.unlock(global, command)?;
     }
+    if !command.addresses.is_empty() {
+        root.providers().confirm()?;
+    }
 
-    run_prepared(global, command, &setup, is_nested)
+    run_prepared(global, command, &setup, &variables, is_nested)
 }
 
 /// Starts the agent's server and opens the leases, runs the command, and then closes both.
@@ -97,10 +105,10 @@ fn run_prepared(
     global: &Global,
     command: &Exec,
     setup: &Setup,
+    variables: &Map<String, Value>,
     is_nested: bool,
 ) -> anyhow::Result<()> {
     let config = setup.agent.root().config();
-    let variables = supervisor_variables(command, setup)?;
 
     // From here on, this process forwards signals to the command and waits for it to exit.
     let (events, received) = mpsc::channel();
@@ -113,7 +121,7 @@ fn run_prepared(
     // The signal probe also removes the socket if this process is killed.
     let mut probe = SignalProbe::start(server.as_ref().map(Server::socket), &command.command);
 
-    let mut leases = LeaseManager::start(global, config, command, events.clone(), &variables)?;
+    let mut leases = LeaseManager::start(global, config, command, events.clone(), variables)?;
     let values = match leases.wait_for_values(&received) {
         Ok(values) => values,
         Err(error) => {
@@ -228,19 +236,6 @@ fn check_usage(global: &Global, command: &Exec) -> anyhow::Result<()> {
     // that, and silently lose its output.
     anyhow::ensure!(!is_output_closed(), "standard output is closed");
     Ok(())
-}
-
-/// The lease supervisor runs in the background, where it cannot prompt, so this process reads and
-/// confirms its variables.
-fn supervisor_variables(command: &Exec, setup: &Setup) -> anyhow::Result<Map<String, Value>> {
-    if command.addresses.is_empty() {
-        return Ok(Map::new());
-    }
-
-    let root = setup.agent.root();
-    let variables = root.config().read_variables()?;
-    root.providers().confirm()?;
-    Ok(variables)
 }
 
 /// Starts a thread that waits for the child that is sent to it, and reports its exit.

@@ -24,7 +24,7 @@ pub enum StorageConfig {
     },
     /// `storage "redis"`.
     Redis {
-        /// The URL, which can contain a password.
+        /// The URL, which can contain a password. It is empty if its variable has no value.
         url: Secret,
         /// A PEM file of CAs to trust instead of the system's.
         ca_certificate: Option<PathBuf>,
@@ -39,6 +39,15 @@ pub struct ClientCertificate {
     pub certificate: PathBuf,
     /// The certificate's PEM private key.
     pub key: PathBuf,
+}
+
+/// A decoded `storage` block.
+#[derive(Default)]
+pub(crate) struct StorageBlock {
+    pub(crate) backend: StorageConfig,
+    pub(crate) client_certificate: Option<ClientCertificate>,
+    /// Why a variable gives no URL. Only those who use the store need its password.
+    pub(crate) url_error: Option<ConfigError>,
 }
 
 /// The allowed attributes of each storage type. Decoding the block requires only the `url` of
@@ -62,7 +71,7 @@ pub(crate) fn storage(
     evaluator: Evaluator<'_>,
     block: &Block,
     directory: &Path,
-) -> Result<(StorageConfig, Option<ClientCertificate>), ConfigError> {
+) -> Result<StorageBlock, ConfigError> {
     let kind = block.labels.concat();
     let Some((_, known)) = ATTRIBUTES.iter().find(|(known, _)| *known == kind) else {
         let message = message!(
@@ -92,23 +101,35 @@ pub(crate) fn storage(
         Ok::<_, ConfigError>(path.map(|path| directory.join(path)))
     };
 
-    if kind == "redis" {
-        let redis = StorageConfig::Redis {
-            url: Secret::from(text(decoder.required("url")?)?),
-            ca_certificate: path("ca_certificate")?,
-        };
-        return match (path("client_certificate")?, path("client_key")?) {
-            (Some(certificate), Some(key)) => {
-                Ok((redis, Some(ClientCertificate { certificate, key })))
-            }
-            (None, None) => Ok((redis, None)),
-            _ => {
-                let message = "client_certificate and client_key must be set together";
-                Err(evaluator.error(&block.span, message.to_owned()))
-            }
-        };
+    if kind == "file" {
+        let file = path("path")?.map(|path| StorageConfig::File { path });
+        return Ok(StorageBlock {
+            backend: file.unwrap_or_default(),
+            ..StorageBlock::default()
+        });
     }
 
-    let file = path("path")?.map(|path| StorageConfig::File { path });
-    Ok((file.unwrap_or_default(), None))
+    let url = decoder.required("url")?;
+    let (url, url_error) = match text(url) {
+        Err(error) if evaluator.varies(&url.value) => (String::new(), Some(error)),
+        result => (result?, None),
+    };
+    let backend = StorageConfig::Redis {
+        url: Secret::from(url),
+        ca_certificate: path("ca_certificate")?,
+    };
+
+    let client_certificate = match (path("client_certificate")?, path("client_key")?) {
+        (Some(certificate), Some(key)) => Some(ClientCertificate { certificate, key }),
+        (None, None) => None,
+        _ => {
+            let message = "client_certificate and client_key must be set together";
+            return Err(evaluator.error(&block.span, message.to_owned()));
+        }
+    };
+    Ok(StorageBlock {
+        backend,
+        client_certificate,
+        url_error,
+    })
 }

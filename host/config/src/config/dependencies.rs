@@ -12,6 +12,7 @@ use serde_json::{Map, Value};
 
 use super::Config;
 use crate::blocks::decode::KeySource;
+use crate::blocks::target::TargetName;
 use crate::language::evaluate::OtherValue;
 use crate::language::graph;
 use crate::language::origin::{self, Origin};
@@ -207,11 +208,86 @@ impl Config {
     /// [`ConfigError`] if a variable's `command` or `file` fails.
     pub fn read_variables(&self) -> Result<Map<String, Value>, ConfigError> {
         let skipped = self.member_only_variables();
-        let variables = self.evaluator().variables(|name| !skipped.contains(name))?;
+        self.read_selected(|name| !skipped.contains(name))
+    }
 
-        Ok(variables
+    /// Reads the same sources as [`Config::read_variables`], while they can still prompt.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if the key of a state or plan needs a source that fails. Any other failure is
+    /// reported when its variable is used.
+    #[doc(hidden)]
+    pub fn read_ahead(&self) -> Result<(), ConfigError> {
+        let providers: Vec<_> = self
+            .targets()
+            .filter(|name| *name != TargetName::Storage)
+            .flat_map(|name| self.providers_of(&name).unwrap_or_default())
+            .collect();
+        self.read_behind(&providers)?;
+
+        let skipped = self.member_only_variables();
+        for name in self.scope.variable_names() {
+            if self.scope.source(name).is_some() && !skipped.contains(name) {
+                let _ = self.read_selected(|other| other == name);
+            }
+        }
+        Ok(())
+    }
+
+    /// Like [`Config::read_variables`], but reads only what these ephemeral resources need.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if such a `command` or `file` fails.
+    #[doc(hidden)]
+    pub fn read_variables_for(
+        &self,
+        resources: &[Address],
+    ) -> Result<Map<String, Value>, ConfigError> {
+        // The store also has the metadata of a resource's keys.
+        let uses_store = |resource: &Address| {
+            self.providers_behind(resource).len() > 1
+                || self
+                    .component(resource)
+                    .is_ok_and(|component| component.grants.storage)
+        };
+
+        let mut users = resources.to_vec();
+        if self.has_target(&TargetName::Storage) && resources.iter().any(uses_store) {
+            users.extend(self.providers_of(&TargetName::Storage)?);
+        }
+        self.read_behind(&users)
+    }
+
+    /// Reads the variables of these blocks, and of the key providers behind them.
+    fn read_behind(&self, users: &[Address]) -> Result<Map<String, Value>, ConfigError> {
+        let needed: BTreeSet<_> = users
+            .iter()
+            .flat_map(|user| self.providers_behind(user))
+            .flat_map(|address| self.variables_of(&address, |_| true))
+            .collect();
+        self.read_selected(|name| needed.contains(name))
+    }
+
+    /// Reads the sources of the selected variables, and returns all values that are known then.
+    fn read_selected(
+        &self,
+        is_selected: impl Fn(&str) -> bool,
+    ) -> Result<Map<String, Value>, ConfigError> {
+        Ok(self
+            .evaluator()
+            .variables(is_selected)?
             .into_iter()
             .filter_map(|(name, value)| Some((name, serde_json::to_value(&value).ok()?)))
+            .collect())
+    }
+
+    /// The key providers of a target's method and fallbacks.
+    fn providers_of(&self, name: &TargetName) -> Result<Vec<Address>, ConfigError> {
+        Ok(self
+            .target(name)?
+            .methods
+            .iter()
+            .filter_map(|named| named.method.key_provider().cloned())
             .collect())
     }
 
@@ -308,11 +384,7 @@ impl Config {
             .cloned()
             .collect();
         for name in self.targets() {
-            for named in self.target(&name)?.methods {
-                if let Some(provider) = named.method.key_provider() {
-                    users.push(provider.clone());
-                }
-            }
+            users.extend(self.providers_of(&name)?);
         }
 
         Ok(users

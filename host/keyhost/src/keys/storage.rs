@@ -19,8 +19,12 @@ pub use keyhost_storage::{Bucket, Storage};
 /// `~/.local/share/keyhost/storage.redb`. It is opened or connected only on first use.
 ///
 /// # Errors
-/// [`ConfigError`] if a Redis URL or certificate is invalid.
+/// [`ConfigError`] if a Redis URL or certificate is missing or invalid.
 pub fn configured(config: &Config) -> Result<Arc<dyn Storage>, ConfigError> {
+    if let Some(error) = config.storage_error() {
+        return Err(error.clone());
+    }
+
     Ok(match config.storage() {
         StorageConfig::Default => match default_file() {
             Some(path) => Arc::new(EmbeddedStorage::new(path)),

@@ -127,7 +127,7 @@ impl Setup {
             return Ok(());
         }
 
-        self.module.config().read_variables()?;
+        self.module.config().read_ahead()?;
         self.agent.prefetch(&self.invocation);
 
         let (confirmed, unlocked) = side_by_side(
