@@ -97,9 +97,11 @@ fn quotes_key(error: &clap::Error) -> bool {
 /// Runs as a credentials helper.
 ///
 /// Clients sometimes hide standard error, so a clap error becomes an ordinary error, which is also
-/// copied to the log file. Clients write all of their input even if the arguments are invalid, so
+/// relayed and logged. Clients write all of their input even if the arguments are invalid, so
 /// standard input is drained before a usage error is returned.
 fn as_helper(arguments: Result<Vec<std::ffi::OsString>, error::UsageError>) -> anyhow::Result<()> {
+    stderr::relay_helper_errors();
+
     let usage_error = match arguments.map(cli::Cli::try_parse_from) {
         Ok(Ok(cli)) => return commands::run(cli),
         Ok(Err(error)) => {

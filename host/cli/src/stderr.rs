@@ -17,6 +17,7 @@ use crate::cli::LogLevel;
 use crate::color::Color;
 
 static COPIES_WARNINGS: AtomicBool = AtomicBool::new(false);
+static COPIES_ERRORS: AtomicBool = AtomicBool::new(false);
 
 /// The warnings that [`warning_only_on_failure`] holds back.
 static HELD_WARNINGS: Mutex<Option<Vec<String>>> = Mutex::new(None);
@@ -59,6 +60,12 @@ pub(crate) fn relay_warnings() {
     COPIES_WARNINGS.store(!std::io::stderr().is_terminal(), Ordering::Relaxed);
 }
 
+/// Makes the credentials helper's errors reach the user. `tofu init` discards them, and continues
+/// without a token.
+pub(crate) fn relay_helper_errors() {
+    COPIES_ERRORS.store(!std::io::stderr().is_terminal(), Ordering::Relaxed);
+}
+
 fn copy_warning(text: &str) {
     if COPIES_WARNINGS.load(Ordering::Relaxed) {
         relay::warning(text);
@@ -78,12 +85,12 @@ pub(crate) fn error(error: &anyhow::Error) {
 
 /// Prints an error whose commands need other options than the running one's.
 pub(crate) fn error_with(advice: &Advice, error: &anyhow::Error) {
-    let text = crate::error::with_help(error).to_string();
-    note(&log_and_label(
-        "error",
-        Color::Red,
-        &advice.complete_help(&text),
-    ));
+    let text = advice.complete_help(&crate::error::with_help(error).to_string());
+    note(&log_and_label("error", Color::Red, &text));
+
+    if COPIES_ERRORS.load(Ordering::Relaxed) {
+        relay::warning(&format!("the credentials helper failed: {text}"));
+    }
 }
 
 /// Prints a warning.

@@ -1,4 +1,4 @@
-//! Shows the warnings of a key request to the user, although `tofu` hides its standard error.
+//! Shows the messages of a key or token request to the user, although `tofu` hides its standard error.
 
 use std::env;
 use std::fs::{self, File};

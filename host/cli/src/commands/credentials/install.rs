@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 use anyhow::{Context, bail};
+use keyhost_config::Config;
 use keyhost_config::template::quote_literal;
 use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::message::message;
@@ -63,25 +64,23 @@ fn warn_about_setup(global: &Global) {
         ));
     }
 
-    // Report configuration problems now, because the client would later show a different error, or
-    // none at all.
-    match global.load_config() {
-        Err(error) => stderr::warning(&message!(
-            "the helper is not ready",
-            cause = error::explain(&error)
-        )),
-        Ok(config)
-            if config
-                .addresses(PluginKind::CredentialsHelper)
-                .next()
-                .is_none() =>
-        {
-            stderr::warning(
-                "the helper is not ready\n  the configuration has no credentials_helper block",
-            );
-        }
-        Ok(_) => {}
-    }
+    let cause = match global.load_config() {
+        Err(error) => error::explain(&error),
+        Ok(config) if has_helper(&config) => return,
+        Ok(_) => message!("the configuration has no credentials_helper block"),
+    };
+    stderr::warning(&message!(
+        "the helper is not ready",
+        cause = cause,
+        help = "for a complete example, see docs/reference/tokens-and-leases.md#beside-a-team-key"
+    ));
+}
+
+fn has_helper(config: &Config) -> bool {
+    config
+        .addresses(PluginKind::CredentialsHelper)
+        .next()
+        .is_some()
 }
 
 /// The file in which `tofu login` has saved tokens without a helper.
