@@ -430,35 +430,42 @@ impl<'p, T, F: Fn(&PrivateKey) -> Attempt<T>> Search<'p, F> {
 
     /// The error for a search that found no key. `advice` applies if the user has keys, but none is
     /// a recipient. `is_default` says that the user named no key.
-    fn into_error(mut self, advice: Option<&str>, is_default: bool) -> Error {
-        if !self.unmatched.is_empty() && !self.is_cancelled {
-            // A key that could not be read may be a recipient.
-            let advice = if self.problems.is_empty() {
-                advice
-            } else {
-                None
-            };
-            let names = self.unmatched.join(", ");
-            self.problems.insert(
-                0,
-                message!("none of your keys ({names}) is a recipient").or_help(advice),
-            );
-        }
+    fn into_error(self, advice: Option<&str>, is_default: bool) -> Error {
+        // A key that could not be used may be a recipient.
+        let is_key_missing = self.problems.is_empty();
+        let has_other_keys = !self.unmatched.is_empty() && !self.is_cancelled;
 
-        let is_variable_hidden = is_default && env::var_os(EXEC_VARIABLE).is_some();
-        let has_problems = !self.problems.is_empty();
         let mut problems = self.problems.into_iter();
-        let mut first = problems
-            .next()
-            .unwrap_or_else(|| message!("found no private key in ~/.ssh"));
-        if is_variable_hidden {
+        let mut first = if has_other_keys {
+            let names = self.unmatched.join(", ");
+            message!("none of your keys ({names}) is a recipient")
+        } else {
+            problems
+                .next()
+                .unwrap_or_else(|| message!("found no private key in ~/.ssh"))
+        };
+
+        if is_default && sops::has_command() {
+            first = first.help(format!(
+                "keyhost does not run {}; to use that key, set {COMMAND_VARIABLE} to the same command",
+                sops::COMMAND_VARIABLE
+            ));
+        } else if is_default && env::var_os(EXEC_VARIABLE).is_some() {
             first = first.help(format!(
                 "`keyhost exec` hides {VARIABLE} from its command; set {FILE_VARIABLE} or {COMMAND_VARIABLE} instead"
             ));
-        } else if !has_problems {
-            first = first.help(format!("set {VARIABLE}, {FILE_VARIABLE} or identity_file"));
+        } else if is_key_missing && (is_default || !has_other_keys) {
+            first = first.help(format!(
+                "if your private key is elsewhere, set {FILE_VARIABLE} to its path, or {VARIABLE} to its contents"
+            ));
         }
 
+        if is_key_missing
+            && has_other_keys
+            && let Some(advice) = advice
+        {
+            first = first.help(advice);
+        }
         Error::AccessDenied(first.causes(problems).to_string())
     }
 }

@@ -289,18 +289,22 @@ fn missing(file: &str) -> Message {
 }
 
 fn locked(file: &str, causes: &[Message], may_be_member: bool, is_foreign: bool) -> Message {
-    let message = message!(
-        "cannot unlock {file} as any of its members",
-        causes = causes
-    );
+    let summary = message!("cannot unlock {file} as any of its members");
 
     // A user who could not be prompted may be a member too.
+    let message = summary.clone().causes(causes);
     if may_be_member || terminal::was_needed(&message) {
         return message;
     }
-    if is_foreign {
-        return message
-            .help("have that team add your public key, then update your copy of its key file");
-    }
-    message.help("to become a member, have one run `keyhost team add` with your public key")
+
+    let join = if is_foreign {
+        "have that team add your public key, then update your copy of its key file"
+    } else {
+        "to become a member, have one run `keyhost team add` with your public key"
+    };
+    // The user's own keys are the first cause. A newcomer does not need a CI job's passphrase.
+    summary
+        .causes(causes.first())
+        .help(join)
+        .causes(causes.iter().skip(1))
 }

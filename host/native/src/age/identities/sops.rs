@@ -14,6 +14,13 @@ use zeroize::Zeroizing;
 use super::{MAXIMUM_FILE_SIZE, PrivateKey, Prompt};
 use crate::age::text;
 
+/// Has a command that prints a key. That command may prompt, so keyhost never runs it.
+pub(super) const COMMAND_VARIABLE: &str = "SOPS_AGE_KEY_CMD";
+
+pub(super) fn has_command() -> bool {
+    env::var_os(COMMAND_VARIABLE).is_some_and(|line| !line.is_empty())
+}
+
 /// All of the keys. As in sops, a variable does not replace the default file.
 pub(super) fn keys() -> Vec<PrivateKey> {
     let contents = [
