@@ -207,7 +207,9 @@ impl Agent {
     /// Shows a warning about the choice of a key once, and keeps it for the end of the command.
     pub(crate) fn warn_about_key(&self, warning: &Message) {
         let text = warning.to_string();
-        self.warn_once(&text);
+        if !self.options.defers_key_warnings {
+            self.warn_once(&text);
+        }
 
         let mut kept = lock(&self.key_warnings);
         if !kept.contains(&text) {

@@ -45,7 +45,7 @@ pub struct Invocation {
     pub saves_plan: bool,
     /// Whether the subcommand usually writes the state.
     pub(super) changes_state: bool,
-    is_plan: bool,
+    pub(super) is_plan: bool,
     pub(super) is_terragrunt: bool,
     command: CommandLine,
 }
