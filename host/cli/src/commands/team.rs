@@ -255,14 +255,22 @@ fn members(arguments: &[PathBuf]) -> anyhow::Result<Vec<NewMember>> {
             let address = Address::parse(PluginKind::KeyProvider, text)
                 .map_err(|error| UsageError::new(error.to_string()))?;
             members.push(NewMember::provider(address));
-        } else if is_key(text) {
-            members.push(NewMember::key(text)?);
+        } else if let Some(key) = public_key(text) {
+            members.push(NewMember::key(key)?);
         } else {
             let bytes = files::read_up_to(path, MAXIMUM_SIZE)?;
             members.extend(NewMember::keys(&bytes, path)?);
         }
     }
     Ok(members)
+}
+
+/// The key in an argument, without the label that `age-keygen` or a plugin prints before it.
+fn public_key(text: &str) -> Option<&str> {
+    match text.split_once(": ") {
+        Some((label, key)) if !is_key(label) && is_key(key) => Some(key),
+        _ => is_key(text).then_some(text),
+    }
 }
 
 fn is_key(text: &str) -> bool {
@@ -275,7 +283,7 @@ pub(super) fn identify(arguments: &[String]) -> anyhow::Result<Vec<Who>> {
     let mut names = Vec::new();
     for text in arguments {
         let is_file = text.ends_with(".pub") && Path::new(text).is_file();
-        if is_file || is_key(text) {
+        if is_file || public_key(text).is_some() {
             for member in members(&[text.into()])? {
                 names.push(Who::Key(member.id()));
             }

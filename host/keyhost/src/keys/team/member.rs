@@ -1,11 +1,12 @@
 //! A team's members: public keys, and `key_provider` blocks that encrypt the team's secret.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use keyhost_config::reference::Address;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::sha256::Digest;
-use keyhost_secrets::shown_text::is_harmless;
+use keyhost_secrets::shown_text::{self, is_harmless};
 
 use super::contents::Removal;
 use super::keys::Key;
@@ -192,4 +193,21 @@ pub(crate) fn is_name(text: &str) -> bool {
         && text.chars().all(is_name_character)
         && !text.starts_with('-')
         && !text.starts_with("key_provider.")
+}
+
+/// Advice for a name that no key has, if it is a part of `known` names, as `dave` is of `dave@laptop`.
+pub(crate) fn suggest_names<'a>(
+    name: &str,
+    known: impl Iterator<Item = &'a str>,
+) -> Option<String> {
+    let name = name.to_lowercase();
+    let similar: BTreeSet<_> = known
+        .filter(|other| other.to_lowercase().contains(&name))
+        .collect();
+    if similar.is_empty() {
+        return None;
+    }
+
+    let names = Vec::from_iter(similar).join(" or ");
+    Some(format!("did you mean {}?", shown_text::sanitize(&names)))
 }

@@ -11,7 +11,7 @@ use super::draft::Draft;
 use crate::error::Result;
 use crate::keys::team::contents::{Contents, Removal};
 use crate::keys::team::error::{TeamError, refused};
-use crate::keys::team::member::{Holder, Member};
+use crate::keys::team::member::{Holder, Member, suggest_names};
 use crate::keys::team::{Effort, has_private_key, replaced};
 
 const ASK_ANOTHER: &str = "have a member who stays run this command";
@@ -166,11 +166,15 @@ fn select(contents: &Contents, names: &[String], file: &str) -> Result<Vec<Remov
         .iter()
         .find(|name| !all.iter().any(|holder| is_named(holder, name)))
     {
-        return Err(refused(message!(
-            "{file} has no member or recovery key {}",
-            shown_text::path(name.as_ref()),
-            help = "`keyhost team list` shows the names and fingerprints"
-        )));
+        let help = suggest_names(name, all.iter().map(|holder| holder.name.as_str()));
+        return Err(refused(
+            message!(
+                "{file} has no member or recovery key {}",
+                shown_text::path(name.as_ref())
+            )
+            .or_help(help.as_deref())
+            .help("`keyhost team list` shows the names and fingerprints"),
+        ));
     }
 
     all.retain(|holder| names.iter().any(|name| is_named(holder, name)));

@@ -9,7 +9,7 @@ use crate::error::Result;
 use crate::keys::readers::{Readers, Recipient};
 use crate::keys::team::contents::{Contents, Removal};
 use crate::keys::team::error::refused;
-use crate::keys::team::member::{Holder, ProviderKey};
+use crate::keys::team::member::{Holder, ProviderKey, suggest_names};
 use crate::keys::team::metadata::Id;
 use crate::opentofu::team::history;
 
@@ -149,11 +149,14 @@ fn keys_of(
         .map(|record| record.id.clone())
         .collect();
     if ids.is_empty() {
-        return Err(refused(message!(
+        let known = files.iter().flatten().map(|record| record.name.as_str());
+        let message = message!(
             "no key file has recorded a member or recovery key {}",
-            shown_text::path(name.as_ref()),
-            help = "check the name with `keyhost team list`, or pass the person's public key"
-        )));
+            shown_text::path(name.as_ref())
+        )
+        .or_help(suggest_names(name, known).as_deref())
+        .help("check the name with `keyhost team list`, or pass the person's public key");
+        return Err(refused(message));
     }
 
     let commented = recipients
