@@ -143,7 +143,8 @@ fn rotate(global: &Global, command: &StateRotate) -> anyhow::Result<()> {
 
         let rotated = encryption.rotate(contents, kind)?;
         if let Sealed::Envelope(envelope) = &rotated.sealed {
-            report.send(before.changes(&Readers::of_envelope(envelope)))?;
+            let after = Readers::of_envelope(envelope);
+            report.send(targets.providers.reader_changes(&before, &after))?;
         }
 
         let outcome = Outcome {

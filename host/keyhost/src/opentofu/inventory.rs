@@ -213,6 +213,7 @@ impl<'a> Inventory<'a> {
             program: self.program.clone(),
             key_versions: self.key_versions.clone(),
             first_keys: None,
+            has_dropped_migration: false,
         }
     }
 

@@ -97,6 +97,9 @@ pub struct Rekeyed {
     /// The KMS key versions that the team's key file needs, which a rekey does not change.
     #[doc(hidden)]
     pub member_versions: Vec<MemberVersion>,
+    /// Describes how the readers change.
+    #[doc(hidden)]
+    pub reader_changes: Vec<String>,
 }
 
 /// What a [`Rekeyed`] says about the state that was replaced.
@@ -327,15 +330,18 @@ impl Module<'_> {
             _ => None,
         };
 
+        let old_readers = Readers::of(&before.metadata);
+        let new_readers = Readers::of(&after);
         Ok(Rekeyed {
+            reader_changes: providers.reader_changes(&old_readers, &new_readers),
             member_versions: team
                 .as_ref()
                 .map(|team| member_versions(team, providers, &self.runner.key_versions))
                 .unwrap_or_default(),
             has_forgeable_fallback: team.is_some() && !fallbacks::forgeable(providers).is_empty(),
             needs_retire: team.is_some_and(|team| team.file.contents.accepted().next().is_some()),
-            before: Readers::of(&before.metadata),
-            after: Readers::of(&after),
+            before: old_readers,
+            after: new_readers,
             context_changes: context_changes(&before.metadata, &after),
             migrated_to,
             was_unencrypted: before.is_unencrypted,
@@ -361,7 +367,7 @@ impl Module<'_> {
             .method
             .key_provider()
             .ok_or_else(|| RekeyError::NoKeyProvider(named.address.clone()))?;
-        if migration.keeps_own_block() {
+        if migration.keeps_own_block() && !self.runner.has_dropped_migration {
             check_own_block(unit, address, None)?;
         }
 

@@ -39,6 +39,8 @@ pub(crate) struct Runner<'a> {
     pub(crate) agent: &'a Agent,
     pub(crate) encryption: Encryption,
     pub(crate) migration: Migration,
+    /// Whether the user named a method of the module, which is not initialized for this location.
+    pub(crate) has_dropped_migration: bool,
     /// The `tofu` program, if the caller chose one.
     pub(crate) program: Option<OsString>,
     pub(crate) key_versions: CurrentVersions,

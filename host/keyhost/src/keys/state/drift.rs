@@ -1,6 +1,10 @@
 //! How the key of stored data differs from one that the configuration would create now.
 
+use std::collections::BTreeSet;
+
 use keyhost_config::reference::Address;
+use keyhost_config::target::TargetName;
+use keyhost_secrets::shown_text::sanitize;
 use serde_json::{Value, json};
 
 use crate::error::Result;
@@ -139,6 +143,45 @@ impl Drift {
         }
 
         lines.extend(describe_recipients(&others, &configured_others));
+        lines
+    }
+}
+
+impl KeyProviders<'_> {
+    /// Like [`Readers::changes`], but takes a team's members from its key file. The old metadata lacks
+    /// those who joined after the last write, although they can read the data.
+    #[doc(hidden)]
+    pub fn reader_changes(&self, before: &Readers, after: &Readers) -> Vec<String> {
+        let team = [TargetName::State, TargetName::Plan]
+            .iter()
+            .filter_map(|name| Team::load(self, &self.blocks.team_of(name)?).ok())
+            .find(|team| after.generation == Some(team.file.contents.current().reference));
+        let Some((team, old)) = team.zip(before.generation) else {
+            return before.changes(after);
+        };
+
+        let contents = &team.file.contents;
+        let Some(position) = contents.position(&old) else {
+            let mut lines = vec![format!("changed the team key to {}", team.block.name())];
+            lines.extend(before.changes_outside_team(after));
+            return lines;
+        };
+
+        let mut known = before.clone();
+        let (members, _) = after.split_team();
+        known.recipients.extend(members.without(before).recipients);
+        let mut lines = known.changes(after);
+
+        let mut seen: BTreeSet<_> = contents.ids().collect();
+        let listed = before.recipients.iter().chain(&before.recovery);
+        seen.extend(listed.filter_map(|key| key.fingerprint.clone()));
+        for generation in &contents.generations[position + 1..] {
+            for removal in &generation.removed {
+                if seen.insert(removal.id.clone()) {
+                    lines.push(format!("removed {}", sanitize(&removal.name)));
+                }
+            }
+        }
         lines
     }
 }

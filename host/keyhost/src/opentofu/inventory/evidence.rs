@@ -81,6 +81,7 @@ impl Evidence<'_> {
             locations.push(self.location(backend, StateVariables::default()));
         }
 
+        let is_complete = self.declared.locations.is_empty() && inferred.uncertainty.is_none();
         if let Some(saved) = &saved {
             self.apply_saved(&mut locations, saved);
             if !self.is_covered(&locations, saved) {
@@ -95,8 +96,13 @@ impl Evidence<'_> {
         let unmigrated = self.unmigrated(&locations, saved.is_some())?;
         if missing_backend.is_none() && unmigrated.is_none() {
             for location in &mut locations {
-                location.absence = self.absence(location);
+                location.gap = self.absence(location);
             }
+        }
+
+        // Usually the `backend` block was edited, and the error for the stale location says so.
+        if is_complete && let Some(saved) = locations.iter_mut().find(|one| one.may_be_stale) {
+            saved.gap = saved.gap.take().or_else(|| gaps.pop());
         }
 
         gaps.extend(missing_backend);

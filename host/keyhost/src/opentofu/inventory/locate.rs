@@ -108,6 +108,7 @@ impl<'a> Module<'a> {
             program: None,
             key_versions: CurrentVersions::default(),
             first_keys: None,
+            has_dropped_migration: false,
         };
 
         let resolver = &server.agent().resolver;

@@ -87,7 +87,7 @@ impl Explain for TofuError {
             Self::Undecryptable(text) => Message::parse(text),
             Self::NotInitialized => message!(
                 "the backend is not initialized\n  a method of the module needs the module itself",
-                help = "run `tofu init` for this backend in the module"
+                help = "run `tofu init -reconfigure` in the module with this location's backend settings, then repeat this command"
             ),
             Self::NoKeyRequested(program) => message!(
                 "{program} requested no key",

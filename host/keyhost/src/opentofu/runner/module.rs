@@ -134,8 +134,21 @@ impl<'a> Module<'a> {
             ));
         }
 
-        module.initialize()?;
-        Ok(module)
+        match module.initialize() {
+            // A module is initialized for one location at a time. An earlier run may have migrated
+            // this one, which then needs only keyhost's own keys.
+            Err(Error::Tofu(TofuError::NotInitialized))
+                if matches!(module.runner.migration, Migration::From(_)) =>
+            {
+                let runner = Runner {
+                    migration: Migration::None,
+                    has_dropped_migration: true,
+                    ..module.runner.clone()
+                };
+                Self::at(runner, module.location.clone(), module.launch.clone())
+            }
+            result => result.map(|()| module),
+        }
     }
 
     /// A module with the same keys and methods, and an empty local backend in a temporary
@@ -527,7 +540,7 @@ impl<'a> Module<'a> {
                 Sign::UnlistedWorkspaces,
             ))
         } else {
-            self.location.absence.clone()
+            self.location.gap.clone()
         };
         Ok((names, gap))
     }
@@ -653,6 +666,11 @@ impl<'a> Module<'a> {
                 EventKind::Failed(reason) => observed.failure = Some(reason),
                 _ => {}
             }
+        }
+
+        let is_unreadable = observed.failure.is_some() || observed.has_unencrypted_state();
+        if self.runner.has_dropped_migration && is_unreadable {
+            return Err(TofuError::NotInitialized.into());
         }
 
         if !observed.process.succeeded {

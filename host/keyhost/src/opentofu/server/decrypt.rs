@@ -5,7 +5,7 @@
 //! renamed, or try a second configuration. It passes the ciphertext here instead, and rewrites a
 //! state that was decrypted this way with the next apply.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use keyhost_config::inputs::Inputs;
 use keyhost_config::lookup::relative_to;
@@ -15,7 +15,7 @@ use keyhost_config::reference::Address;
 use keyhost_config::target::{NamedMethod, TargetName};
 use keyhost_config::template::quote;
 use keyhost_native::RESTART_AFTER_LOGIN;
-use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::message::{Explain, Message, message, shell_word};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text::{self, sanitize};
 
@@ -23,7 +23,7 @@ use super::provide::record_metadata;
 use super::request::Resolved;
 use crate::error::{Error, Result, failure};
 use crate::keys::decision::Decision;
-use crate::keys::key_provider::metadata::{MetadataError, StoredMetadata};
+use crate::keys::key_provider::metadata::{MetadataError, StoredMetadata, listed};
 use crate::keys::key_provider::output::DecryptionKey;
 use crate::keys::method;
 use crate::keys::migration::{Migration, OtherMethod};
@@ -481,22 +481,29 @@ impl Undecryptable<'_> {
         {
             return message.without_help().cause(&moved);
         }
+        if self.has_other_key()
+            && let Some(moved) = self.parent_team()
+        {
+            return message.without_help().cause(&moved);
+        }
         if let Some(advice) = self.lost_conversion() {
             return message.without_help().help(advice);
         }
 
-        let message = match self.module_method() {
-            Some(method) if self.lacks_own_metadata() => message.cause(&format!(
-                "the module's own `encryption` block uses {}",
-                sanitize(&method)
-            )),
-            _ => message,
-        };
+        let module_method = self
+            .module_method()
+            .filter(|_| self.lacks_own_metadata())
+            .map(|method| {
+                message!(
+                    "the module's own `encryption` block uses {}",
+                    sanitize(&method)
+                )
+            });
+        let message = message.causes(&module_method);
 
         let is_migration = self.resolved.call.plaintext.is_migration;
         let message = if is_migration && self.lacks_own_metadata() {
-            message.without_help().help("`--migrate-from method.TYPE.NAME` must name the method that encrypted the state; if it does, see tofu's error")
-                .help("if the state was written under `keyhost exec`, copy that method and its key provider into keyhost.hcl as a fallback, unset TF_ENCRYPTION, and rekey without the option")
+            self.for_migration().causes(module_method)
         } else if is_migration {
             message.or_help(Some(
                 "check the passphrase or key; if it was changed, add the old method as a fallback",
@@ -507,8 +514,11 @@ impl Undecryptable<'_> {
             message.or_help(Some("check the passphrase or key; if it was changed, add the old method as a fallback, or run `keyhost rekey --migrate-from method.TYPE.NAME` for a method of the module"))
         };
 
-        if !self.excludes_parent || self.has_known_cause() || self.resolved.call.keys != Keys::Usual
-        {
+        let is_outdated = self
+            .causes
+            .iter()
+            .any(|(_, error)| matches!(error, Error::Team(TeamError::NewerGeneration { .. })));
+        if !self.could_try_parent() || self.has_known_cause() || is_outdated {
             return message;
         }
 
@@ -520,6 +530,24 @@ impl Undecryptable<'_> {
         message.help(format!(
             "the state {reason}, so no parent's key was tried; to allow that once, pass `--migrate-from parent`"
         ))
+    }
+
+    /// For a state that has yet to be migrated. That it lacks keyhost's metadata explains nothing.
+    fn for_migration(&self) -> Message {
+        let subject = subject(&self.resolved.unit, &TargetName::State);
+        let providers = self
+            .candidates
+            .iter()
+            .find(|stored| !stored.is_empty())
+            .map(|stored| Vec::from_iter(stored.keys().cloned()))
+            .map(|names| format!("it was encrypted with {}", listed(&names)));
+
+        message!(
+            "the migration's method cannot decrypt {subject}",
+            causes = providers,
+            help = "check the old passphrase or key, and that `--migrate-from method.TYPE.NAME` names the method that encrypted the state",
+            help = "if the state was written under `keyhost exec`, copy that method and its key provider into keyhost.hcl as a fallback, unset TF_ENCRYPTION, and rekey without the option"
+        )
     }
 
     /// The state's method in a block that Terragrunt has generated, where the user does not see it.
@@ -550,6 +578,43 @@ impl Undecryptable<'_> {
         ))
     }
 
+    /// Whether `--migrate-from parent` would try another key.
+    fn could_try_parent(&self) -> bool {
+        self.excludes_parent && self.resolved.call.keys == Keys::Usual
+    }
+
+    /// Like [`Self::other_team`], for the key file of a parent directory.
+    fn parent_team(&self) -> Option<Message> {
+        if !self.could_try_parent() {
+            return None;
+        }
+
+        let generation = self.candidates.iter().find_map(GenerationRef::of)?;
+        let above = self.session.identity().parent()?.parent()?;
+        let file = self.file_with(&generation, |directory| above.starts_with(directory))?;
+        Some(message!(
+            "{} has that generation",
+            shown(&file),
+            help = "if you moved the module or gave it its own key, run `keyhost rekey --migrate-from parent {}`",
+            shell_word(&shown(self.resolved.unit.site.source()))
+        ))
+    }
+
+    /// A `*.team` file in the selected directories of the repository that lists a generation.
+    fn file_with(
+        &self,
+        generation: &GenerationRef,
+        is_selected: impl Fn(&Path) -> bool,
+    ) -> Option<PathBuf> {
+        let tree = self.resolved.lookup.tree();
+        tree.listings
+            .iter()
+            .filter(|listing| is_selected(&listing.path))
+            .flat_map(|listing| listing.files.iter().map(|name| listing.path.join(name)))
+            .filter(|path| path.extension() == Some("team".as_ref()) && path.is_file())
+            .find(|path| KeyFile::read(path).is_ok_and(|file| file.contents.has(generation)))
+    }
+
     /// Names a key file elsewhere in the repository that lists the state's generation. Neither is
     /// authenticated, so this serves only as advice.
     fn other_team(&self) -> Option<Message> {
@@ -560,20 +625,9 @@ impl Undecryptable<'_> {
             ))
         })?;
 
-        let tree = self.resolved.lookup.tree();
         let module = self.resolved.unit.site.source();
         // The key files above the module are its own, or those that `--migrate-from parent` tries.
-        let file = tree
-            .listings
-            .iter()
-            .filter(|listing| !module.starts_with(&listing.path))
-            .flat_map(|listing| listing.files.iter().map(|name| listing.path.join(name)))
-            .filter(|path| {
-                path.extension()
-                    .is_some_and(|extension| extension == "team")
-                    && path.is_file()
-            })
-            .find(|path| KeyFile::read(path).is_ok_and(|file| file.contents.has(&generation)))?;
+        let file = self.file_with(&generation, |directory| !module.starts_with(directory))?;
 
         let from_config = relative_to(&canonical(self.session.path().parent()?), &file);
         let literal = |text: &str| quote(&sanitize(text));

@@ -99,7 +99,7 @@ impl Doubts {
             Some(block) => {
                 let warning = warning.cause(&format!(
                     "the state cannot confirm the key, because {block} may decrypt it with another master key"
-                ));
+                )).help("if the two blocks differ only in a login, use one keyhost.hcl, and take the login from a variable");
                 doubts.add_warning(Kind::PassedOverOpaque, Some(warning));
             }
             None => doubts.add_warning(Kind::PassedOver, Some(warning)),

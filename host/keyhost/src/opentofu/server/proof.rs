@@ -277,6 +277,7 @@ fn read_with_own_key(
         program: None,
         key_versions: CurrentVersions::default(),
         first_keys: None,
+        has_dropped_migration: false,
     };
 
     let mut launch = Launch::direct(&runner);

@@ -267,7 +267,9 @@ impl Explain for UnitError {
             ),
             Self::StaleBackend { location } => message!(
                 "the module is initialized with other backend settings than it has now\n  {location}",
-                help = "run `keyhost exec -- tofu init -reconfigure`, or `keyhost exec -- tofu init -migrate-state` to move the states; if both locations are in use, declare them in the `states` block"
+                help = "if the states have already been moved, or the module is a new copy, run `keyhost exec -- tofu init -reconfigure`",
+                help = "only to move the states to a location that has none, run `keyhost exec -- tofu init -migrate-state`",
+                help = "if both locations are in use, declare them in the `states` block"
             ),
             Self::MissingModule { place } => message!(
                 "{place}: the declared directory is not a module or Terragrunt unit",

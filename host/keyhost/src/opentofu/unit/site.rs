@@ -395,8 +395,8 @@ pub(crate) struct Location {
     /// Whether only `.terraform` names this location, so that `tofu` has to confirm that it is
     /// current.
     pub(crate) may_be_stale: bool,
-    /// The gap of a local state that this checkout lacks. It concerns only this location's keys.
-    pub(crate) absence: Option<Gap>,
+    /// A gap that counts only once this location is open, such as a local state that the checkout lacks.
+    pub(crate) gap: Option<Gap>,
 }
 
 impl Location {
@@ -407,7 +407,7 @@ impl Location {
             is_declared: false,
             with_saved: None,
             may_be_stale: false,
-            absence: None,
+            gap: None,
         }
     }
 }

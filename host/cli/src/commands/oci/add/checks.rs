@@ -443,12 +443,13 @@ fn judge_upgrade(
             if is_resource {
                 bail!(message!(
                     "the new release changes a deterministic output, so nothing was added{causes}",
-                    help = "report this to the publisher; if nothing depends on the old value, pass --skip-upgrade-check"
+                    help = "to undo an upgrade, run `git revert` on its commit; if nothing depends on the old value, pass --skip-upgrade-check"
                 ));
             }
             bail!(message!(
-                "the new release cannot read the metadata of the installed one, so nothing was added{causes}",
-                help = "report this to the publisher, or add it with another --name, keep \"{name}\" as a fallback and run `keyhost rekey`"
+                "this release cannot read the metadata of the installed one, so nothing was added{causes}",
+                help = "to undo an upgrade that has not encrypted anything yet, run `git revert` on its commit",
+                help = "otherwise add this release with another --name, keep \"{name}\" as a fallback and run `keyhost rekey`; see docs/reference/components.md#rolling-back"
             ))
         }
         Outcome::Skipped(reason) => {
