@@ -27,7 +27,7 @@ use crate::cli::team::{PROVIDER, TeamCommand};
 use crate::cli::values::{method_name, variable};
 use crate::cli::{Cli, Command, Exec, Global, Modules};
 use crate::operands::{in_shell, is_standard_stream, parent};
-use suggested::{Kind, PROGRAM, Suggested};
+use suggested::{Kind, Suggested, replace_commands};
 
 /// The environment variable in which `exec` passes on its [`Advice`], as JSON.
 const VARIABLE: &str = "KEYHOST_RUN_ADVICE";
@@ -76,6 +76,9 @@ pub(crate) struct Advice {
     /// Replaces this advice in `team` commands.
     #[serde(skip)]
     for_team: Option<Box<Self>>,
+    /// Whether the user may run another suggested command in the same shell afterwards.
+    #[serde(skip)]
+    is_among_others: bool,
 }
 
 /// The advice for the running command.
@@ -290,6 +293,13 @@ impl Advice {
         self
     }
 
+    /// For one of `count` commands. If there are several, each must leave the shell in its directory.
+    /// A lone one gets no subshell, because fish has none.
+    pub(crate) fn among(mut self, count: usize) -> Self {
+        self.is_among_others |= count > 1;
+        self
+    }
+
     /// For a workspace that the user has to name.
     pub(crate) fn in_unknown_workspace(mut self) -> Self {
         self.is_workspace_unknown = true;
@@ -452,42 +462,34 @@ impl Advice {
 
     /// Completes each command that is in backquotes, or indented on a line of its own.
     pub(crate) fn complete(&self, text: &str) -> String {
-        text.split('\n')
-            .map(|line| match line.strip_prefix("  ") {
-                Some(rest) if rest.starts_with(PROGRAM) => format!("  {}", self.command(rest)),
-                _ => self.complete_quoted(line),
-            })
-            .collect::<Vec<_>>()
-            .join("\n")
+        self.complete_lines(text, |_| true)
     }
 
     /// Completes the commands in a message's advice. Its other lines only mention commands.
     pub(crate) fn complete_help(&self, text: &str) -> String {
-        text.split('\n')
-            .map(|line| {
-                if line.trim_start().starts_with(&help_line("")) {
-                    self.complete_quoted(line)
-                } else {
-                    line.to_owned()
-                }
-            })
-            .collect::<Vec<_>>()
-            .join("\n")
+        self.complete_lines(text, |line| line.trim_start().starts_with(&help_line("")))
     }
 
-    fn complete_quoted(&self, line: &str) -> String {
-        line.split('`')
-            .enumerate()
-            .map(|(index, part)| match index % 2 {
-                1 => self.command(part),
-                _ => part.to_owned(),
-            })
-            .collect::<Vec<_>>()
-            .join("`")
+    fn complete_lines(&self, text: &str, is_selected: impl Fn(&str) -> bool) -> String {
+        let mut count = 0;
+        replace_commands(text, &is_selected, |plain| {
+            count += usize::from(Suggested::pipeline(plain).is_some());
+            String::new()
+        });
+
+        let advice = self.clone().among(count);
+        replace_commands(text, &is_selected, |plain| advice.command(plain))
     }
 
     /// Completes a command or a pipeline. One that is complete already stays as it is.
     pub(crate) fn command(&self, plain: &str) -> String {
+        if self.is_among_others {
+            return self.script_line(plain);
+        }
+        self.lone_command(plain)
+    }
+
+    fn lone_command(&self, plain: &str) -> String {
         let Some(commands) = Suggested::pipeline(plain) else {
             return plain.to_owned();
         };
@@ -511,11 +513,11 @@ impl Advice {
 
     /// Like [`Self::command`], for a script whose next line must start in the same directory.
     pub(crate) fn script_line(&self, plain: &str) -> String {
-        let line = self.command(plain);
-        match self.entered {
-            Some(_) => format!("({line})"),
-            None => line,
+        let line = self.lone_command(plain);
+        if line.starts_with("cd ") {
+            return format!("({line})");
         }
+        line
     }
 
     fn pipeline(&self, commands: &[Suggested<'_>]) -> String {

@@ -37,6 +37,9 @@ use crate::{advice, files};
 /// each team key only once.
 static UNLOCKED: LazyLock<Unlocked> = LazyLock::new(Unlocked::default);
 
+/// The advice for a configuration that is missing beside its team key file.
+pub(crate) const RESTORE_CONFIG: &str = "restore it from Git, or run `keyhost team init` with the members' public keys, which keeps the key file";
+
 impl Global {
     /// These options, for a command that needs another configuration than the nearest.
     pub(crate) fn searching(&self, search: Search) -> Self {
@@ -72,6 +75,8 @@ impl Global {
         let json = directory.join(defaults::CONFIG).with_extension("json");
         let help = if json.exists() {
             format!("pass --config {} or set KEYHOST_CONFIG", json.display())
+        } else if json.with_extension("team").exists() {
+            RESTORE_CONFIG.to_owned()
         } else {
             "run keyhost in its directory or, to encrypt new states, run `keyhost team init` with the members' public keys".to_owned()
         };

@@ -30,13 +30,23 @@ impl KeyVersions {
         }
     }
 
-    /// Prints a note for each entry that may need an earlier version.
-    pub(crate) fn note_unchecked(&self) {
+    /// The number of entries for which a command is suggested.
+    pub(crate) fn advised(&self) -> usize {
+        self.versions
+            .values()
+            .filter(|(version, _)| version.unchecked.is_some() || version.problem().is_some())
+            .count()
+    }
+
+    /// Prints a note for each entry that may need an earlier version. The whole output suggests this
+    /// number of `commands`.
+    pub(crate) fn note_unchecked(&self, commands: usize) {
         for ((file, subject), (version, advice)) in &self.versions {
             let Some(reason) = &version.unchecked else {
                 continue;
             };
 
+            let advice = advice.clone().among(commands);
             if version.has_changed_block {
                 stderr::note(&format!(
                     "note: the entry for {subject} in {file} was not checked: {reason}; if you edited the block, run `{}` before you disable the old master key",
@@ -69,10 +79,14 @@ impl KeyVersions {
                 )
             };
             causes.push(if version.has_changed_block {
-                cause.help(steps(&format!("add {}", self.changed_members(&version.file))))
+                cause.help(steps(&format!(
+                    "add {}",
+                    self.changed_members(&version.file)
+                )))
             } else {
-                cause.help(steps("rotate")).help(advice.complete(
-                    "if that version is retired already, run `keyhost team add` with the member's address instead of `team rotate`",
+                cause.help(steps("rotate")).help(format!(
+                    "if that version is retired already, run `{}` instead of `team rotate`",
+                    advice.script_line(&format!("keyhost team add {}", version.member))
                 ))
             });
         }

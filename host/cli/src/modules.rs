@@ -37,9 +37,11 @@ pub(crate) struct Place<'a> {
 }
 
 impl Place<'_> {
-    /// The advice for a message about this state.
+    /// The advice for a message about this state. Any other location may get such a message too.
     pub(crate) fn advice(&self) -> Advice {
+        let (_, locations) = self.progress;
         advice::current()
+            .among(locations)
             .about(self.directory, self.workspace)
             .with_key(self.key.as_ref())
     }

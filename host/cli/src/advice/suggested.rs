@@ -5,7 +5,7 @@ use clap::CommandFactory;
 use crate::cli::Cli;
 use crate::cli::help::affects;
 
-pub(super) const PROGRAM: &str = "keyhost ";
+const PROGRAM: &str = "keyhost ";
 
 pub(super) struct Suggested<'a> {
     pub(super) kind: Kind,
@@ -110,6 +110,31 @@ impl<'a> Suggested<'a> {
             [.., last] => last.starts_with("--") && !takes_value(last),
         }
     }
+}
+
+/// In the selected lines, replaces each text in backquotes, and each indented command.
+pub(super) fn replace_commands(
+    text: &str,
+    is_selected: impl Fn(&str) -> bool,
+    mut replace: impl FnMut(&str) -> String,
+) -> String {
+    let mut lines = Vec::new();
+    for line in text.split('\n') {
+        if !is_selected(line) {
+            lines.push(line.to_owned());
+        } else if let Some(command) = line.strip_prefix("  ")
+            && command.starts_with(PROGRAM)
+        {
+            lines.push(format!("  {}", replace(command)));
+        } else {
+            let mut parts: Vec<_> = line.split('`').map(str::to_owned).collect();
+            for quoted in parts.iter_mut().skip(1).step_by(2) {
+                *quoted = replace(quoted);
+            }
+            lines.push(parts.join("`"));
+        }
+    }
+    lines.join("\n")
 }
 
 fn split(text: &str) -> (&str, &str) {

@@ -360,8 +360,11 @@ fn check_module(global: &Global, config: &Config, report: &mut Report) -> anyhow
         report.note("search", omission);
     }
 
+    let advice = advice::current().among(findings.len());
     for finding in findings {
-        let message = advice::current().describe_in(&finding, &providers, Path::new(""));
+        let message = advice
+            .clone()
+            .describe_in(&finding, &providers, Path::new(""));
         match finding {
             Finding::MissingGuard(_) | Finding::UnguardedStack(_) => report.note("guard", &message),
             Finding::UnencryptedBackup(_) => report.note("backup", &message),
@@ -371,9 +374,8 @@ fn check_module(global: &Global, config: &Config, report: &mut Report) -> anyhow
 
     let state = TargetName::State;
     if config.has_target(&state) && !keyhost::tofu::is_unencrypted(config, &state) {
-        let missing = guard::report_below(&Path::new(".").join(directory));
-        if !missing.is_empty() {
-            report.note("guard", missing.trim_end());
+        for note in guard::notes_below(&Path::new(".").join(directory)) {
+            report.note("guard", &note);
         }
     }
     Ok(())

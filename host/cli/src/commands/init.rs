@@ -4,6 +4,8 @@ pub(super) mod guard;
 pub(super) mod passphrase;
 pub(super) mod strict;
 
+mod gitignore;
+
 use std::fs;
 use std::path::{self, Path, PathBuf};
 
@@ -22,7 +24,7 @@ use crate::advice::{self, Advice};
 use crate::cli::{Global, Init, InitPrint, Kdf, Search};
 use crate::error::UsageError;
 use crate::files;
-use crate::global::utf8;
+use crate::global::{RESTORE_CONFIG, utf8};
 use strict::InheritedStrict;
 
 /// Writes the files that a module needs, and reports them. Existing ones are kept.
@@ -62,6 +64,9 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
         report += &keep_config(global, &config)?;
     } else {
         check_new_config(global, &config)?;
+        if has_no_key_options {
+            refuse_lost_config(&config)?;
+        }
         let strict = InheritedStrict::of(&inherited, &config);
         report += &write_config(command, &config, &advice, strict)?;
         if inherits {
@@ -73,15 +78,12 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
         report += strict.report();
     }
 
-    report += &guard::install_chosen(&config, &command.guards)?;
+    let used = if shares_key { &inherited } else { &config };
+    report += &guard::install_chosen(&config, used, &command.guards)?;
     if command.recipients.is_some() {
         report += "\nTo check your access:\n  keyhost doctor\n";
     }
-    report += &next_steps(
-        global,
-        &config,
-        if shares_key { &inherited } else { &config },
-    )?;
+    report += &next_steps(global, &config, used)?;
     files::print(advice.complete(&report))
 }
 
@@ -142,6 +144,22 @@ fn check_new_config(global: &Global, config: &Path) -> anyhow::Result<()> {
     ensure!(
         !config.is_symlink(),
         message!("{name} is a dangling symbolic link", help = "remove it")
+    );
+    Ok(())
+}
+
+/// Fails if `config` is missing beside its team key file. A new key would not decrypt the states.
+fn refuse_lost_config(config: &Path) -> anyhow::Result<()> {
+    let key_file = config.with_extension("team");
+    ensure!(
+        !key_file.exists(),
+        message!(
+            "{} exists, but {} is missing",
+            files::shown(&key_file),
+            files::shown(config),
+            help = "{RESTORE_CONFIG}",
+            help = "to start with a new passphrase instead, pass `--kdf pbkdf2`"
+        )
     );
     Ok(())
 }

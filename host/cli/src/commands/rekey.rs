@@ -89,6 +89,12 @@ fn rekey(command: &Rekey, module: &Module<'_>, workspace: &str) -> keyhost::Resu
     Ok(Finished { state, backups })
 }
 
+/// A key file that has something to retire.
+struct Retirement {
+    advice: Advice,
+    has_fallback: bool,
+}
+
 /// What `rekey` says once it has visited every state.
 #[derive(Default)]
 struct Report {
@@ -97,8 +103,8 @@ struct Report {
     errors: Vec<anyhow::Error>,
     backups: BTreeSet<PathBuf>,
     guards: BTreeSet<PathBuf>,
-    /// The commands that retire something, and whether each has to remove a fallback.
-    retirements: BTreeMap<String, bool>,
+    /// By their `team retire` command, without its own options.
+    retirements: BTreeMap<String, Retirement>,
     /// Whether each location, by its number, is without a state in all its workspaces.
     is_empty: BTreeMap<usize, bool>,
     key_versions: KeyVersions,
@@ -131,7 +137,11 @@ impl Report {
         self.key_versions.add(&result.member_versions, advice);
         if result.needs_retire || result.has_forgeable_fallback {
             let retire = advice.command("keyhost team retire");
-            *self.retirements.entry(retire).or_default() |= result.has_forgeable_fallback;
+            let retirement = self.retirements.entry(retire).or_insert(Retirement {
+                advice: advice.clone(),
+                has_fallback: false,
+            });
+            retirement.has_fallback |= result.has_forgeable_fallback;
         }
 
         let is_to_plaintext = result.migrated_to == Some(OtherMethod::Unencrypted);
@@ -142,8 +152,7 @@ impl Report {
             note_progress(place, &participle(command, outcome(result)));
         }
         if result.migrated_to.is_none() {
-            let readers = result.before.changes(&result.after);
-            for change in readers.iter().chain(&result.context_changes) {
+            for change in result.reader_changes.iter().chain(&result.context_changes) {
                 stderr::note(&format!("  {change}"));
             }
         }
@@ -154,8 +163,14 @@ impl Report {
         }
     }
 
+    /// The number of commands that the closing messages suggest.
+    fn commands(&self) -> usize {
+        self.backups.len() + self.retirements.len() + self.key_versions.advised()
+    }
+
     fn warn_about_leftovers(&self) {
-        let warn = |finding| stderr::warning(&advice::current().describe(&finding));
+        let advice = advice::current().among(self.commands());
+        let warn = |finding| stderr::warning(&advice.clone().describe(&finding));
         for path in &self.backups {
             warn(Finding::UnencryptedBackup(path.clone()));
         }
@@ -189,19 +204,19 @@ impl Report {
         }
 
         if !command.dry_run && self.errors.is_empty() {
-            for (retire, &has_fallback) in &self.retirements {
-                let (option, what) = if has_fallback {
+            for retirement in self.retirements.values() {
+                let (option, what) = if retirement.has_fallback {
                     (" --remove-fallbacks", "the fallback")
                 } else {
                     ("", "earlier generations")
                 };
-                stderr::note(&format!(
-                    "To stop accepting {what}, run `{retire}{option}`."
-                ));
+                let advice = retirement.advice.clone().among(self.commands());
+                let retire = advice.command(&format!("keyhost team retire{option}"));
+                stderr::note(&format!("To stop accepting {what}, run `{retire}`."));
             }
         }
 
-        self.key_versions.note_unchecked();
+        self.key_versions.note_unchecked(self.commands());
         if let Some(message) = self.key_versions.outdated() {
             stderr::warning(&message);
         }

@@ -4,6 +4,7 @@ mod text;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::path::PathBuf;
 
 use anyhow::bail;
 use keyhost::team::{Access, AccessReport, Exposures, Who, recovery_advice};
@@ -13,6 +14,7 @@ use keyhost_secrets::terminal;
 use serde_json::{Value, json};
 
 use self::text::Keys;
+use super::init::guard;
 use crate::advice::{self, Advice};
 use crate::cli::{Format, Global, Status};
 use crate::color::Color;
@@ -36,6 +38,9 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
     let mut inventory = modules::select(global, &command.modules, encryption, migration)?;
 
     let mut report = Report::default();
+    if purpose != Purpose::Prove {
+        report.findings.exposures = Exposures::quick();
+    }
     let gaps = modules::visit(
         global,
         &command.modules,
@@ -246,10 +251,12 @@ struct Findings {
     exposed: BTreeMap<String, Message>,
     /// Whether a configuration with `strict` uses one of those.
     refuses_exposure: bool,
-    /// The key files that accept earlier generations, each with its `team retire` command.
-    unretired: BTreeMap<String, String>,
-    /// The `team retire` commands of the key files that a fallback bypasses.
-    bypassed: BTreeSet<String>,
+    /// The key files that accept earlier generations, each with its advice.
+    unretired: BTreeMap<String, Advice>,
+    /// The advice for the key files that a fallback bypasses, by their `team retire` command.
+    bypassed: BTreeMap<String, Advice>,
+    /// The directories of the states.
+    modules: Vec<PathBuf>,
     /// The number of states that need a `rekey`, including the retired ones.
     outdated: usize,
     /// How many of those have no other problem than that this user cannot decrypt them.
@@ -263,17 +270,18 @@ struct Findings {
 impl Findings {
     /// `advice` is for the state's key file.
     fn add(&mut self, place: &Place<'_>, status: &tofu::Status, advice: &Advice) {
-        let retire = advice.command("keyhost team retire");
+        self.modules.push(place.directory.to_owned());
         if let Some(team) = &status.team {
             self.key_versions.add(&team.member_versions, advice);
             if !team.accepted.is_empty() {
                 self.unretired
                     .entry(team.file.clone())
-                    .or_insert_with(|| retire.clone());
+                    .or_insert_with(|| advice.clone());
             }
         }
         if status.fallback_problems > 0 {
-            self.bypassed.insert(retire);
+            let retire = advice.command("keyhost team retire");
+            self.bypassed.insert(retire, advice.clone());
         }
 
         if status.needs_rekey() {
@@ -348,13 +356,28 @@ impl Findings {
         Ok(())
     }
 
+    /// The number of commands that the closing messages suggest.
+    fn commands(&self) -> usize {
+        self.unretired.len()
+            + self.bypassed.len()
+            + self.exposed.len()
+            + self.key_versions.advised()
+            + self.outdated
+    }
+
     fn note(&self) {
-        for (file, retire) in &self.unretired {
+        if let Some(note) = guard::ignored_note(&self.modules) {
+            stderr::note(&format!("note: {note}"));
+        }
+
+        for (file, advice) in &self.unretired {
+            let advice = advice.clone().among(self.commands());
+            let retire = advice.command("keyhost team retire");
             stderr::note(&format!(
                 "note: {file} still accepts earlier generations, which former members can forge; once every state is current, run `{retire}` for it"
             ));
         }
-        self.key_versions.note_unchecked();
+        self.key_versions.note_unchecked(self.commands());
     }
 
     /// Why `--check` or a recovery drill fails.
@@ -397,9 +420,11 @@ impl Findings {
         }
         let mut message =
             message!("a fallback or an `encryption` block accepts data from outside the team");
-        for retire in &self.bypassed {
+        for advice in self.bypassed.values() {
+            let advice = advice.clone().among(self.commands());
+            let retire = advice.command("keyhost team retire --remove-fallbacks");
             message = message.help(format!(
-                "if the fallback is in keyhost's configuration, run `{retire} --remove-fallbacks`; delete or regenerate any `encryption` block that is named above"
+                "if the fallback is in keyhost's configuration, run `{retire}`; delete or regenerate any `encryption` block that is named above"
             ));
         }
         Some(message)
@@ -408,6 +433,9 @@ impl Findings {
     fn rekey_advice(&self) -> String {
         if let Some(advice) = &self.instead_of_rekey {
             return advice.clone();
+        }
+        if self.outdated == self.undecryptable + self.retired.len() {
+            return "see the problem that is listed for each state".to_owned();
         }
 
         let options = if self.has_unencrypted {

@@ -50,6 +50,8 @@ follow() {
     local command
     command=$(quoted "$1") || return
     echo "$command"
+    # The arguments belong inside a subshell.
+    [[ $command != '('*')' ]] || command=${command:1:-1}
     quietly sh -c "${command% FILE} \"\$@\"" sh "${@:2}"
 }
 

@@ -97,6 +97,34 @@ pub fn is_listed_by_git(path: &Path, options: &[&str]) -> bool {
     run(&canonical(path.parent().unwrap_or(path)), &arguments).is_some_and(|list| !list.is_empty())
 }
 
+/// The untracked directories below the absolute directory `top` that Git ignores with all their
+/// contents. Empty if Git fails.
+pub(super) fn ignored_directories(top: &Path) -> BTreeSet<PathBuf> {
+    let mut paths = ignored(top, &["--directory"], &[]);
+    paths.retain(|path| path.as_os_str().as_bytes().ends_with(b"/"));
+    paths
+}
+
+/// The absolute paths that `git ls-files --others --ignored` lists with further `options`. `paths`
+/// narrows the list, unless it is empty.
+pub(super) fn ignored(top: &Path, options: &[&str], paths: &[PathBuf]) -> BTreeSet<PathBuf> {
+    let list = "--literal-pathspecs ls-files -z --others --ignored --exclude-standard";
+    let arguments: Vec<_> = list
+        .split(' ')
+        .chain(options.iter().copied())
+        .chain(["--"])
+        .map(OsStr::new)
+        .chain(paths.iter().map(|path| path.as_os_str()))
+        .collect();
+
+    run(top, &arguments)
+        .unwrap_or_default()
+        .split(|byte| *byte == 0)
+        .filter(|path| !path.is_empty())
+        .map(|path| top.join(OsStr::from_bytes(path)))
+        .collect()
+}
+
 /// Whether a file is in a repository about which [`is_listed_by_git`] gets no answer.
 #[doc(hidden)]
 pub fn is_git_unavailable(file: &Path) -> bool {

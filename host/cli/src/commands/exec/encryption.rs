@@ -335,26 +335,31 @@ pub(super) fn warn_after(command: &Exec, setup: &Setup, exit_code: u8) {
     setup.agent.warn_about_search();
     setup.agent.repeat_key_warnings();
 
-    for (failure, session) in diagnosis::failures_with_sessions(&setup.agent) {
+    let failures = diagnosis::failures_with_sessions(&setup.agent);
+    let count = failures.len();
+    for (failure, session) in failures {
         if let Some(key) = session.and_then(|session| Selector::of_states(&setup.agent, &session)) {
             advice::use_key(&key);
         }
+
+        let advice = advice::current().among(count);
         if succeeded {
-            stderr::warning(&failure);
+            stderr::warning(&advice.complete_help(&failure.to_string()));
         } else {
-            stderr::error(&failure.into());
+            stderr::error_with(&advice, &failure.into());
         }
     }
 }
 
 fn show(setup: &Setup, findings: impl IntoIterator<Item = Finding>) {
+    let findings = Vec::from_iter(findings);
     let mut events = None;
-    for finding in findings {
-        let mut advice = advice::current();
+    for finding in &findings {
+        let mut advice = advice::current().among(findings.len());
         if let Finding::ErroredState(module)
         | Finding::EncryptedPush {
             directory: module, ..
-        } = &finding
+        } = finding
         {
             // A script may have chosen the workspace.
             let directory = Path::new(".")
@@ -377,7 +382,7 @@ fn show(setup: &Setup, findings: impl IntoIterator<Item = Finding>) {
         }
 
         let text = advice.describe_in(
-            &finding,
+            finding,
             setup.module.providers(),
             &setup.invocation.directory,
         );

@@ -4,13 +4,14 @@ use std::path::{Path, PathBuf};
 
 use keyhost::tofu::diagnosis::Finding;
 use keyhost::tofu::{find_root_modules, guard};
-use keyhost::unit::is_listed_by_git;
 use keyhost_config::inputs::Inputs;
 use keyhost_config::outline::{Outline, OwnMethod};
 use keyhost_config::paths::canonical;
 use keyhost_config::target::TargetName;
 use keyhost_config::terragrunt::encryption_method;
+use keyhost_secrets::message::{Message, message};
 
+use super::gitignore;
 use crate::cli::Guards;
 use crate::files;
 
@@ -23,8 +24,12 @@ pub(super) fn own_method(config: &Path) -> Option<String> {
 /// Writes the guard file beside `config`, unless `--no-guard` is given or that module already
 /// encrypts its state. With `--all-guards`, also writes one in each unguarded root module below
 /// that directory, but none in a directory that only holds other modules.
-/// Returns the report for the user.
-pub(crate) fn install_chosen(config: &Path, guards: &Guards) -> anyhow::Result<String> {
+/// `used` is the configuration that applies there. Returns the report for the user.
+pub(crate) fn install_chosen(
+    config: &Path,
+    used: &Path,
+    guards: &Guards,
+) -> anyhow::Result<String> {
     let directory = files::parent(config);
     let is_wanted = own_method(config).is_none() && !guards.no_guard;
 
@@ -41,18 +46,21 @@ pub(crate) fn install_chosen(config: &Path, guards: &Guards) -> anyhow::Result<S
             report += &install(&module.join(guard::FILE_NAME))?;
         }
 
+        let modules = [&roots[..], &unused].concat();
+        report += &stop_ignoring(used, directory, &modules);
+
         report += &report_unused(&unused);
         for stack in guard::unguarded_stacks(files::parent(config)) {
             let stack = stack.strip_prefix(".").unwrap_or(&stack).to_owned();
             report += &Finding::UnguardedStack(stack).message("keyhost", files::in_shell);
             report += "\n";
         }
-        let modules = [roots, unused].concat();
         report += &report_encrypted(directory, &modules);
         report += &report_other_settings(directory, &modules);
     } else if is_wanted {
         report += &install(config)?;
         let roots = find_root_modules(directory).unwrap_or_default();
+        report += &stop_ignoring(used, directory, &roots);
         report += &report_missing(&roots);
         report += &report_encrypted(directory, &roots);
         report += &report_other_settings(directory, &roots);
@@ -174,15 +182,23 @@ Terragrunt encrypts some states itself. To move them to keyhost, run once:
     )
 }
 
-/// Lists the modules below `directory` that lack a guard.
-pub(crate) fn report_below(directory: &Path) -> String {
+/// The notes about missing guards below `directory`, and about guards that Git ignores.
+pub(crate) fn notes_below(directory: &Path) -> Vec<String> {
     let mut roots = find_root_modules(directory).unwrap_or_default();
     roots.retain(|module| module != directory);
 
     let mut unused = guard::find_unused_modules(directory);
     unused.retain(|module| module != directory);
 
-    report_missing(&roots) + &report_unused(&unused)
+    let mut notes = Vec::new();
+    let missing = report_missing(&roots) + &report_unused(&unused);
+    if !missing.is_empty() {
+        notes.push(missing.trim_end().to_owned());
+    }
+
+    let modules = [roots, unused, vec![directory.to_owned()]].concat();
+    notes.extend(ignored_note(&modules).as_ref().map(Message::to_string));
+    notes
 }
 
 /// Writes the guard file beside `config` unless one is already there, and returns a report.
@@ -193,24 +209,43 @@ fn install(config: &Path) -> anyhow::Result<String> {
     }
 
     files::create(&path, guard::CONTENTS.as_bytes(), 0o644)?;
-    let report = format!(
+    Ok(format!(
         "wrote {}: commit it, so that tofu fails without `keyhost exec`\n",
         files::shown(&path)
-    );
-    // Check whether Git ignores the guard, because the usual .gitignore for OpenTofu excludes
-    // override files.
-    Ok(report + &report_ignored(&path))
+    ))
 }
 
-/// Returns a line that tells the user to force-add `path` if Git ignores it, or else an empty
-/// string.
-pub(crate) fn report_ignored(path: &Path) -> String {
-    if is_listed_by_git(path, &["--others", "--ignored", "--exclude-standard"]) {
-        format!(
-            "git ignores it: run `git add --force {}`\n",
-            files::in_shell(path)
-        )
-    } else {
-        String::new()
+/// Lets Git add the guards of `directory` and the `modules`, and any later copies of them. Returns a
+/// report.
+fn stop_ignoring(config: &Path, directory: &Path, modules: &[PathBuf]) -> String {
+    let modules = [modules, &[directory.to_owned()]].concat();
+    if guard::ignored(&modules, true).is_empty() {
+        return String::new();
     }
+
+    // The advice below also covers a `.gitignore` that cannot be changed.
+    let report = gitignore::append(config, gitignore::GUARD).unwrap_or_default();
+    match ignored_note(&modules) {
+        Some(note) => format!("{report}{note}\n"),
+        None => report,
+    }
+}
+
+/// Names the guards of these modules that `git add` would leave out.
+pub(crate) fn ignored_note(modules: &[PathBuf]) -> Option<Message> {
+    let paths: Vec<_> = guard::ignored(modules, false)
+        .iter()
+        .map(|path| files::in_shell(path))
+        .collect();
+    let guards = match paths.len() {
+        0 => return None,
+        1 => "a guard file".to_owned(),
+        count => format!("{count} guard files"),
+    };
+
+    Some(message!(
+        "Git ignores {guards}, so tofu can write an unencrypted state in other clones",
+        help = "run `git add --force {}`",
+        paths.join(" ")
+    ))
 }

@@ -1,27 +1,24 @@
 //! The generated passphrase: a file beside the configuration, which must stay out of Git.
 
+use std::fs;
 use std::path::Path;
-use std::{fs, io};
 
-use anyhow::{Context, ensure};
+use anyhow::ensure;
 use keyhost::unit::is_listed_by_git;
 use keyhost_secrets::crypto::random;
-use keyhost_secrets::file;
 use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use zeroize::Zeroizing;
 
+use super::gitignore;
 use crate::advice::Advice;
-use crate::files::{self, Access};
+use crate::files;
 
 /// The name of the passphrase file.
-pub(in crate::commands) const FILE: &str = "keyhost.passphrase";
+pub(in crate::commands) const FILE: &str = gitignore::PASSPHRASE;
 
 /// The length of a new passphrase before it is encoded, in bytes.
 const LENGTH: usize = 32;
-
-/// The maximum size of a `.gitignore` that keyhost appends to, in bytes.
-const MAXIMUM_GITIGNORE_SIZE: usize = 1 << 20;
 
 /// Generates a passphrase file beside the configuration, and returns a report.
 pub(super) fn create(config: &Path, advice: &Advice) -> anyhow::Result<String> {
@@ -64,34 +61,7 @@ fn ignore(config: &Path) -> anyhow::Result<String> {
         )
     );
 
-    let path = config.with_file_name(".gitignore");
-    ensure!(
-        !path.is_symlink(),
-        message!(
-            "{} is a symbolic link",
-            files::shown(&path),
-            help = "add {FILE} to it yourself"
-        )
-    );
-    let mut ignored = match file::read(&path, MAXIMUM_GITIGNORE_SIZE) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
-        read => read
-            .with_context(|| format!("{} cannot be read", files::shown(&path)))?
-            .to_vec(),
-    };
-
-    // The entry must be last, because a later pattern could negate it.
-    let entry = format!("{FILE}\n");
-    if ignored == entry.as_bytes() || ignored.ends_with(format!("\n{entry}").as_bytes()) {
-        return Ok(String::new());
-    }
-
-    if ignored.last().is_some_and(|last| *last != b'\n') {
-        ignored.push(b'\n');
-    }
-    ignored.extend_from_slice(entry.as_bytes());
-    files::replace(&path, &ignored, Access::Kept(0o644))?;
-    Ok(format!("added {FILE} to {}\n", files::shown(&path)))
+    gitignore::append(config, FILE)
 }
 
 /// Keeps the passphrase file out of git, if it exists.

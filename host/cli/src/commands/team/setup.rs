@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use anyhow::ensure;
 use keyhost::team::{NewMember, Setup, TeamKey, consequences};
 use keyhost::tofu::{find_root_modules, guard::own_method};
+use keyhost::unit::is_listed_by_git;
 use keyhost_config::Config;
 use keyhost_config::inputs::Inputs;
 use keyhost_config::outline::Outline;
@@ -72,15 +73,18 @@ pub(super) fn init(global: &Global, team: &Team, command: &TeamInit) -> anyhow::
     } else {
         write_config(global, &own, &keys, strict)?
     };
-    if nearest != own && nearest.is_file() {
-        report += &format!(
-            "it overrides {} in this directory; move existing states with `keyhost rekey --migrate-from parent`\n",
-            files::shown(&nearest)
-        );
+    let parent = (nearest != own && nearest.is_file()).then(|| files::shown(&nearest));
+    if let Some(parent) = &parent {
+        report += &format!("it overrides {parent} in this directory\n");
     }
     report += strict.report();
 
-    report += &guard::install_chosen(&own, &command.guards)?;
+    report += &guard::install_chosen(&own, &own, &command.guards)?;
+    if let Some(parent) = &parent {
+        report += &format!(
+            "\nIf states here already have the key of {parent}, run this once:\n  keyhost rekey --migrate-from parent\n"
+        );
+    }
     report += &next_steps(global, &own, &own)?;
     files::print(advice::current().beside(&own).complete(&report))
 }
@@ -97,7 +101,7 @@ fn create_configured(
 
     let mut report = create(key, keys)?;
     if own.exists() {
-        report += &guard::install_chosen(&own, &command.guards)?;
+        report += &guard::install_chosen(&own, &own, &command.guards)?;
     }
     if may_be_lost {
         report += "\nTo re-encrypt states whose key file is lost, pass a recovery key or the private key of a member of that file:\n  keyhost rekey --recovery-identity FILE\n";
@@ -290,9 +294,22 @@ fn create(key: &TeamKey<'_>, keys: &Keys) -> anyhow::Result<String> {
     } else {
         "wrote"
     };
-    let ignored = guard::report_ignored(key.path());
+    let ignored = report_ignored(key.path());
     Ok(format!(
         "{}{verb} {file}: commit it\n{ignored}",
         changes(key, &outcome)
     ))
+}
+
+/// Returns a line that tells the user to force-add `path` if Git ignores it, or else an empty
+/// string.
+fn report_ignored(path: &Path) -> String {
+    if is_listed_by_git(path, &["--others", "--ignored", "--exclude-standard"]) {
+        format!(
+            "git ignores it: run `git add --force {}`\n",
+            files::in_shell(path)
+        )
+    } else {
+        String::new()
+    }
 }

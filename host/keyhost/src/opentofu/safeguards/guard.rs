@@ -1,13 +1,17 @@
 //! A module file that makes `tofu` fail, instead of writing an unencrypted state, when it runs
 //! without keyhost.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use keyhost_config::lookup::{outside_caches, relative};
 use keyhost_config::outline::Outline;
 use keyhost_secrets::file;
 use memchr::memmem;
 
+use crate::opentofu::git;
 use crate::opentofu::paths::{canonical, repository};
+use crate::opentofu::unit::standalone::is_terragrunt_unit;
 use crate::opentofu::unit::tree::{Listing, STACK_DIRECTORY, Tree};
 
 #[doc(hidden)]
@@ -39,6 +43,35 @@ pub fn own_method(module: &Outline) -> Option<&str> {
     (!method.starts_with("method.unencrypted.")).then_some(method.as_str())
 }
 
+/// The guard files of these modules that Git ignores, apart from those that Terragrunt generates.
+/// With `includes_tracked`, a tracked file counts if Git would ignore a copy of it.
+#[doc(hidden)]
+pub fn ignored(modules: &[PathBuf], includes_tracked: bool) -> Vec<PathBuf> {
+    let mut repositories = BTreeMap::<PathBuf, Vec<PathBuf>>::new();
+    for module in modules.iter().map(|module| canonical(module)) {
+        let path = module.join(FILE_NAME);
+        if path.exists()
+            && let Some(top) = repository(&module)
+        {
+            repositories.entry(top.to_owned()).or_default().push(path);
+        }
+    }
+
+    let cached = includes_tracked.then_some("--cached");
+    repositories
+        .iter()
+        .flat_map(|(top, paths)| git::ignored(top, cached.as_slice(), paths))
+        .filter(|path| !path.parent().is_some_and(has_generated_guard))
+        .map(|path| relative(&path))
+        .collect()
+}
+
+fn has_generated_guard(module: &Path) -> bool {
+    module.iter().any(|part| part == STACK_DIRECTORY)
+        || outside_caches(module) != module
+        || is_terragrunt_unit(module) && has_generator(module)
+}
+
 /// The Terragrunt stacks in and below `directory` whose units are not known to be guarded.
 #[doc(hidden)]
 pub fn unguarded_stacks(directory: &Path) -> Vec<PathBuf> {
@@ -58,11 +91,11 @@ pub(super) fn is_unguarded_stack(stack: &Listing) -> bool {
     stack.is_stack() && !has_generator(&source) && !has_guarded_units(&source)
 }
 
-/// Whether a file in or above the stack, within its repository, generates a guard.
-fn has_generator(stack: &Path) -> bool {
-    stack
+/// Whether a file in or above a stack or unit, within its repository, generates a guard.
+fn has_generator(directory: &Path) -> bool {
+    directory
         .ancestors()
-        .take_while(|parent| repository(stack).is_none_or(|top| parent.starts_with(top)))
+        .take_while(|parent| repository(directory).is_none_or(|top| parent.starts_with(top)))
         .flat_map(Listing::read)
         .any(generates_guard)
 }

@@ -15,6 +15,7 @@ use crate::keys::key_provider::provider::NO_SERVICE;
 use crate::keys::team::contents::Contents;
 use crate::keys::team::file::KeyFile;
 use crate::keys::team::member::{Holder, Member};
+use crate::opentofu::git;
 use crate::opentofu::paths::{canonical, directory_of, shown};
 use crate::opentofu::status::TeamStatus;
 
@@ -23,9 +24,19 @@ use crate::opentofu::status::TeamStatus;
 pub struct Exposures {
     /// The key files below each directory that was searched.
     searched: BTreeMap<PathBuf, Vec<(PathBuf, Contents)>>,
+    is_quick: bool,
 }
 
 impl Exposures {
+    /// Opens only `*.team` in the directories that Git ignores, which can have very many files.
+    #[doc(hidden)]
+    pub fn quick() -> Self {
+        Self {
+            is_quick: true,
+            ..Self::default()
+        }
+    }
+
     /// Describes who knows the current secret of a state's key file without being its member.
     /// `warn` gets the paths that could not be searched.
     ///
@@ -40,7 +51,10 @@ impl Exposures {
         let files = self
             .searched
             .entry(top_of(&directory_of(&team.path)))
-            .or_insert_with_key(|top| read_all(top, warn));
+            .or_insert_with_key(|top| {
+                let ignored = self.is_quick.then(|| git::ignored_directories(top));
+                read_all(top, &ignored.unwrap_or_default(), warn)
+            });
         Ok(exposure(&team.path, &own, files))
     }
 }

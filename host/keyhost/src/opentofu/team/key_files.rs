@@ -2,6 +2,7 @@
 //!
 //! Key files are recognized by their contents, because a variable can give one any name.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
@@ -38,6 +39,11 @@ pub(super) struct Found {
 
 /// Like the search for states, this skips downloads, other repositories and excluded paths.
 pub(super) fn search(lookup: &Lookup, top: &Path) -> Found {
+    search_with(lookup, top, &BTreeSet::new())
+}
+
+/// Like [`search`], but in and below the `ignored` directories, it finds only `*.team`.
+fn search_with(lookup: &Lookup, top: &Path, ignored: &BTreeSet<PathBuf>) -> Found {
     let top = canonical(top);
     let is_included = |path: &Path| {
         let declared = lookup.declared(path.parent().unwrap_or(path));
@@ -50,7 +56,7 @@ pub(super) fn search(lookup: &Lookup, top: &Path) -> Found {
     let mut found = Found::default();
     let mut pending = vec![top.clone()];
     while let Some(directory) = pending.pop() {
-        let listing = match Listing::read(&directory) {
+        let mut listing = match Listing::read(&directory) {
             Ok(listing) if directory != top && (listing.is_download() || listing.is_repository) => {
                 continue;
             }
@@ -63,6 +69,9 @@ pub(super) fn search(lookup: &Lookup, top: &Path) -> Found {
             }
         };
 
+        if directory.ancestors().any(|path| ignored.contains(path)) {
+            listing.files.retain(|name| name.ends_with(".team"));
+        }
         for path in listing.files.iter().map(|name| directory.join(name)) {
             let has_extension = |name: &str| path.extension() == Some(name.as_ref());
             match has_header(&path) {
@@ -94,9 +103,15 @@ pub(super) fn top_of(directory: &Path) -> PathBuf {
     }
 }
 
-/// The unauthenticated contents of the valid key files below `top`.
-pub(super) fn read_all(top: &Path, warn: impl FnOnce(Message)) -> Vec<(PathBuf, Contents)> {
-    let found = search(&Lookup::new(Environment::current(), None, true), top);
+/// The unauthenticated contents of the valid key files below `top`. In the `ignored` directories,
+/// only `*.team` is opened.
+pub(super) fn read_all(
+    top: &Path,
+    ignored: &BTreeSet<PathBuf>,
+    warn: impl FnOnce(Message),
+) -> Vec<(PathBuf, Contents)> {
+    let lookup = Lookup::new(Environment::current(), None, true);
+    let found = search_with(&lookup, top, ignored);
 
     let mut errors = [found.directory_errors, found.key_file_errors].concat();
     let mut files = Vec::new();

@@ -139,7 +139,7 @@ impl TeamKey<'_> {
     pub(super) fn other_files(&self) -> impl Iterator<Item = (PathBuf, Contents)> {
         let own = canonical(self.path());
         let directory = canonical(self.providers.config.directory());
-        read_all(&top_of(&directory), |warning| {
+        read_all(&top_of(&directory), &BTreeSet::new(), |warning| {
             self.providers.user.warn_once(&warning)
         })
         .into_iter()

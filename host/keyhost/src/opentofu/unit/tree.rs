@@ -1,7 +1,7 @@
 //! Lists the directories of a repository.
 
 use std::collections::VecDeque;
-use std::fs::{self, DirEntry};
+use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -46,23 +46,25 @@ impl Listing {
             ..Self::default()
         };
 
-        let mut entries = fs::read_dir(path.join("."))?.collect::<io::Result<Vec<_>>>()?;
-        entries.sort_by_key(DirEntry::file_name);
-
-        for entry in entries {
+        for entry in fs::read_dir(path.join("."))? {
+            let entry = entry?;
             let name = entry.file_name();
             let kind = entry.file_type()?;
-            let path = path.join(&name);
+            let path = || path.join(&name);
             let name = name.to_string_lossy();
 
             listing.is_repository |= name == ".git";
             match &*name {
                 name if DOWNLOADS.contains(&name) => {}
-                _ if kind.is_dir() => listing.directories.push(path),
-                _ if kind.is_symlink() && path.is_dir() => listing.links.push(path),
+                _ if kind.is_dir() => listing.directories.push(path()),
+                _ if kind.is_symlink() && path().is_dir() => listing.links.push(path()),
                 _ => listing.files.push(name.into_owned()),
             }
         }
+
+        listing.files.sort_unstable();
+        listing.directories.sort_unstable();
+        listing.links.sort_unstable();
         Ok(listing)
     }
 

@@ -1,0 +1,57 @@
+//! The entries that keyhost adds to the `.gitignore` beside a configuration.
+
+use std::io;
+use std::path::Path;
+
+use anyhow::{Context, ensure};
+use keyhost_secrets::file;
+use keyhost_secrets::message::message;
+
+use crate::files::{self, Access};
+
+/// Keeps the generated passphrase out of Git.
+pub(super) const PASSPHRASE: &str = "keyhost.passphrase";
+
+/// The usual `.gitignore` for OpenTofu excludes override files, such as the guard.
+pub(super) const GUARD: &str = "!keyhost_override.tofu";
+
+/// The maximum size of a `.gitignore` that keyhost appends to, in bytes.
+const MAXIMUM_SIZE: usize = 1 << 20;
+
+/// Appends an entry, unless it is in effect already. Returns a report.
+pub(super) fn append(config: &Path, entry: &str) -> anyhow::Result<String> {
+    let path = config.with_file_name(".gitignore");
+    let name = files::shown(&path);
+    ensure!(
+        !path.is_symlink(),
+        message!(
+            "{name} is a symbolic link",
+            help = "add {entry} to it yourself"
+        )
+    );
+    let mut contents = match file::read(&path, MAXIMUM_SIZE) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
+        read => read
+            .with_context(|| format!("{name} cannot be read"))?
+            .to_vec(),
+    };
+
+    // Any later pattern but keyhost's own could reverse the entry.
+    let text = String::from_utf8_lossy(&contents);
+    let is_in_effect = text
+        .lines()
+        .rev()
+        .take_while(|line| [PASSPHRASE, GUARD].contains(line))
+        .any(|line| line == entry);
+    if is_in_effect {
+        return Ok(String::new());
+    }
+
+    let newline = if text.contains("\r\n") { "\r\n" } else { "\n" };
+    if contents.last().is_some_and(|last| *last != b'\n') {
+        contents.extend(newline.bytes());
+    }
+    contents.extend(format!("{entry}{newline}").bytes());
+    files::replace(&path, &contents, Access::Kept(0o644))?;
+    Ok(format!("added {entry} to {name}\n"))
+}
