@@ -86,6 +86,14 @@ as_alice() { KEYHOST_AGE_IDENTITY=$(cat "$TRANSCRIPT_DATA/people/alice") "$@"; }
 
 apply() { brief keyhost exec -- tofu apply "$@"; }
 
+# planned FILE [OPTION...]: prints the secret in a fixture's plan. `tofu` opens only the plans of its
+# own version.
+planned() {
+    keyhost state decrypt "$@" >plan.zip &&
+        python3 -m zipfile --extract plan.zip plan &&
+        grep -ao planned-secret plan/tfplan | uniq
+}
+
 # master_key [FILE]: prints the name of the master key that a state needs.
 master_key() {
     python3 -Sc '
