@@ -31,6 +31,11 @@ pub(crate) fn start_with_message(
     limit: Duration,
     message: Message,
 ) -> anyhow::Result<TimeoutGuard> {
+    // The work may happen in the agent, so this process cannot tell what it waited for.
+    let message = message.help(
+        "if a third-party component was being compiled for its first use, run `keyhost precompile` first",
+    );
+
     let (cancel, ended) = mpsc::channel();
     let terminal = Terminal::save();
 

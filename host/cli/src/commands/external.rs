@@ -53,7 +53,7 @@ fn start(limit: Duration) -> anyhow::Result<TimeoutGuard> {
     stderr::relay_warnings();
     let message = message!(
         "no key after {limit:?}, and tofu stops a key provider after 60s",
-        help = "unlock the key or password manager first, or start `keyhost exec` in the module's directory, which prompts before tofu starts"
+        help = "if a key or password manager is locked, unlock it first, or start `keyhost exec` in the module's directory, which prompts before tofu starts"
     );
     time_limit::start_with_message(limit, message)
 }

@@ -4,6 +4,7 @@
 //! a directory that no other user can write.
 
 mod entry;
+mod lock;
 mod notice;
 
 use std::fs::File;
@@ -22,6 +23,7 @@ use super::cost;
 use crate::engine::{Engine, is_address_space_small};
 pub(crate) use entry::Entry;
 use entry::{FOOTER_LENGTH, MAGIC};
+use lock::Lock;
 
 /// Wasmtime's error if `mprotect` fails. It has no type of its own.
 const NOT_EXECUTABLE: &str = "unable to make memory executable";
@@ -74,9 +76,13 @@ impl Cache {
 
     /// Compiles a component without using the cache.
     pub(super) fn compile_anew(&self, name: &str, wasm: &[u8]) -> wasmtime::Result<Vec<u8>> {
+        self.announce_if_slow(name, || compile(wasm))
+    }
+
+    fn announce_if_slow<T>(&self, name: &str, work: impl FnOnce() -> T) -> T {
         match &self.announce {
-            Some(announce) => notice::if_slow(notice::DELAY, || announce(name), || compile(wasm)),
-            None => compile(wasm),
+            Some(announce) => notice::if_slow(notice::DELAY, || announce(name), work),
+            None => work(),
         }
     }
 
@@ -104,7 +110,20 @@ impl Cache {
             return Ok(cached);
         }
 
-        let code = self.compile_anew(name, wasm)?;
+        self.announce_if_slow(name, || self.fill(engine, &entry, wasm))
+    }
+
+    /// Compiles a component into its entry, unless another thread or process does so first.
+    fn fill(&self, engine: &Engine, entry: &Entry<'_>, wasm: &[u8]) -> wasmtime::Result<Component> {
+        let _lock = Lock::acquire(entry, lock::PATIENCE);
+        // The first lookup has already warned about an unusable entry.
+        if let Ok(file) = entry.open()
+            && let Ok(cached) = load_file(engine, &entry.path, &file)
+        {
+            return Ok(cached);
+        }
+
+        let code = compile(wasm)?;
         if let Err(reason) = entry.write(&code) {
             let directory = shown_text::path(entry.directory);
             (self.warn)(&format!(

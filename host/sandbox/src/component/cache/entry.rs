@@ -74,14 +74,18 @@ impl Entry<'_> {
         blake3::Hasher::new_keyed(self.component.as_bytes())
     }
 
-    /// Creates the file that will become the entry, and the directory if it is missing.
-    pub(crate) fn create(&self) -> io::Result<NamedTempFile> {
+    /// Creates the directory if it is missing, and verifies its owner and mode.
+    pub(super) fn prepare_directory(&self) -> io::Result<()> {
         DirBuilder::new()
             .recursive(true)
             .mode(0o700)
             .create(self.directory)?;
-        check_owner("the directory", &fs::symlink_metadata(self.directory)?)?;
+        check_owner("the directory", &fs::symlink_metadata(self.directory)?)
+    }
 
+    /// Creates the file that will become the entry, and the directory if it is missing.
+    pub(crate) fn create(&self) -> io::Result<NamedTempFile> {
+        self.prepare_directory()?;
         tempfile::Builder::new()
             .prefix(".new-")
             .tempfile_in(self.directory)

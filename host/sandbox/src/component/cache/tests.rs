@@ -1,9 +1,11 @@
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use keyhost_test_support::give_away;
 
+use super::lock::Lock;
 use super::{Cache, Digest, compile, entry_name};
 use crate::engine::Engine;
 
@@ -24,10 +26,14 @@ impl Fixture {
         }
     }
 
-    fn compile(&self) {
+    fn cache(&self) -> Cache {
         let warnings = Arc::clone(&self.warnings);
         let warn = Box::new(move |text: &str| warnings.lock().expect("lock").push(text.to_owned()));
-        let cache = Cache::new(self.directory.path().join("cache"), warn);
+        Cache::new(self.directory.path().join("cache"), warn)
+    }
+
+    fn compile(&self) {
+        let cache = self.cache();
         let lookup = cache.look_up(Digest::of(EMPTY_COMPONENT));
         cache
             .compile(&self.engine, "empty", lookup, EMPTY_COMPONENT)
@@ -94,7 +100,8 @@ fn nothing_is_stored_in_a_directory_writable_by_other_users() {
         .expect("a directory");
 
     assert!(entry.write(b"code").is_err());
-    assert!(!entry.path.exists());
+    assert!(Lock::acquire(&entry, Duration::ZERO).is_none());
+    assert_eq!(fs::read_dir(&directory).expect("directory").count(), 0);
 }
 
 #[test]
@@ -222,4 +229,62 @@ fn a_component_over_the_budget_is_not_compiled() {
 
     let error = compile(&wasm).map(drop).expect_err("over budget");
     assert!(error.to_string().contains("more memory"), "{error}");
+}
+
+#[test]
+fn an_entry_that_appears_after_the_lookup_is_not_compiled_again() {
+    let fixture = Fixture::new();
+    let cache = fixture.cache();
+    let missed = cache.look_up(Digest::of(EMPTY_COMPONENT));
+    fixture.compile();
+    let inode = || fs::metadata(fixture.entry()).expect("entry").ino();
+    let first = inode();
+
+    cache
+        .compile(&fixture.engine, "empty", missed, EMPTY_COMPONENT)
+        .expect("loads");
+    assert_eq!(inode(), first);
+}
+
+#[test]
+fn a_lock_excludes_only_its_own_entry_and_the_wait_for_it_ends() {
+    let fixture = Fixture::new();
+    let cache = fixture.cache();
+    let lock = |component: &[u8]| {
+        let entry = cache.entry(Digest::of(component)).expect("a directory");
+        Lock::acquire(&entry, Duration::from_millis(1))
+    };
+
+    let held = lock(b"one").expect("free");
+    assert!(lock(b"one").is_none());
+    assert!(lock(b"other").is_some());
+
+    drop(held);
+    assert!(lock(b"one").is_some());
+}
+
+#[test]
+fn the_lock_file_of_a_killed_process_is_removed() {
+    let fixture = Fixture::new();
+    fixture.compile();
+    let left = fixture.entry().with_extension("lock");
+    fs::remove_file(fixture.entry()).expect("remove");
+    fs::write(&left, "").expect("write");
+
+    fixture.compile();
+    assert!(!left.exists());
+}
+
+#[test]
+fn a_symlinked_lock_is_not_followed_and_does_not_prevent_caching() {
+    let fixture = Fixture::new();
+    fixture.compile();
+    let entry = fixture.entry();
+    let elsewhere = fixture.directory.path().join("elsewhere");
+    fs::remove_file(&entry).expect("remove");
+    std::os::unix::fs::symlink(&elsewhere, entry.with_extension("lock")).expect("link");
+
+    fixture.compile();
+    assert!(entry.exists());
+    assert!(!elsewhere.exists());
 }
