@@ -24,3 +24,13 @@ for language in c python javascript go; do
     make --silent -C "pbkdf2-$language" KEYHOST="$keyhost" OUTPUT="$output/pbkdf2-$language.wasm"
     cp pbkdf2/pbkdf2.compliance.toml "$output/pbkdf2-$language.compliance.toml"
 done
+
+# The JavaScript SDK is also tested with a newer componentize-qjs than the one that it pins.
+pinned=../host/test-support/current-qjs
+current=$output/current-qjs
+if ! cmp -s "$pinned/package-lock.json" "$current/node_modules/.installed"; then
+    mkdir -p "$current"
+    cp "$pinned"/package*.json "$current"
+    npm --prefix "$current" ci --silent --ignore-scripts
+    cp "$pinned/package-lock.json" "$current/node_modules/.installed"
+fi

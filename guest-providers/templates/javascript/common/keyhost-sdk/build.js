@@ -10,6 +10,7 @@
 
 import { execFileSync } from "node:child_process";
 import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 
 const WIT = "build/wit";
 const REAL_VERSION = "0.2.0";
@@ -44,6 +45,16 @@ function restoreImports(component) {
   }
 }
 
+/**
+ * The type of WIT's 64-bit integers, which changed in componentize-qjs 0.5.0.
+ * @type {(program: string) => string}
+ */
+function integerType(program) {
+  const manifest = join(program, "../../componentize-qjs/package.json");
+  const [major, minor] = JSON.parse(readFileSync(manifest, "utf8")).version.split(".").map(Number);
+  return major === 0 && minor < 5 ? "Number" : "BigInt";
+}
+
 const [program, output, ...options] = process.argv.slice(2);
 
 rmSync(WIT, { recursive: true, force: true });
@@ -53,7 +64,12 @@ for (const name of ["project.wit", "deps/io/io.wit", "deps/http/http.wit"]) {
   if (!existsSync(file)) continue;
   writeFileSync(file, changeVersion(readFileSync(file, "utf8"), REAL_VERSION, UNKNOWN_VERSION));
 }
-writeFileSync("build/options.js", `export const hasClock = ${!options.includes("--stub-wasi")};\n`);
+writeFileSync(
+  "build/options.js",
+  `export const hasClock = ${!options.includes("--stub-wasi")};
+export const toU64 = ${integerType(program)};
+`,
+);
 
 try {
   execFileSync(program, ["--wit", WIT, "--output", output, ...options], {

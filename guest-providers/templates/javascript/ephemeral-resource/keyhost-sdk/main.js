@@ -1,1 +1,4 @@
-export const ephemeralResource = logged(app, "ephemeralResource");
+
+import { withNumericTimes } from "./times.js";
+
+export const ephemeralResource = withNumericTimes(logged(app, "ephemeralResource"));

@@ -4,11 +4,12 @@
 import { handle } from "wasi:http/outgoing-handler";
 import { Fields, OutgoingBody, OutgoingRequest } from "wasi:http/types";
 
+import { toU64 } from "../build/options.js";
 import { decode, encode } from "./utf8.js";
 
 // The most that WASI accepts in one blocking write.
 const WRITE_SIZE = 4096;
-const READ_SIZE = 64 << 10;
+const READ_SIZE = toU64(64 << 10);
 
 const URL = /^(https?):\/\/([^/?#@]+)([/?][^#]*)?$/;
 
@@ -103,7 +104,7 @@ function send(request) {
 }
 
 /**
- * @param {{blockingRead: (length: number) => Uint8Array}} stream
+ * @param {{blockingRead: (length: number | bigint) => Uint8Array}} stream
  * @returns {Uint8Array}
  */
 function read(stream) {
