@@ -1,39 +1,71 @@
-//! Keeps the traps of a component, to show where a failed check crashed.
+//! Keeps the traps and exceeded limits of a component, to show where a failed check crashed.
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use keyhost_policy::log::Crash;
 
 /// The maximum number of different traps that are kept.
-const MAXIMUM_CRASHES: usize = 64;
+const MAXIMUM_TRAPS: usize = 64;
 
-/// The first trap for each reason and innermost function. Checks share the results of calls and
-/// tolerate some traps, so a trap belongs to the check whose result names it.
+/// Checks share the results of calls and tolerate some crashes, so a crash belongs to the check
+/// whose result names it.
 #[derive(Default)]
-pub(crate) struct Crashes(Mutex<Vec<Crash>>);
+pub(crate) struct Crashes(Mutex<State>);
+
+#[derive(Default)]
+struct State {
+    running_check: &'static str,
+    /// The first trap for each reason and innermost function.
+    traps: Vec<Crash>,
+    /// The first exceeded limit of each check. Their errors name no function to tell them apart.
+    limits: Vec<(&'static str, Crash)>,
+}
 
 impl Crashes {
+    pub(crate) fn start_check(&self, check: &'static str) {
+        self.state().running_check = check;
+    }
+
     pub(crate) fn record(&self, crash: &Crash) {
-        let mut crashes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_new = !crashes
+        let traps = &mut self.state().traps;
+        let is_new = !traps
             .iter()
             .any(|known| identity(known).eq(identity(crash)));
-        if is_new && crashes.len() < MAXIMUM_CRASHES {
-            crashes.push(crash.clone());
+        if is_new && traps.len() < MAXIMUM_TRAPS {
+            traps.push(crash.clone());
+        }
+    }
+
+    pub(crate) fn record_limit(&self, crash: &Crash) {
+        let mut state = self.state();
+        let running = state.running_check;
+        if state.limits.iter().all(|(check, _)| *check != running) {
+            state.limits.push((running, crash.clone()));
         }
     }
 
     /// Describes the crash that a check's `result` names, if any.
     pub(crate) fn describe(&self, component: &str, check: &str, result: &str) -> Option<String> {
-        let crashes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let crash = crashes
+        let state = self.state();
+        let trap = state
+            .traps
             .iter()
-            .find(|crash| identity(crash).all(|part| result.contains(part)))?;
-        Some(describe(component, check, crash))
+            .find(|crash| identity(crash).all(|part| result.contains(part)));
+        let limit = state
+            .limits
+            .iter()
+            .filter(|(_, crash)| result.contains(&crash.reason))
+            .min_by_key(|(during, _)| *during != check)
+            .map(|(_, crash)| crash);
+        Some(describe(component, check, trap.or(limit)?))
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// The parts of a crash that the error of its call shows.
+/// The parts of a trap that the error of its call shows.
 fn identity(crash: &Crash) -> impl Iterator<Item = &String> {
     [&crash.reason].into_iter().chain(crash.backtrace.first())
 }
@@ -58,4 +90,28 @@ fn describe(component: &str, check: &str, crash: &Crash) -> String {
     text.extend(functions.iter().map(|name| format!("\n  in {name}")));
     text.extend(crash.log.iter().map(|line| format!("\n  log: {line}")));
     text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Crash, Crashes};
+
+    #[test]
+    fn a_check_shows_its_own_loop_and_not_one_that_another_check_tolerated() {
+        let crashes = Crashes::default();
+        for (check, function) in [("a/tolerant", "parse"), ("b/failing", "spin")] {
+            crashes.start_check(check);
+            crashes.record_limit(&Crash {
+                reason: "no fuel".to_owned(),
+                backtrace: vec![function.to_owned()],
+                log: Vec::new(),
+            });
+        }
+
+        assert_eq!(
+            crashes.describe("c", "b/failing", "no fuel").as_deref(),
+            Some("CRASHED b/failing of c: no fuel\n  in spin")
+        );
+        assert_eq!(crashes.describe("c", "b/failing", "another key"), None);
+    }
 }

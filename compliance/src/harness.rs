@@ -372,7 +372,7 @@ impl Harness {
     }
 }
 
-/// Describes the first trap that kept a check from passing.
+/// Describes the first crash that kept a check from passing.
 fn first_crash(
     component: &HostedComponent,
     name: &str,

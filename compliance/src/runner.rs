@@ -121,6 +121,10 @@ fn applies(check: &Check, context: &Context<'_>) -> bool {
 }
 
 pub(crate) fn run_one(check: &Check, context: &Context<'_>) -> (Outcome, Vec<Note>) {
+    if let Some(hosted) = context.hosted {
+        hosted.crashes.start_check(check.id);
+    }
+
     let outcome = outcome(check, context);
     let notes = take_notes(check, context);
     (outcome, notes)

@@ -40,6 +40,10 @@ impl LogSink for ThreadLog {
     fn crash(&self, _: &str, crash: &Crash) {
         self.crashes.record(crash);
     }
+
+    fn limit_exceeded(&self, _: &str, crash: &Crash) {
+        self.crashes.record_limit(crash);
+    }
 }
 
 /// Takes the messages of this thread's last call.

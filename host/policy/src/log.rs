@@ -26,7 +26,7 @@ impl fmt::Display for Level {
     }
 }
 
-/// A call that trapped. Each string is length-limited, redacted and on one line.
+/// A call that trapped or exceeded a limit. Each string is length-limited, redacted and on one line.
 #[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Crash {
@@ -57,6 +57,12 @@ pub trait LogSink: Send + Sync {
     /// Records a call that trapped.
     #[doc(hidden)]
     fn crash(&self, _component: &str, _crash: &Crash) {}
+
+    /// Records where a limit stopped a call.
+    #[doc(hidden)]
+    fn limit_exceeded(&self, component: &str, crash: &Crash) {
+        self.crash(component, crash);
+    }
 
     /// Whether [`LogSink::decision`] records anything.
     #[doc(hidden)]

@@ -104,15 +104,14 @@ impl State {
         Ok(())
     }
 
-    /// Reports a trap to the log, with the messages that led up to it.
-    pub(crate) fn record_crash(&mut self, reason: &str, backtrace: Vec<String>) {
+    /// Describes the end of a call, with the messages that led up to it.
+    pub(crate) fn crash(&mut self, reason: &str, backtrace: Vec<String>) -> Crash {
         self.record_output();
-        let crash = Crash {
+        Crash {
             reason: self.redactions.sanitize(reason),
             backtrace,
             log: self.recent_messages.drain(..).collect(),
-        };
-        self.sandbox.log.crash(&self.sandbox.component, &crash);
+        }
     }
 
     /// Logs the guest's standard output and standard error, up to the `log` limit.

@@ -3,6 +3,7 @@
 use std::io;
 
 use keyhost_policy::limits::{Limit, LimitExceeded};
+use keyhost_policy::log::Crash;
 use keyhost_secrets::crypto::kdf::BudgetError;
 use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::shown_text::{self, Redactions};
@@ -67,10 +68,10 @@ impl Fault {
         Self::Internal(shown_text::sanitize(&error.root_cause().to_string()))
     }
 
-    /// Classifies the error of a call to a guest, and reports a trap to the log.
+    /// Classifies the error of a call to a guest, and reports to the log where it stopped.
     pub(crate) fn of(error: &wasmtime::Error, store: &mut Store<State>) -> Self {
         if let Some(exceeded) = error.downcast_ref::<LimitExceeded>() {
-            return Self::Limit(exceeded.clone());
+            return Self::limit(exceeded.clone(), error, store);
         }
         if let Some(exceeded) = error.downcast_ref::<BudgetError>() {
             return Self::Budget(exceeded.clone());
@@ -81,15 +82,15 @@ impl Fault {
 
         let meter = &store.data().meter;
         if let Some(exceeded) = meter.exceeded() {
-            return Self::Limit(exceeded.clone());
+            return Self::limit(exceeded.clone(), error, store);
         }
 
         let reason = match (error.downcast_ref(), error.downcast_ref()) {
             (Some(Trap::OutOfFuel), _) => {
-                return Self::Limit(meter.exceeded_without_value(Limit::Fuel));
+                return Self::limit(meter.exceeded_without_value(Limit::Fuel), error, store);
             }
             (Some(Trap::Interrupt), _) => {
-                return Self::Limit(meter.exceeded_without_value(Limit::Deadline));
+                return Self::limit(meter.exceeded_without_value(Limit::Deadline), error, store);
             }
             (Some(trap), _) => describe(*trap),
             (None, Some(I32Exit(status))) => format!("exit was called with status {status}"),
@@ -102,14 +103,32 @@ impl Fault {
 
     /// Reports a trap to the log, with the backtrace of `error`.
     fn trap(reason: String, error: &wasmtime::Error, store: &mut Store<State>) -> Self {
-        let frames = error.downcast_ref().map_or(&[][..], WasmBacktrace::frames);
-        let names = frames.iter().filter_map(FrameInfo::func_name);
-        let backtrace = backtrace(names, &store.data().redactions);
-        let function = backtrace.first().cloned();
+        let crash = crash(&reason, error, store.data_mut());
+        let sandbox = &store.data().sandbox;
+        sandbox.log.crash(&sandbox.component, &crash);
 
-        store.data_mut().record_crash(&reason, backtrace);
+        let function = crash.backtrace.into_iter().next();
         Self::Trap { reason, function }
     }
+
+    /// Reports to the log where a limit stopped the guest, if it was running.
+    fn limit(exceeded: LimitExceeded, error: &wasmtime::Error, store: &mut Store<State>) -> Self {
+        if error.is::<WasmBacktrace>() {
+            let message = exceeded.to_string();
+            let reason = message.lines().next().unwrap_or_default();
+            let crash = crash(reason, error, store.data_mut());
+            let sandbox = &store.data().sandbox;
+            sandbox.log.limit_exceeded(&sandbox.component, &crash);
+        }
+        Self::Limit(exceeded)
+    }
+}
+
+fn crash(reason: &str, error: &wasmtime::Error, state: &mut State) -> Crash {
+    let frames = error.downcast_ref().map_or(&[][..], WasmBacktrace::frames);
+    let names = frames.iter().filter_map(FrameInfo::func_name);
+    let backtrace = backtrace(names, &state.redactions);
+    state.crash(reason, backtrace)
 }
 
 fn describe(trap: Trap) -> String {
