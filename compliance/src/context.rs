@@ -170,6 +170,16 @@ impl<'a> Context<'a> {
             .any(|import| import.starts_with("wasi:http/"))
     }
 
+    /// Whether the `failure` of this thread's last call rejects its metadata. A provider may report
+    /// a 4xx response as a plain failure, because a missing version can look like a missing permission.
+    pub(crate) fn rejects_metadata(&self, failure: &Failure) -> bool {
+        match failure.kind {
+            FailureKind::InvalidMetadata => true,
+            FailureKind::Failure => self.hosted.is_some_and(HostedComponent::was_rejected),
+            _ => false,
+        }
+    }
+
     /// Whether a block has the address of the mock, which is the only host that is granted.
     pub(crate) fn names_mock(&self, settings: &Settings) -> bool {
         let mut text = Value::from(settings.attributes.clone()).to_string();

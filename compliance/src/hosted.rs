@@ -40,7 +40,7 @@ use crate::subject::{
     Change, Decision, Descriptor, Ephemeral, Failure, FailureKind, Keys, Kind, Kms, KmsFailure,
     Provided, Settings, Subject, Syntax,
 };
-use calls::{ThreadLog, call, failed};
+use calls::{ThreadLog, WAS_REJECTED, call, failed};
 use ephemeral::HostedEphemeral;
 
 pub(crate) use calls::take_log;
@@ -162,6 +162,27 @@ impl HostedComponent {
         Ok(provided.outline().derivations.into_iter().rev().collect())
     }
 
+    /// Whether the last request of this thread's last call for a key had a 4xx response.
+    pub(crate) fn was_rejected(&self) -> bool {
+        self.uses_network() && WAS_REJECTED.get()
+    }
+
+    /// Each call has its own observer, because responses arrive on other threads.
+    fn request_key(
+        &self,
+        component: &Component,
+        settings: &Settings,
+        metadata: Option<&str>,
+    ) -> Result<HostProvided, Failure> {
+        let service = Arc::new(self.service.for_one_call());
+        let component = component.clone().with_observer(service.clone());
+        let standalone = LoneComponent::new(&component, self.descriptor()?);
+
+        let result = call(|| standalone.provide(&host_settings(settings), metadata));
+        WAS_REJECTED.set(service.has_rejected());
+        result
+    }
+
     fn standalone(&self) -> Result<LoneComponent<'_>, Failure> {
         Ok(LoneComponent::new(&self.component, self.descriptor()?))
     }
@@ -249,8 +270,8 @@ impl Subject for HostedComponent {
                 .map_err(KmsFailure::into_failure);
         }
 
-        let standalone = self.seeded()?;
-        call(|| standalone.provide(&host_settings(settings), metadata)).map(decision)
+        self.request_key(&self.seeded, settings, metadata)
+            .map(decision)
     }
 
     fn provide(&self, settings: &Settings, metadata: Option<&str>) -> Result<Provided, Failure> {
@@ -260,8 +281,7 @@ impl Subject for HostedComponent {
                 .map_err(KmsFailure::into_failure);
         }
 
-        let standalone = self.standalone()?;
-        let provided = call(|| standalone.provide(&host_settings(settings), metadata))?;
+        let provided = self.request_key(&self.component, settings, metadata)?;
         Ok(Provided {
             key: provided
                 .key(&self.derived)

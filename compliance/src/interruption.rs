@@ -20,7 +20,7 @@ pub(crate) const REJECTIONS: [Outage; 2] = [Outage::Status(401), Outage::Status(
 /// How many of a call's requests are each tried as the first one to fail.
 const MAXIMUM_REQUESTS: u64 = 8;
 
-/// A failure of the service that starts at one request, and lasts.
+/// A failure of the service that starts at one request.
 #[derive(Clone, Copy)]
 pub(crate) struct Interruption {
     /// How many requests succeed.
@@ -50,6 +50,14 @@ impl Interruption {
         match self.after {
             0 => self.losing_requests(),
             after => Variation::LosesAfter(after, self.outage),
+        }
+    }
+
+    /// Like [`Self::losing_responses`], but the later requests succeed, so that a fallback works.
+    pub(crate) fn losing_one_response(self) -> Variation {
+        match self.after {
+            0 => Variation::FailsOnceAfter(0, self.outage),
+            after => Variation::LosesOnceAfter(after, self.outage),
         }
     }
 }

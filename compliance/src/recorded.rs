@@ -91,6 +91,7 @@ impl Changes {
 pub(crate) struct HostileResult {
     /// The first characters of the metadata, escaped for display.
     pub(crate) input: String,
+    /// `Ok` if it returned a key, or rejected the metadata.
     pub(crate) result: Result<(), Failure>,
 }
 

@@ -2,7 +2,8 @@
 //! responses.
 
 use std::cell::RefCell;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use keyhost_sandbox::observer::{Observer, Outage};
 use serde_json::Value;
@@ -39,7 +40,9 @@ pub(crate) struct Service {
     pub(crate) url: String,
     /// The examples that respond in place of a mock.
     examples: Vec<Example>,
-    state: Mutex<State>,
+    state: Arc<Mutex<State>>,
+    /// Whether the last request had a 4xx response.
+    has_rejected: AtomicBool,
 }
 
 #[derive(Default)]
@@ -65,6 +68,8 @@ pub(crate) enum Variation {
     LosesAfter(u64, Outage),
     /// Like `FailsAfter`, but only one request fails.
     FailsOnceAfter(u64, Outage),
+    /// Like `LosesAfter`, but only one response is lost.
+    LosesOnceAfter(u64, Outage),
     Edited(Box<Edit>),
 }
 
@@ -113,8 +118,23 @@ impl Service {
         Self {
             url: mock::url(mock),
             examples,
-            state: Mutex::default(),
+            ..Self::default()
         }
+    }
+
+    /// The same service with its own [`Self::has_rejected`], for one of several parallel calls.
+    pub(crate) fn for_one_call(&self) -> Self {
+        Self {
+            url: self.url.clone(),
+            examples: self.examples.clone(),
+            state: Arc::clone(&self.state),
+            has_rejected: AtomicBool::new(false),
+        }
+    }
+
+    /// Whether the last request had a 4xx response.
+    pub(crate) fn has_rejected(&self) -> bool {
+        self.has_rejected.load(Ordering::Relaxed)
     }
 
     /// Whether the user named a server.
@@ -202,6 +222,8 @@ impl Observer for Service {
     }
 
     fn outage(&self) -> Option<Outage> {
+        self.has_rejected.store(false, Ordering::Relaxed);
+
         let mut state = self.state();
         state.requests += 1;
         if let Some(traffic) = &mut state.traffic {
@@ -222,18 +244,23 @@ impl Observer for Service {
     }
 
     fn lost_response(&self) -> Option<Outage> {
-        match &mut self.state().variation {
+        let mut state = self.state();
+        match &mut state.variation {
             Variation::LosesAfter(0, outage) => return Some(*outage),
-            Variation::LosesAfter(count, _) => *count -= 1,
+            &mut Variation::LosesOnceAfter(0, outage) => {
+                state.variation = Variation::LosesAfter(u64::MAX, outage);
+                return Some(outage);
+            }
+            Variation::LosesAfter(count, _) | Variation::LosesOnceAfter(count, _) => *count -= 1,
             _ => {}
         }
         None
     }
 
     fn is_down(&self) -> bool {
-        matches!(
+        !matches!(
             self.state().variation,
-            Variation::FailsAfter(..) | Variation::FailsOnceAfter(..) | Variation::LosesAfter(..)
+            Variation::None | Variation::Edited(_)
         )
     }
 
@@ -274,6 +301,9 @@ impl Observer for Service {
     }
 
     fn response(&self, status: u16) {
+        let is_rejection = (400..500).contains(&status);
+        self.has_rejected.store(is_rejection, Ordering::Relaxed);
+
         if (200..300).contains(&status) {
             self.state().successes += 1;
         }
@@ -299,10 +329,37 @@ fn each_field(name: &str, value: &mut Value, visit: &mut impl FnMut(&str, &mut V
 
 #[cfg(test)]
 mod tests {
-    use keyhost_sandbox::observer::Observer;
+    use keyhost_sandbox::observer::{Observer, Outage};
     use serde_json::json;
 
     use super::{Service, Variation};
+
+    #[test]
+    fn a_rejection_belongs_to_the_last_request_of_one_call() {
+        let service = Service::default();
+        let rejected = service.for_one_call();
+        let failed = service.for_one_call();
+
+        rejected.response(404);
+        failed.response(500);
+        assert!(rejected.has_rejected());
+        assert!(!failed.has_rejected());
+
+        // A further request starts, and gets no response.
+        rejected.outage();
+        assert!(!rejected.has_rejected());
+        assert_eq!(service.requests(), 1);
+    }
+
+    #[test]
+    fn the_service_recovers_after_losing_one_response() {
+        let service = Service::default();
+        let outage = Outage::Status(503);
+        service.vary(Variation::LosesOnceAfter(1, outage));
+
+        let lost = [(); 3].map(|()| service.lost_response());
+        assert_eq!(lost, [None, Some(outage), None]);
+    }
 
     #[test]
     fn a_long_name_is_not_recorded_for_each_item_of_its_list() {

@@ -1,6 +1,6 @@
 //! Calls a component under test, and records its log messages and the secrets that it sees.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 
 use keyhost_policy::limits::Limit;
@@ -17,6 +17,9 @@ use crate::subject::{Failure, FailureKind};
 thread_local! {
     /// The messages that the component logged during this thread's last call.
     static LOG: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
+
+    /// Whether the last request of this thread's last call to `provide` had a 4xx response.
+    pub(super) static WAS_REJECTED: Cell<bool> = const { Cell::new(false) };
 }
 
 /// Records messages for the checks, and passes them on if `copy` is set.
@@ -55,6 +58,7 @@ pub(crate) fn take_log() -> Vec<String> {
 pub(super) fn call<T>(call: impl FnOnce() -> Result<T, CallError>) -> Result<T, Failure> {
     LOG.take();
     take_visible_secrets();
+    WAS_REJECTED.set(false);
     call().map_err(failure)
 }
 

@@ -42,7 +42,7 @@ pub(super) const CHECKS: &[Check] = &[
             let expected = "a key, invalid-metadata or an exceeded limit";
             check(context, expected, |failure| match failure.kind {
                 // `hostile-metadata/no-trap` reports traps.
-                FailureKind::InvalidMetadata | FailureKind::Limit | FailureKind::Trap => None,
+                FailureKind::Limit | FailureKind::Trap => None,
                 _ => Some(failure.to_string()),
             })
         },
@@ -135,7 +135,10 @@ fn feed(
     mut inputs: impl Iterator<Item = String>,
 ) -> Vec<HostileResult> {
     let run = |text: String| {
-        let decide = || context.subject.decide(settings, Some(&text)).map(drop);
+        let decide = || match context.subject.decide(settings, Some(&text)) {
+            Err(failure) if !context.rejects_metadata(&failure) => Err(failure),
+            _ => Ok(()),
+        };
         let result = catch_unwind(AssertUnwindSafe(decide)).unwrap_or_else(|_| {
             Err(Failure {
                 kind: FailureKind::Trap,

@@ -6,7 +6,7 @@ use crate::case::MetadataCase;
 use crate::check::{Check, CheckResult, Finding, completed_cases};
 use crate::context::{Context, describe_result};
 use crate::skip::Skip;
-use crate::subject::{Failure, FailureKind, Provided};
+use crate::subject::{Failure, Provided};
 
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
@@ -98,7 +98,7 @@ fn invalid(context: &Context<'_>) -> CheckResult {
 
     let is_invalid = |case: &MetadataCase| case.metadata.is_some() && !case.valid;
     check(context, is_invalid, |_, provided| match provided {
-        Err(failure) if failure.kind == FailureKind::InvalidMetadata => None,
+        Err(failure) if context.rejects_metadata(&failure) => None,
         other => Some(("invalid-metadata".to_owned(), describe_result(&other))),
     })
 }

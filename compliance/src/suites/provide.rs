@@ -1,8 +1,10 @@
 //! Checks the key that a provider returns without stored metadata, and that the key round-trips.
 
+mod service_failure;
+
 use serde_json::Value;
 
-use crate::check::{Check, CheckResult, Finding, completed, not_applicable};
+use crate::check::{Check, CheckResult, Finding, Requirement, completed, not_applicable};
 use crate::context::{Context, is_object, with_decryption};
 use crate::leak::contains_whole;
 use crate::service::Variation;
@@ -34,6 +36,12 @@ pub(super) const CHECKS: &[Check] = &[
         "A deterministic provider returns the expected key.",
         expected_key,
     ),
+    Check::new(
+        "provide/service-failure",
+        "If a request to the service fails, the provider returns an error or the right key, never one from an error page or another version.",
+        service_failure::check,
+    )
+    .requires(Requirement::Network),
 ];
 
 /// A finding about the case file's `provide` case.
@@ -95,6 +103,11 @@ fn repeated_key(context: &Context<'_>, first: &[u8]) -> Option<Finding> {
 
 fn round_trip(context: &Context<'_>) -> CheckResult {
     let (settings, first) = context.first_response()?;
+    if context.uses_network() {
+        context.note(
+            "not covered: a rotation of the service's key, which the suite cannot cause; see docs/guide/secret-store-provider.md#test-a-rotation",
+        );
+    }
 
     // Reformat the JSON, because the key must not depend on its whitespace.
     let metadata = first.decision.metadata.map(|text| {

@@ -57,9 +57,8 @@ fn check(context: &Context<'_>, channel: Channel) -> CheckResult {
     let mut findings = Vec::new();
     let mut any_succeeded = false;
     for (name, call) in context.until_timeout(&calls) {
-        let (leak, succeeded) = find_leak(context, call, &settings, channel);
-        let expected = "output that is independent of the secrets";
-        findings.extend(leak.map(|leak| Finding::new(name, expected, leak)));
+        let (leak, succeeded) = find_leak(context, name, call, &settings, channel);
+        findings.extend(leak);
         any_succeeded |= succeeded;
     }
 
@@ -89,13 +88,15 @@ fn check(context: &Context<'_>, channel: Channel) -> CheckResult {
     completed(findings, format!("{} calls in {RUNS} runs", calls.len()))
 }
 
-/// Returns a description of the leak, if there is one, and whether the call ever succeeded.
+/// Returns the leak, if there is one, and whether the call ever succeeded.
 fn find_leak(
     context: &Context<'_>,
+    name: &str,
     call: &Call,
     settings: &Settings,
     channel: Channel,
-) -> (Option<String>, bool) {
+) -> (Option<Finding>, bool) {
+    let expected = "output that is independent of the secrets";
     let observe = |settings: &Settings| call.observe(context, settings, channel, Variation::None);
     let original = observe(settings);
     let runs: Vec<_> = context
@@ -108,19 +109,31 @@ fn find_leak(
             }
         })
         .collect();
-    let all = || runs.iter().map(|run| &run.seen).chain([&original]);
-    let succeeded = all().any(|seen| seen.succeeded);
+    let succeeded = original.succeeded || runs.iter().any(|run| run.seen.succeeded);
 
     if context.uses_network() {
         let public = Public::new(settings, context.examples, &original.plain_outputs);
+        let search = |case: &str, seen: &Observation| {
+            let leak = seen.leak(context, &public, channel)?;
+            Some(Finding::new(case, expected, leak))
+        };
         // Errors are where credentials usually leak.
-        let failing: Vec<_> = context
-            .until_timeout(call.failures(context, original.requests))
-            .map(|variation| call.observe(context, settings, channel, variation))
-            .collect();
-        let leak = all()
-            .chain(&failing)
-            .find_map(|seen| seen.leak(context, &public, channel));
+        let during_failures = || {
+            context
+                .until_timeout(call.failures(context, original.requests))
+                .find_map(|failure| {
+                    let seen = call.observe(context, settings, channel, call.variation(failure));
+                    search(&format!("{name}, if {failure}"), &seen)
+                })
+        };
+        let with_other_secrets = || {
+            let case = format!("{name}, with random secrets");
+            runs.iter().find_map(|run| search(&case, &run.seen))
+        };
+
+        let leak = search(name, &original)
+            .or_else(during_failures)
+            .or_else(with_other_secrets);
         if leak.is_some() {
             return (leak, succeeded);
         }
@@ -139,7 +152,11 @@ fn find_leak(
             (Some(first), Some(second)) if first != second => "metadata",
             _ => "output",
         };
-        format!("{place} that changes with the secrets")
+        Finding::new(
+            name,
+            expected,
+            format!("{place} that changes with the secrets"),
+        )
     });
     (leak, succeeded)
 }
@@ -339,7 +356,7 @@ impl Observation {
 impl Call {
     /// The failures of the service to try, for a call that usually sends this many `requests`. The
     /// variations of the examples may have covered them.
-    fn failures(&self, context: &Context<'_>, requests: u64) -> Vec<Variation> {
+    fn failures(&self, context: &Context<'_>, requests: u64) -> Vec<Interruption> {
         let varied = variations::results(context);
         let is_unclear = varied.in_results.has_unclear_match || varied.in_log.has_unclear_match;
         let outages = if !context.service.is_simulated() {
@@ -351,15 +368,19 @@ impl Call {
         };
 
         match self {
-            // A failure within `open` could leave a lease on the mock, and a lost response to a
-            // renewal could hold the handle that closes it.
+            // A failure within `open` could leave a lease on the mock.
             Self::Lease => Interruption::at(&outages, 0)
                 .chain(Interruption::at(&outages, requests))
-                .map(Interruption::losing_requests)
                 .collect(),
-            _ => Interruption::all(&outages, requests)
-                .map(Interruption::losing_responses)
-                .collect(),
+            _ => Interruption::all(&outages, requests).collect(),
+        }
+    }
+
+    fn variation(&self, failure: Interruption) -> Variation {
+        match self {
+            // A lost response to a renewal could hold the handle that closes the lease.
+            Self::Lease => failure.losing_requests(),
+            _ => failure.losing_responses(),
         }
     }
 

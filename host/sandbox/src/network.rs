@@ -33,6 +33,10 @@ pub(crate) const MAXIMUM_BODY: usize = 1 << 20;
 /// The maximum number of requests in one call.
 const MAXIMUM_REQUESTS: u32 = 32;
 
+/// The body of a simulated error. It is as long as a key, or else a provider that ignores the status
+/// could still reject it as too short for a secret.
+const ERROR_BODY: &[u8; 32] = b"{                              }";
+
 /// The HTTP state of one call.
 pub(crate) struct Network {
     context: WasiHttpCtx,
@@ -172,7 +176,10 @@ fn deliver(response: Response<Vec<u8>>) -> SendResult {
 fn simulate(outage: Outage) -> SendResult {
     let response = match outage {
         Outage::Unreachable => None,
-        Outage::Status(status) => Response::builder().status(status).body(b"{}".into()).ok(),
+        Outage::Status(status) => Response::builder()
+            .status(status)
+            .body(ERROR_BODY.into())
+            .ok(),
     };
     deliver(response.ok_or(Error::DestinationUnavailable)?)
 }

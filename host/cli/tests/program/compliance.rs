@@ -243,6 +243,7 @@ fn every_check_that_a_guest_can_fail_has_a_guest_that_fails_it() {
         include_str!("../transcripts/compliance/compliance-examples.md"),
         include_str!("../transcripts/compliance/compliance-leases.md"),
         include_str!("../transcripts/compliance/compliance-services.md"),
+        include_str!("../transcripts/authoring/secret-store-guide.md"),
     ]
     .concat();
     let checks = runner::checks();

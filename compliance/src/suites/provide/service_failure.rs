@@ -1,0 +1,102 @@
+//! Fails one request of a network key provider at a time. A key from an error page is known to
+//! everyone who gets that page, and is lost once the service recovers.
+
+use keyhost_sandbox::observer::Outage;
+
+use crate::check::{CheckResult, Finding, completed, not_applicable};
+use crate::context::{Context, with_decryption};
+use crate::interruption::{self, Interruption};
+use crate::service::Variation;
+use crate::skip::Skip;
+use crate::subject::{FailureKind, Provided, Settings};
+
+const FAILURES: [Outage; 2] = [Outage::Status(403), Outage::Status(503)];
+
+pub(super) fn check(context: &Context<'_>) -> CheckResult {
+    let (settings, first) = context.first_response()?;
+    let decrypting = with_decryption(&settings);
+    let is_recoverable = |new: &Provided| {
+        context
+            .subject
+            .provide(&decrypting, new.decision.metadata.as_deref())
+            .is_ok_and(|recovered| recovered.key == new.key)
+    };
+    if !is_recoverable(&first) {
+        return Err(Skip::blocked("the provide case does not round-trip"));
+    }
+
+    let mut trials = Trials {
+        context,
+        findings: Vec::new(),
+        count: 0,
+    };
+    if let Some(metadata) = &first.decision.metadata {
+        let is_same = |stored: &Provided| stored.key == first.key;
+        trials.run("a stored key", &decrypting, Some(metadata), is_same);
+    }
+    for case in context.until_timeout(&context.cases()?.metadata) {
+        if case.valid
+            && let Some(key) = &case.decryption_key
+            && let Ok(settings) = context.settings(&case.attributes)
+        {
+            let is_known = |stored: &Provided| stored.key == *key;
+            trials.run(&case.name, &settings, case.metadata.as_deref(), is_known);
+        }
+    }
+    trials.run("a new key", &settings, None, is_recoverable);
+
+    match trials.count {
+        0 => not_applicable("no request to a service was seen"),
+        count => completed(trials.findings, format!("{count} failed requests")),
+    }
+}
+
+struct Trials<'a> {
+    context: &'a Context<'a>,
+    findings: Vec<Finding>,
+    count: usize,
+}
+
+impl Trials<'_> {
+    /// Repeats a call with each failure of each request, until it returns a wrong key.
+    fn run(
+        &mut self,
+        name: &str,
+        settings: &Settings,
+        metadata: Option<&str>,
+        is_right: impl Fn(&Provided) -> bool,
+    ) {
+        let context = self.context;
+        let provide = || context.subject.provide(settings, metadata);
+
+        // Other checks report a call that is wrong even if the service works.
+        let (usual, traffic) = context.service.watch(Variation::None, provide);
+        if !usual.is_ok_and(|provided| is_right(&provided)) {
+            return;
+        }
+
+        for failing in context.until_timeout(Interruption::all(&FAILURES, traffic.requests)) {
+            self.count += 1;
+            let outage = interruption::describe(failing.outage);
+            let case = format!("{name}, if {outage} for request {}", failing.after + 1);
+
+            let (result, _) = context
+                .service
+                .watch(failing.losing_one_response(), provide);
+            match result {
+                Ok(provided) if !is_right(&provided) => {
+                    let expected =
+                        "an error, or the key that the metadata gives while the service works";
+                    self.findings
+                        .push(Finding::new(case, expected, "another key"));
+                    return;
+                }
+                // A trap loses no data, so it does not fail the component.
+                Err(failure) if failure.kind == FailureKind::Trap => {
+                    context.note(&format!("if {outage}, {}", failure.message));
+                }
+                _ => {}
+            }
+        }
+    }
+}
