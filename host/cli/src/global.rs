@@ -16,6 +16,8 @@ use keyhost::team::Unlocked;
 use keyhost::tofu::Encryption;
 use keyhost::unit;
 use keyhost_config::inputs::Inputs;
+use keyhost_config::lookup::relative;
+use keyhost_config::paths::canonical;
 use keyhost_config::reference::Address;
 use keyhost_config::source::{ConfigError, Source};
 use keyhost_config::syntax::Syntax;
@@ -24,7 +26,7 @@ use keyhost_sandbox::component::Request;
 use keyhost_sandbox::component::cache::Cache;
 use keyhost_sandbox::engine::Engine;
 use keyhost_sandbox::plugins::component::Component;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Message, message};
 use keyhost_storage::Storage;
 use serde_json::{Map, Value};
 
@@ -36,9 +38,6 @@ use crate::{advice, files};
 /// The unlocked team keys. All configurations in this process share them, so that the user unlocks
 /// each team key only once.
 static UNLOCKED: LazyLock<Unlocked> = LazyLock::new(Unlocked::default);
-
-/// The advice for a configuration that is missing beside its team key file.
-pub(crate) const RESTORE_CONFIG: &str = "restore it from Git, or run `keyhost team init` with the members' public keys, which keeps the key file";
 
 impl Global {
     /// These options, for a command that needs another configuration than the nearest.
@@ -75,8 +74,8 @@ impl Global {
         let json = directory.join(defaults::CONFIG).with_extension("json");
         let help = if json.exists() {
             format!("pass --config {} or set KEYHOST_CONFIG", json.display())
-        } else if json.with_extension("team").exists() {
-            RESTORE_CONFIG.to_owned()
+        } else if let Some(lost) = lost_config(&directory.join(defaults::CONFIG)) {
+            return Err(ConfigError::from(lost).into());
         } else {
             "run keyhost in its directory or, to encrypt new states, run `keyhost team init` with the members' public keys".to_owned()
         };
@@ -368,6 +367,28 @@ impl Global {
     pub(crate) fn cache(&self) -> Cache {
         cache(self.cache_dir.clone())
     }
+}
+
+/// The error for a missing `config`, if its team key file is still there or further up in its
+/// repository. A new key would not decrypt the states.
+pub(crate) fn lost_config(config: &Path) -> Option<Message> {
+    let name = config.file_name()?;
+    let directory = canonical(files::parent(config));
+    let levels = directory
+        .ancestors()
+        .position(|parent| parent.join(".git").exists());
+    let lost = directory
+        .ancestors()
+        .take(levels.unwrap_or(0) + 1)
+        .map(|parent| relative(&parent.join(name)))
+        .find(|path| path.with_extension("team").exists() && !path.exists())?;
+
+    Some(message!(
+        "{} exists, but {} is missing",
+        files::shown(&lost.with_extension("team")),
+        files::shown(&lost),
+        help = "restore it from Git, or run `keyhost team init` in its directory with the members' public keys, which keeps the key file"
+    ))
 }
 
 /// Converts an error to `anyhow`. A [`ConfigError`] is unwrapped first, because it then gets a more

@@ -390,6 +390,9 @@ impl Explain for Error {
                 help = "restore the old passphrase, or use the new one in a key provider with another name"
             ),
             Self::Storage(error) => error.explain(),
+            Self::StorageKey(cause) if cause.blame() == Blame::Configuration => {
+                message!("cannot decrypt the store's key", cause = cause)
+            }
             Self::StorageKey(cause) => message!(
                 "cannot decrypt the store's key, which may belong to another configuration",
                 cause = cause

@@ -9,7 +9,7 @@ mod gitignore;
 use std::fs;
 use std::path::{self, Path, PathBuf};
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail, ensure};
 use keyhost::tofu::{self, Form};
 use keyhost::{defaults, unit};
 use keyhost_config::inputs::Inputs;
@@ -24,7 +24,7 @@ use crate::advice::{self, Advice};
 use crate::cli::{Global, Init, InitPrint, Kdf, Search};
 use crate::error::UsageError;
 use crate::files;
-use crate::global::{RESTORE_CONFIG, utf8};
+use crate::global::{lost_config, utf8};
 use strict::InheritedStrict;
 
 /// Writes the files that a module needs, and reports them. Existing ones are kept.
@@ -64,8 +64,8 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
         report += &keep_config(global, &config)?;
     } else {
         check_new_config(global, &config)?;
-        if has_no_key_options {
-            refuse_lost_config(&config)?;
+        if has_no_key_options && let Some(lost) = lost_config(&config) {
+            bail!(lost.help("to start with a new passphrase instead, pass `--kdf pbkdf2`"));
         }
         let strict = InheritedStrict::of(&inherited, &config);
         report += &write_config(command, &config, &advice, strict)?;
@@ -144,22 +144,6 @@ fn check_new_config(global: &Global, config: &Path) -> anyhow::Result<()> {
     ensure!(
         !config.is_symlink(),
         message!("{name} is a dangling symbolic link", help = "remove it")
-    );
-    Ok(())
-}
-
-/// Fails if `config` is missing beside its team key file. A new key would not decrypt the states.
-fn refuse_lost_config(config: &Path) -> anyhow::Result<()> {
-    let key_file = config.with_extension("team");
-    ensure!(
-        !key_file.exists(),
-        message!(
-            "{} exists, but {} is missing",
-            files::shown(&key_file),
-            files::shown(config),
-            help = "{RESTORE_CONFIG}",
-            help = "to start with a new passphrase instead, pass `--kdf pbkdf2`"
-        )
     );
     Ok(())
 }

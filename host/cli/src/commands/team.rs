@@ -267,10 +267,11 @@ fn members(arguments: &[PathBuf]) -> anyhow::Result<Vec<NewMember>> {
 
 /// The key in an argument, without the label that `age-keygen` or a plugin prints before it.
 fn public_key(text: &str) -> Option<&str> {
-    match text.split_once(": ") {
-        Some((label, key)) if !is_key(label) && is_key(key) => Some(key),
-        _ => is_key(text).then_some(text),
-    }
+    let key = ["Public key:", "# public key:", "Recipient:"]
+        .iter()
+        .find_map(|label| text.trim_start().strip_prefix(label))
+        .unwrap_or(text);
+    is_key(key).then_some(key)
 }
 
 fn is_key(text: &str) -> bool {

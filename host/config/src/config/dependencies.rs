@@ -218,10 +218,9 @@ impl Config {
     /// reported when its variable is used.
     #[doc(hidden)]
     pub fn read_ahead(&self) -> Result<(), ConfigError> {
-        let providers: Vec<_> = self
-            .targets()
-            .filter(|name| *name != TargetName::Storage)
-            .flat_map(|name| self.providers_of(&name).unwrap_or_default())
+        let providers: Vec<_> = [TargetName::State, TargetName::Plan]
+            .iter()
+            .flat_map(|name| self.providers_of(name).unwrap_or_default())
             .collect();
         self.read_behind(&providers)?;
 
@@ -253,6 +252,9 @@ impl Config {
 
         let mut users = resources.to_vec();
         if self.has_target(&TargetName::Storage) && resources.iter().any(uses_store) {
+            if let Some(error) = self.storage_error() {
+                return Err(error.clone());
+            }
             users.extend(self.providers_of(&TargetName::Storage)?);
         }
         self.read_behind(&users)

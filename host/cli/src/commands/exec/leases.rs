@@ -6,7 +6,6 @@ use std::sync::mpsc::{Receiver, Sender};
 use std::time::{Duration, Instant};
 
 use keyhost::clock::WallClock;
-use keyhost::ephemeral::EphemeralResources;
 use keyhost::ephemeral::leases::Leases;
 use keyhost_config::Config;
 use keyhost_secrets::message::message;
@@ -14,7 +13,7 @@ use serde_json::{Map, Value};
 
 use super::Event;
 use super::environment::Values;
-use super::supervisor::{LeaseState, Supervisor, Update, shutdown_timeout};
+use super::supervisor::{LeaseState, Supervisor, Update, resources, shutdown_timeout};
 use crate::cli::{Exec, Global};
 use crate::error::{self, CommandEnded};
 use crate::stderr;
@@ -148,10 +147,7 @@ impl<'a> LeaseManager<'a> {
     }
 
     fn resume(&self, latest: &[LeaseState], leases: &mut Leases) -> anyhow::Result<()> {
-        let providers = self.global.key_providers(self.config);
-        let storage = self.global.storage(self.config)?;
-        let resources = EphemeralResources::new(providers, storage);
-
+        let resources = resources(self.global, self.config)?;
         for lease in latest {
             leases.keep(resources.resume(&lease.address.parse()?, lease.as_lease())?);
         }

@@ -5,6 +5,7 @@ use std::env;
 use std::io::{self, BufRead, BufReader, ErrorKind, Write};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::{self, Child, ChildStdout, Command, Stdio};
+use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::thread;
 use std::time::Duration;
@@ -17,6 +18,7 @@ use keyhost::ephemeral::leases::Leases;
 use keyhost_config::Config;
 use keyhost_config::reference::Address;
 use keyhost_sandbox::plugins::ephemeral_resource::Lease;
+use keyhost_storage::NowhereStorage;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use zeroize::Zeroizing;
@@ -175,8 +177,7 @@ pub(super) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
     let config = global.load_config_with(Some(variables))?;
     timeout_sender.send(shutdown_timeout(&config, &command.addresses))?;
 
-    let providers = global.key_providers(&config);
-    let resources = EphemeralResources::new(providers, global.storage(&config)?);
+    let resources = resources(global, &config)?;
     let loaded = command
         .addresses
         .iter()
@@ -215,6 +216,21 @@ pub(super) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
         return Err(CommandEnded(1).into());
     }
     Ok(())
+}
+
+/// The configuration's resources. If the store has no URL, `exec` has refused those that need it.
+pub(super) fn resources<'a>(
+    global: &Global,
+    config: &'a Config,
+) -> anyhow::Result<EphemeralResources<'a>> {
+    let storage = match config.storage_error() {
+        Some(_) => Arc::new(NowhereStorage),
+        None => global.storage(config)?,
+    };
+    Ok(EphemeralResources::new(
+        global.key_providers(config),
+        storage,
+    ))
 }
 
 /// Returns a channel that disconnects when standard input ends. From then on, the process has

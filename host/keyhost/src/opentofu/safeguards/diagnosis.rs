@@ -12,7 +12,7 @@ use keyhost_config::lookup;
 use keyhost_config::method::Method;
 use keyhost_config::outline::{Outline, lacks_value};
 use keyhost_config::target::TargetName;
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::{file, shown_text, terminal};
 
 use super::{guard, plaintext};
@@ -21,12 +21,13 @@ use crate::keys::envelope::Contents;
 use crate::keys::migration::{Migration, OtherMethod};
 use crate::opentofu::agent::invocation::Invocation;
 use crate::opentofu::agent::{Agent, Session};
-use crate::opentofu::paths::{module_name, shown};
+use crate::opentofu::paths::{canonical, module_name, shown};
 use crate::opentofu::runner::messages;
 use crate::opentofu::server::decrypt::decrypt_local;
 use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::backend::{self, Backend};
 use crate::opentofu::unit::neighbour;
+use crate::opentofu::unit::passed_over::PassedOver;
 use crate::opentofu::unit::site::Site;
 use crate::opentofu::unit::standalone::find_config;
 use crate::opentofu::unit::tree::{Listing, STACK_FILE};
@@ -467,9 +468,18 @@ fn examine_state(agent: &Agent, directory: &Path, workspace: &str) -> Option<Fin
     let reason = match file::read(&path, backend::MAXIMUM_STATE_SIZE).map(Contents::of) {
         Ok(Ok(Contents::Plain(..))) => return Some(Finding::UnencryptedState(path)),
         Ok(Ok(Contents::Encrypted(mut envelope))) => {
-            decrypt_local(agent, directory, workspace, &mut envelope.encrypted_data)
-                .err()?
-                .to_string()
+            let error =
+                decrypt_local(agent, directory, workspace, &mut envelope.encrypted_data).err()?;
+            let passed_over = agent
+                .module_in(directory, workspace)
+                .ok()
+                .and_then(|session| {
+                    PassedOver::find(session.providers(), &canonical(directory)).warning
+                });
+            match passed_over {
+                Some(cause) => error.explain().without_help().cause(&cause).to_string(),
+                None => error.to_string(),
+            }
         }
         Ok(Err(error)) => error.to_string(),
         Err(error) => error.to_string(),

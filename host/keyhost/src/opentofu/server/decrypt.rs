@@ -182,7 +182,9 @@ fn report_success(
 /// Warns if a module's state has the key of `other`, instead of that of its own `session`.
 fn warn_about_relative(agent: &Agent, resolved: &Resolved<'_>, session: &Session, other: &Session) {
     let Resolved { call, unit, .. } = resolved;
-    if call.target != TargetName::State || unit.site.origin == Origin::Dependency {
+    // `rekey --migrate-from parent` reports the change itself.
+    let is_moving = call.keys == Keys::WithParents && call.expected.is_some();
+    if call.target != TargetName::State || unit.site.origin == Origin::Dependency || is_moving {
         return;
     }
 
