@@ -10,7 +10,11 @@ use crate::service::Variation;
 use crate::skip::Skip;
 use crate::subject::{FailureKind, Provided, Settings};
 
-const FAILURES: [Outage; 2] = [Outage::Status(403), Outage::Status(503)];
+const FAILURES: [Outage; 3] = [
+    Outage::Status(403),
+    Outage::Status(503),
+    Outage::Unreachable,
+];
 
 pub(super) fn check(context: &Context<'_>) -> CheckResult {
     let (settings, first) = context.first_response()?;
