@@ -524,7 +524,7 @@ impl<'a> Module<'a> {
             _ => self.ask_for_workspaces()?,
         };
         let Some(list) = listing else {
-            return Ok((default, None));
+            return Ok((default, self.location.gap.clone()));
         };
 
         let mut names = list.names;
