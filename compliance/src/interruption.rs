@@ -72,6 +72,7 @@ impl fmt::Display for Interruption {
 pub(crate) fn describe(outage: Outage) -> String {
     match outage {
         Outage::Status(status) => format!("the service returns status {status}"),
+        Outage::Page(status) => format!("the service returns a page with status {status}"),
         _ => "the service is unreachable".to_owned(),
     }
 }

@@ -37,6 +37,18 @@ const MAXIMUM_REQUESTS: u32 = 32;
 /// could still reject it as too short for a secret.
 const ERROR_BODY: &[u8; 32] = b"{                              }";
 
+/// Like [`ERROR_BODY`], for a provider that expects a longer secret.
+const ERROR_PAGE: &[u8] = b"<!DOCTYPE html>
+<html lang=\"en\">
+<head><title>Sign in</title></head>
+<body>
+<h1>Sign in</h1>
+<p>Your session has expired. Sign in again to continue, or contact your administrator.</p>
+<form method=\"post\"><input name=\"user\"><button>Continue</button></form>
+</body>
+</html>
+";
+
 /// The HTTP state of one call.
 pub(crate) struct Network {
     context: WasiHttpCtx,
@@ -174,14 +186,14 @@ fn deliver(response: Response<Vec<u8>>) -> SendResult {
 }
 
 fn simulate(outage: Outage) -> SendResult {
-    let response = match outage {
-        Outage::Unreachable => None,
-        Outage::Status(status) => Response::builder()
-            .status(status)
-            .body(ERROR_BODY.into())
-            .ok(),
+    let (status, body) = match outage {
+        Outage::Unreachable => return Err(Error::DestinationUnavailable),
+        Outage::Status(status) => (status, &ERROR_BODY[..]),
+        Outage::Page(status) => (status, ERROR_PAGE),
     };
-    deliver(response.ok_or(Error::DestinationUnavailable)?)
+
+    let response = Response::builder().status(status).body(body.to_vec());
+    deliver(response.map_err(|_| Error::DestinationUnavailable)?)
 }
 
 /// Shows a request to the observer, and fails it as if the server were unreachable.

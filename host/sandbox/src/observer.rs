@@ -75,4 +75,6 @@ pub enum Outage {
     Unreachable,
     /// The response has this status, and an empty JSON object.
     Status(u16),
+    /// The response has this status, and a page of HTML, as from a proxy.
+    Page(u16),
 }

@@ -10,9 +10,11 @@ use crate::service::Variation;
 use crate::skip::Skip;
 use crate::subject::{FailureKind, Provided, Settings};
 
-const FAILURES: [Outage; 3] = [
+const FAILURES: [Outage; 5] = [
     Outage::Status(403),
     Outage::Status(503),
+    Outage::Page(302),
+    Outage::Page(401),
     Outage::Unreachable,
 ];
 
@@ -95,8 +97,8 @@ impl Trials<'_> {
                         .push(Finding::new(case, expected, "another key"));
                     return;
                 }
-                // A trap loses no data, so it does not fail the component.
-                Err(failure) if failure.kind == FailureKind::Trap => {
+                // A crash loses no data, so it does not fail the component.
+                Err(failure) if matches!(failure.kind, FailureKind::Trap | FailureKind::Limit) => {
                     context.note(&format!("if {outage}, {}", failure.message));
                 }
                 _ => {}
