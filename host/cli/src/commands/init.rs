@@ -23,8 +23,8 @@ use keyhost_secrets::message::{message, shell_word};
 use crate::advice::{self, Advice};
 use crate::cli::{Global, Init, InitPrint, Kdf, Search};
 use crate::error::UsageError;
-use crate::files;
 use crate::global::{lost_config, utf8};
+use crate::{files, stderr};
 use strict::InheritedStrict;
 
 /// Writes the files that a module needs, and reports them. Existing ones are kept.
@@ -45,6 +45,17 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
     let shares_key =
         inherits && has_no_key_options && global.load_config()?.has_target(&TargetName::State);
 
+    if !config.exists()
+        && let Some(lost) = lost_config(&config)
+    {
+        // A key file further up may belong to other configurations.
+        let is_beside = config.with_extension("team").exists();
+        if is_beside && has_no_key_options && !shares_key {
+            bail!(lost.help("to start with a new passphrase instead, pass `--kdf pbkdf2`"));
+        }
+        stderr::warning(&lost);
+    }
+
     let mut report = String::new();
     if shares_key {
         // Write no configuration: a new passphrase would lock out everyone who shares the inherited
@@ -64,9 +75,6 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
         report += &keep_config(global, &config)?;
     } else {
         check_new_config(global, &config)?;
-        if has_no_key_options && let Some(lost) = lost_config(&config) {
-            bail!(lost.help("to start with a new passphrase instead, pass `--kdf pbkdf2`"));
-        }
         let strict = InheritedStrict::of(&inherited, &config);
         report += &write_config(command, &config, &advice, strict)?;
         if inherits {

@@ -1,6 +1,6 @@
 //! Queries to Git.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
@@ -97,17 +97,15 @@ pub fn is_listed_by_git(path: &Path, options: &[&str]) -> bool {
     run(&canonical(path.parent().unwrap_or(path)), &arguments).is_some_and(|list| !list.is_empty())
 }
 
-/// The untracked directories below the absolute directory `top` that Git ignores with all their
-/// contents. Empty if Git fails.
-pub(super) fn ignored_directories(top: &Path) -> BTreeSet<PathBuf> {
-    let mut paths = ignored(top, &["--directory"], &[]);
-    paths.retain(|path| path.as_os_str().as_bytes().ends_with(b"/"));
-    paths
+/// The untracked paths below the absolute directory `top` that Git ignores. A directory stands for
+/// all of its contents. Empty if Git fails.
+pub(super) fn ignored_paths(top: &Path) -> HashSet<PathBuf> {
+    ignored(top, &["--directory"], &[]).into_iter().collect()
 }
 
 /// The absolute paths that `git ls-files --others --ignored` lists with further `options`. `paths`
 /// narrows the list, unless it is empty.
-pub(super) fn ignored(top: &Path, options: &[&str], paths: &[PathBuf]) -> BTreeSet<PathBuf> {
+pub(super) fn ignored(top: &Path, options: &[&str], paths: &[PathBuf]) -> Vec<PathBuf> {
     let list = "--literal-pathspecs ls-files -z --others --ignored --exclude-standard";
     let arguments: Vec<_> = list
         .split(' ')

@@ -53,5 +53,5 @@ pub(super) fn append(config: &Path, entry: &str) -> anyhow::Result<String> {
     }
     contents.extend(format!("{entry}{newline}").bytes());
     files::replace(&path, &contents, Access::Kept(0o644))?;
-    Ok(format!("added {entry} to {name}\n"))
+    Ok(format!("added {entry} to {name}: commit it\n"))
 }

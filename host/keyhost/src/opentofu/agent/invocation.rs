@@ -87,7 +87,7 @@ impl Invocation {
             mode,
             directory: directory.unwrap_or_default().into(),
             saves_plan: line.has("out"),
-            is_plan: line.words().first() == Some(&"plan"),
+            is_plan: matches!(line.words()[..], ["plan", ..] | ["run", "plan", ..]),
             is_terragrunt: program == Some("terragrunt"),
             changes_state: matches!(
                 line.words()[..],

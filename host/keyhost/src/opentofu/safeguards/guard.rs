@@ -61,9 +61,10 @@ pub fn ignored(modules: &[PathBuf], includes_tracked: bool) -> Vec<PathBuf> {
     let mut found = Vec::new();
     for (top, paths) in repositories {
         // No other clone has a module that is ignored as a whole.
-        let private = LazyCell::new(|| git::ignored_directories(&top));
+        let private = LazyCell::new(|| git::ignored_paths(&top));
         for path in git::ignored(&top, cached.as_slice(), &paths) {
-            if !is_generated(&path) && !path.ancestors().any(|parent| private.contains(parent)) {
+            let mut parents = path.ancestors().skip(1);
+            if !is_generated(&path) && !parents.any(|parent| private.contains(parent)) {
                 found.push(relative(&path));
             }
         }

@@ -28,7 +28,7 @@ pub struct Exposures {
 }
 
 impl Exposures {
-    /// Opens only `*.team` in the directories that Git ignores, which can have very many files.
+    /// Opens only `*.team` among the files that Git ignores, which can be very many.
     #[doc(hidden)]
     pub fn quick() -> Self {
         Self {
@@ -52,7 +52,7 @@ impl Exposures {
             .searched
             .entry(top_of(&directory_of(&team.path)))
             .or_insert_with_key(|top| {
-                let ignored = self.is_quick.then(|| git::ignored_directories(top));
+                let ignored = self.is_quick.then(|| git::ignored_paths(top));
                 read_all(top, &ignored.unwrap_or_default(), warn)
             });
         Ok(exposure(&team.path, &own, files))

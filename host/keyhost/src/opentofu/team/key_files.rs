@@ -2,7 +2,7 @@
 //!
 //! Key files are recognized by their contents, because a variable can give one any name.
 
-use std::collections::BTreeSet;
+use std::collections::HashSet;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
@@ -39,11 +39,11 @@ pub(super) struct Found {
 
 /// Like the search for states, this skips downloads, other repositories and excluded paths.
 pub(super) fn search(lookup: &Lookup, top: &Path) -> Found {
-    search_with(lookup, top, &BTreeSet::new())
+    search_with(lookup, top, &HashSet::new())
 }
 
-/// Like [`search`], but in and below the `ignored` directories, it finds only `*.team`.
-fn search_with(lookup: &Lookup, top: &Path, ignored: &BTreeSet<PathBuf>) -> Found {
+/// Like [`search`], but at and below the `ignored` paths, it finds only `*.team`.
+fn search_with(lookup: &Lookup, top: &Path, ignored: &HashSet<PathBuf>) -> Found {
     let top = canonical(top);
     let is_included = |path: &Path| {
         let declared = lookup.declared(path.parent().unwrap_or(path));
@@ -74,6 +74,10 @@ fn search_with(lookup: &Lookup, top: &Path, ignored: &BTreeSet<PathBuf>) -> Foun
         }
         for path in listing.files.iter().map(|name| directory.join(name)) {
             let has_extension = |name: &str| path.extension() == Some(name.as_ref());
+            if !has_extension("team") && ignored.contains(&path) {
+                continue;
+            }
+
             match has_header(&path) {
                 _ if path.ends_with(FILE_NAME) && is_included(&path) => found.configs.push(path),
                 Ok(true) if is_included(&path) => found.key_files.push(canonical(&path)),
@@ -103,11 +107,11 @@ pub(super) fn top_of(directory: &Path) -> PathBuf {
     }
 }
 
-/// The unauthenticated contents of the valid key files below `top`. In the `ignored` directories,
+/// The unauthenticated contents of the valid key files below `top`. At the `ignored` paths,
 /// only `*.team` is opened.
 pub(super) fn read_all(
     top: &Path,
-    ignored: &BTreeSet<PathBuf>,
+    ignored: &HashSet<PathBuf>,
     warn: impl FnOnce(Message),
 ) -> Vec<(PathBuf, Contents)> {
     let lookup = Lookup::new(Environment::current(), None, true);

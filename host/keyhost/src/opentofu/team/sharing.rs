@@ -1,6 +1,6 @@
 //! The other configurations that a change of the key file affects.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 use std::fs::File;
 use std::iter;
 use std::path::{Path, PathBuf};
@@ -139,7 +139,7 @@ impl TeamKey<'_> {
     pub(super) fn other_files(&self) -> impl Iterator<Item = (PathBuf, Contents)> {
         let own = canonical(self.path());
         let directory = canonical(self.providers.config.directory());
-        read_all(&top_of(&directory), &BTreeSet::new(), |warning| {
+        read_all(&top_of(&directory), &HashSet::new(), |warning| {
             self.providers.user.warn_once(&warning)
         })
         .into_iter()
