@@ -5,6 +5,7 @@ mod prompt;
 mod sops;
 mod ssh_directory;
 mod ssh_key;
+mod unbalanced_rsa;
 mod unusable;
 
 use std::collections::BTreeMap;

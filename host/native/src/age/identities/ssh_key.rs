@@ -20,6 +20,7 @@ use zeroize::Zeroizing;
 use super::key_file::{PrivateKey, Prompt};
 use super::prompt::Decrypted;
 use super::ssh_directory;
+use super::unbalanced_rsa::{self, UnbalancedRsa};
 use super::unusable::Unusable;
 use crate::age::public_key::{UNSUPPORTED_RSA_SIZE, unsupported_type};
 use crate::prompter::Prompter;
@@ -32,6 +33,9 @@ const ED25519: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.101.112");
 
 const DAMAGED: &str = "the SSH private key is truncated or damaged";
 
+/// The `age` crate does not say why it refuses the numbers of a key in OpenSSH's format.
+const REFUSED_RSA: &str = "the RSA key is damaged, or its primes differ in length; in that case, convert a copy with `ssh-keygen -p -m PEM -f COPY`";
+
 /// Parses one PEM block.
 pub(super) fn parse(
     block: &str,
@@ -39,7 +43,10 @@ pub(super) fn parse(
     prompter: &Arc<dyn Prompter>,
 ) -> Result<PrivateKey, String> {
     let (label, der) = read_pem(block)?;
-    let key = read_identity(label, &der)?;
+    let key = match read_identity(label, &der) {
+        Ok(key) => key,
+        Err(reason) => return parse_unbalanced(label, &der, reason),
+    };
 
     match key {
         Identity::Unencrypted(_) => Ok(PrivateKey {
@@ -59,11 +66,29 @@ pub(super) fn parse(
                 identity: Box::new(key),
             })
         }
+        Identity::Unsupported(UnsupportedKey::Type(kind)) if kind == unbalanced_rsa::KEY_TYPE => {
+            Err(REFUSED_RSA.to_owned())
+        }
         Identity::Unsupported(UnsupportedKey::Hardware(kind) | UnsupportedKey::Type(kind)) => {
             Err(unsupported_type(&kind).to_owned())
         }
         Identity::Unsupported(_) => Err(needs_conversion("keys protected with this cipher")),
     }
+}
+
+/// Parses a key that the `age` crate has refused for this `reason`.
+fn parse_unbalanced(label: &str, der: &[u8], reason: &str) -> Result<PrivateKey, String> {
+    let pkcs1 = match label {
+        "RSA PRIVATE KEY" => Some(der),
+        "PRIVATE KEY" => read_pkcs8(der).ok().map(|(_, key)| key),
+        _ => None,
+    };
+
+    let key = pkcs1.and_then(UnbalancedRsa::from_pkcs1).ok_or(reason)?;
+    Ok(PrivateKey {
+        identity: Box::new(key),
+        prompt: Prompt::Never,
+    })
 }
 
 /// Returns the label and the decoded body of a PEM block.
