@@ -176,6 +176,10 @@ class Command(NamedTuple):
         return "{arguments}" in self.line
 
     @property
+    def applies_saved_plan(self):
+        return self.line.endswith("apply saved")
+
+    @property
     def gives_first_key(self):
         return any(step in self.before for step in (DELETE, DECRYPT, NO_WORKSPACE))
 
@@ -261,7 +265,7 @@ class Row(NamedTuple):
         command = self.command
         if self.mistake.switches:
             # Any other command would only write the development state.
-            return "saved" in command.line or command.is_rewrite
+            return command.applies_saved_plan or command.is_rewrite
         if self.mistake_name == "equal-config":
             return not (command.covers_all or command.gives_first_key or self.recovers)
         if self.mistake_name == "attributes":
@@ -320,6 +324,7 @@ def sample():
         "team/TF_VAR/rekey-all/strict-recovery/one-var-file",
         "team/workspace/workspace-new/lenient/method",
         "team/workspace/workspace-new/strict/attributes",
+        "team/workspace/workspace-or-create/strict/config",
     )
     mistaken = [Row(*name.split("/")) for name in names]
     return list(dict.fromkeys(each for row in mistaken for each in (row.twin(), row)))

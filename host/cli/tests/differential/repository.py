@@ -125,7 +125,7 @@ class Repository:
         method = LEFTOVER_METHOD.format(attributes=PROVIDERS["passphrase"].attributes)
         block = f'key_provider "{provider.type}" "main" {{\n{provider.attributes}\n}}\n{provider.other_block}'
         self.write("method.txt", with_key(method, '"dev"'))
-        self.write("attributes.txt", with_key(block, '"dev"'))
+        self.write("attributes.txt", with_key(block, '"dev"', ".." if selection.has_own_configurations else "."))
         self.write("s3.txt", S3_BACKEND)
         self.write("plain.json", json.dumps(PLAIN_STATE))
 
@@ -268,5 +268,6 @@ class Trial:
             repository.add_settings("strict = true\n")
 
         outcome = self.outcome(repository)
-        require(outcome in promises.allowed(row), f"the manual does not allow the outcome `{outcome}`")
+        expected = promises.expected(row)
+        require(outcome == expected, f"the outcome is `{outcome}`, but the manual gives `{expected}`")
         return outcome
