@@ -3,9 +3,9 @@
 Usage: http_backend.py PORT DIRECTORY [LATENCY_SECONDS]
 
 The state at /NAME is the file DIRECTORY/NAME and its lock is NAME.lock, so tests can inspect
-both. Writes fail while NAME.readonly exists. While NAME.pause exists, a write creates
-NAME.paused and waits. While NAME.private exists, a read finds no state unless its
-Authorization header ends with the contents of that file.
+both. Writes fail while NAME.readonly exists, and unlocking while NAME.stuck does. While
+NAME.pause exists, a write creates NAME.paused and waits. While NAME.private exists, a read finds
+no state unless its Authorization header ends with the contents of that file.
 """
 
 import json
@@ -73,8 +73,11 @@ class Backend(BaseHTTPRequestHandler):
 
     def do_UNLOCK(self):
         self.body()
-        self.file(".lock").unlink(missing_ok=True)
-        self.respond(200)
+        if self.file(".stuck").exists():
+            self.respond(403)
+        else:
+            self.file(".lock").unlink(missing_ok=True)
+            self.respond(200)
 
 
 ThreadingHTTPServer.request_queue_size = 64

@@ -46,6 +46,14 @@ impl Place<'_> {
             .with_key(self.key.as_ref())
     }
 
+    /// Says that there is no state in `location`, which [`Self::name`] may have already.
+    pub(crate) fn no_state(&self, location: &str) -> String {
+        match self.location {
+            Some(_) => "no state".to_owned(),
+            None => format!("no state in {location}"),
+        }
+    }
+
     pub(crate) fn name(&self) -> String {
         let directory = files::shown(self.directory);
         let name = match self.workspace {
@@ -274,9 +282,11 @@ pub(crate) struct Gaps {
 impl Gaps {
     fn report(&mut self, gap: Gap) {
         let is_error = match self.purpose {
+            // These say "no state" instead.
+            Purpose::Show | Purpose::Rewrite if gap.may_be_undeployed() => return,
             Purpose::Show => false,
             Purpose::Check | Purpose::Rewrite => gap.is_mistake(),
-            Purpose::Prove => true,
+            Purpose::Prove => !gap.may_be_undeployed(),
         };
         if !is_error {
             stderr::warning(&gap);

@@ -59,6 +59,7 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
 struct Finished {
     /// The state's result with the advice for its key file, if there is a state.
     state: Option<(Rekeyed, Advice)>,
+    location: String,
     /// The module's unencrypted backups.
     backups: Vec<PathBuf>,
 }
@@ -86,7 +87,11 @@ fn rekey(command: &Rekey, module: &Module<'_>, workspace: &str) -> keyhost::Resu
     };
 
     let state = result.map(|rekeyed| (rekeyed, advice::current().for_state(module, workspace)));
-    Ok(Finished { state, backups })
+    Ok(Finished {
+        state,
+        location: module.location(workspace),
+        backups,
+    })
 }
 
 /// A key file that has something to retire.
@@ -118,11 +123,15 @@ impl Report {
             matches!(result, Ok(Finished { state: None, .. }));
 
         match result {
-            Ok(Finished { state, backups }) => {
+            Ok(Finished {
+                state,
+                location,
+                backups,
+            }) => {
                 self.backups.extend(backups);
                 match state {
                     Some((rekeyed, advice)) => self.add_state(command, place, &rekeyed, &advice),
-                    None => note_progress(place, "no state"),
+                    None => note_progress(place, &place.no_state(&location)),
                 }
             }
             Err(error) => {

@@ -2,7 +2,7 @@
 
 use std::env;
 use std::ffi::OsStr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use keyhost_secrets::message::{Message, message};
@@ -18,26 +18,42 @@ pub(super) const DEFAULT_BRANCHES: [&str; 6] = [
     "upstream/master",
 ];
 
-/// The concatenated versions of a file on these remote branches, as last fetched. Every plan waits
-/// for this, so it starts only one process.
-pub(super) fn on_remote_branches(file: &Path, branches: &[&str]) -> Option<String> {
-    let directory = file.parent()?;
-    let name = file.file_name()?.to_str()?;
-    if !is_in_worktree(directory) {
-        return None;
-    }
+/// The concatenated versions of some absolute paths on these remote branches, as last fetched. Every
+/// plan waits for this, so it starts only one process. Only the first file's worktree counts.
+pub(super) fn on_remote_branches(files: &[PathBuf], branches: &[&str]) -> Option<String> {
+    let top = worktree(files.first()?)?;
+    let names = files
+        .iter()
+        .filter_map(|file| file.strip_prefix(top).ok()?.to_str());
 
     let show = "show --ignore-missing --no-patch --no-show-signature --format=";
     let mut arguments: Vec<_> = show.split(' ').map(String::from).collect();
-    for branch in branches {
-        arguments.push(format!("refs/remotes/{branch}:./{name}"));
+    for name in names {
+        for branch in branches {
+            arguments.push(format!("refs/remotes/{branch}:./{name}"));
+        }
     }
 
-    String::from_utf8(output(directory, &arguments).ok()?).ok()
+    String::from_utf8(output(top, &arguments).ok()?).ok()
 }
 
-fn is_in_worktree(directory: &Path) -> bool {
-    directory.ancestors().any(|path| path.join(".git").exists())
+/// Whether a commit of the current branch has had a file. `None` if the clone's history is incomplete.
+pub(super) fn was_committed(file: &Path) -> Option<bool> {
+    let top = worktree(file)?;
+    let list = "--literal-pathspecs rev-list --full-history --max-count=1 HEAD --";
+    let mut arguments: Vec<_> = list.split(' ').map(OsStr::new).collect();
+    arguments.push(file.as_os_str());
+    if !output(top, &arguments).ok()?.is_empty() {
+        return Some(true);
+    }
+
+    let is_shallow = output(top, &["rev-parse", "--is-shallow-repository"]).ok()?;
+    is_shallow.starts_with(b"false").then_some(false)
+}
+
+/// The top of the worktree that has a path.
+fn worktree(path: &Path) -> Option<&Path> {
+    path.ancestors().find(|top| top.join(".git").exists())
 }
 
 /// Git's standard output, or the first line of its error.
@@ -50,7 +66,7 @@ pub(crate) fn output(
     git.args(["-c", "core.fsmonitor=false"]).args(arguments);
     git.envs([("GIT_ALLOW_PROTOCOL", "none"), ("GIT_NO_LAZY_FETCH", "1")]);
     // The hooks of a linked worktree get only `GIT_DIR`, which would make `directory` the top.
-    if env::var_os("GIT_WORK_TREE").is_none() && is_in_worktree(directory) {
+    if env::var_os("GIT_WORK_TREE").is_none() && worktree(directory).is_some() {
         git.env_remove("GIT_DIR");
     }
 

@@ -144,6 +144,9 @@ impl Module<'_> {
                 Some(state) => self.rekey_local(workspace, &state, intent, remaining),
                 None => self.rekey_remote(workspace, intent, &mut replaced, remaining),
             };
+            if let Ok(None) = result {
+                self.note_empty(workspace);
+            }
             if let Ok(_) | Err(Error::Rekey(RekeyError::Unconfirmed { .. })) = result {
                 return result;
             }
@@ -262,6 +265,10 @@ impl Module<'_> {
         };
         first_keys.check(&unit.loaded.variant, &key)?;
 
+        let lookup = &self.runner.agent().resolver.lookup;
+        let team = goal.team(session.providers())?;
+        first_keys.check_key_file(lookup, team.as_deref())?;
+
         Ok(Intent {
             goal,
             loaded: Arc::clone(&unit.loaded),
@@ -281,6 +288,7 @@ impl Module<'_> {
     pub fn preview_rekey(&self, workspace: &str) -> Result<Option<Rekeyed>> {
         overridden::check(self.session(workspace)?.providers())?;
         let Some(snapshot) = take_snapshot(self, workspace, self.lock_timeout)? else {
+            self.note_empty(workspace);
             return Ok(None);
         };
 
@@ -325,10 +333,7 @@ impl Module<'_> {
 
         let session = self.session(workspace)?;
         let providers = session.providers();
-        let team = match providers.decide(&TargetName::State)?.team {
-            Some(address) if migrated_to.is_none() => Some(Team::load(providers, &address)?),
-            _ => None,
-        };
+        let team = goal.team(providers)?;
 
         let old_readers = Readers::of(&before.metadata);
         let new_readers = Readers::of(&after);
@@ -488,6 +493,14 @@ impl Goal {
         match self {
             Self::Key(key) => key.metadata.clone(),
             Self::Other(_) => StoredMetadata::new(),
+        }
+    }
+
+    /// The team key that the rewritten state gets.
+    fn team(&self, providers: &KeyProviders<'_>) -> Result<Option<Arc<Team>>> {
+        match (self, providers.decide(&TargetName::State)?.team) {
+            (Self::Key(_), Some(address)) => Team::load(providers, &address).map(Some),
+            _ => Ok(None),
         }
     }
 }

@@ -150,7 +150,7 @@ impl Module<'_> {
             status.instead_of_rekey = Some(overridden::UNSET.to_owned());
         }
         if status.instead_of_rekey.is_none() {
-            status.instead_of_rekey = variable.map(before_rekey);
+            status.instead_of_rekey = variable.map(|name| before_rekey(providers, name));
         }
 
         let address = providers.decide(&TargetName::State)?.team;
@@ -279,6 +279,7 @@ impl Module<'_> {
         let location = self.location(workspace);
 
         if read.has_no_state() {
+            self.note_empty(workspace);
             let status = Status {
                 location,
                 ..Status::default()

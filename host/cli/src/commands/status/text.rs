@@ -118,7 +118,7 @@ pub(super) fn drop_retired_advice(status: &mut Status) {
 fn heading(place: &Place<'_>, status: &Status, is_drill: bool) -> String {
     let name = place.name();
     if !status.exists {
-        return format!("{name}: no state\n");
+        return format!("{name}: {}\n", place.no_state(&status.location));
     }
 
     let encrypted = if status.encrypted {

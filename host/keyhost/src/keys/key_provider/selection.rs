@@ -261,7 +261,27 @@ pub(crate) const SELECT_BY_STATE: &str =
     "select the key by directory, `terraform.workspace` or the `var_files` of a `states` block";
 
 /// The advice for a variable that is not meant to select one of several keys.
-pub(crate) const NO_SELECTION: &str = "if the variable has only one value, replace it with a literal; if it is a secret, mark it `sensitive`";
+pub(crate) fn no_selection(providers: &KeyProviders<'_>, name: &str) -> String {
+    let literal = "if the variable has only one value, replace it with a literal";
+    let config = providers.config;
+    let blocks: Vec<_> = writer(providers, &TargetName::State)
+        .iter()
+        .flat_map(|address| config.providers_behind(address))
+        .collect();
+
+    let is_user_name = |block| config.attribute_uses(block, "username", name);
+    let is_visible = |block| providers.blocks.visible_variables(block).contains(&name);
+    if blocks.iter().any(is_user_name) {
+        format!(
+            "{literal}; if all users have the same key, write your own name there until the rekey has finished"
+        )
+    } else if blocks.iter().any(is_visible) {
+        // An attribute that is not secret refuses a `sensitive` variable.
+        literal.to_owned()
+    } else {
+        format!("{literal}; if it is a secret, mark it `sensitive`")
+    }
+}
 
 /// Every module has the default workspace, so that needs a key even if it is unused.
 const DEFAULT_WORKSPACE: &str = r#"the default workspace needs a key too, as in `terraform.workspace == "default" ? "dev" : terraform.workspace`"#;
@@ -280,9 +300,10 @@ pub(crate) fn command_variable<'a>(providers: &KeyProviders<'a>) -> Option<&'a s
 }
 
 /// What to do before a rekey, if a command's value for the variable `name` would select the keys.
-pub(crate) fn before_rekey(name: &str) -> String {
+pub(crate) fn before_rekey(providers: &KeyProviders<'_>, name: &str) -> String {
     format!(
-        "var.{name} selects the key, and a rekey would give its one value to every state; first {SELECT_BY_STATE}; {NO_SELECTION}"
+        "var.{name} selects the key, and a rekey would give its one value to every state; first {SELECT_BY_STATE}; {}",
+        no_selection(providers, name)
     )
 }
 

@@ -1,29 +1,38 @@
-//! Detects a checkout whose key file lacks a removal that a remote's default branch has.
+//! Detects a checkout that lacks a removal or a key file that a remote's default branch has.
 //!
-//! That version of the file is not authenticated, so only `strict` turns the warning into an error.
+//! That branch's files are not authenticated, so only `strict` turns the warning into an error.
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::slice;
+use std::sync::Arc;
 
-use keyhost_config::lookup::relative;
+use keyhost_config::lookup::{outside_caches, relative};
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::message::{Message, message, shell_word};
 use keyhost_secrets::shown_text;
 
-use super::Team;
 use super::contents::Contents;
 use super::file::{HEADER, KeyFile};
+use super::{FILE_NAME, Team};
 use crate::error::{Result, failure, strictly};
 use crate::keys::cache::lock;
 use crate::keys::git;
 use crate::keys::key_provider::KeyProviders;
 
+/// What a checkout lacks.
+pub(crate) struct Outdated {
+    pub(crate) warning: Message,
+    /// `false` if the clone has too little history to rule out that the branch is right.
+    pub(crate) is_certain: bool,
+}
+
 /// Warns or fails before keyhost itself encrypts with the provider at `address`.
 pub(crate) fn check(providers: &KeyProviders<'_>, address: &Address) -> Result<()> {
     let warning = lock(&providers.teams.outdated)
         .entry(address.clone())
-        .or_insert_with(|| warning_for(providers, address))
+        .or_insert_with(|| Checkout::of(providers, address)?.missing_removal())
         .clone();
     let Some(warning) = warning else {
         return Ok(());
@@ -36,59 +45,148 @@ pub(crate) fn check(providers: &KeyProviders<'_>, address: &Address) -> Result<(
     Ok(())
 }
 
-/// The warning for encrypting with these providers, if one has an outdated team key. It is not
-/// cached, because the user may fetch while an agent runs.
-pub(crate) fn warning(providers: &KeyProviders<'_>, addresses: &[Address]) -> Option<Message> {
-    addresses
+/// What the checkout lacks for encrypting `module` with these providers. It is not cached, because
+/// the user may fetch while an agent runs.
+pub(crate) fn outdated(
+    providers: &KeyProviders<'_>,
+    addresses: &[Address],
+    module: &Path,
+) -> Option<Outdated> {
+    let mut checkouts = addresses
         .iter()
-        .find_map(|address| warning_for(providers, address))
+        .filter_map(|address| Checkout::of(providers, address));
+    checkouts.find_map(|checkout| checkout.outdated(module))
 }
 
-fn warning_for(providers: &KeyProviders<'_>, address: &Address) -> Option<Message> {
-    let address = providers.blocks.team_behind(address)?;
-    let writers = [TargetName::State, TargetName::Plan].map(|name| providers.blocks.team_of(&name));
-    let only_reads = providers.config.has_target(&TargetName::State)
-        && !writers.contains(&Some(address.clone()));
-    if only_reads {
-        return None;
+/// Like [`outdated`], apart from what [`check`] reports.
+pub(crate) fn nearer_key_file(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+    module: &Path,
+) -> Option<Outdated> {
+    Checkout::of(providers, address)?.nearer_key_file(module)
+}
+
+/// The checkout's version of a key file that encrypts.
+struct Checkout {
+    team: Arc<Team>,
+    path: PathBuf,
+}
+
+impl Checkout {
+    fn of(providers: &KeyProviders<'_>, address: &Address) -> Option<Self> {
+        let address = providers.blocks.team_behind(address)?;
+        let writers =
+            [TargetName::State, TargetName::Plan].map(|name| providers.blocks.team_of(&name));
+        let only_reads = providers.config.has_target(&TargetName::State)
+            && !writers.contains(&Some(address.clone()));
+        if only_reads {
+            return None;
+        }
+
+        let team = Team::load(providers, &address).ok()?;
+        let path = team.block.path.canonicalize().ok()?;
+        Some(Self { team, path })
     }
 
-    let team = Team::load(providers, &address).ok()?;
-    let path = team.block.path.canonicalize().ok()?;
-    let own = &team.file.contents;
-    let names = versions(&path, &git::DEFAULT_BRANCHES)
-        .iter()
-        .find_map(|theirs| missing_removals(own, theirs))?;
+    fn outdated(&self, module: &Path) -> Option<Outdated> {
+        // One query of all paths settles the usual case.
+        let own = &self.team.file.contents;
+        let paths = [vec![self.path.clone()], self.nearer_paths(module)].concat();
+        let is_current = versions(&paths, &git::DEFAULT_BRANCHES)
+            .iter()
+            .all(|theirs| theirs.is_related_to(own) && missing_removals(own, theirs).is_none());
+        if is_current {
+            return None;
+        }
 
-    let mut warning = message!(
-        "the remote's default branch has removed {names}, but this checkout's {} has not",
-        team.block.name(),
-        cause = "the removed keys can decrypt what this checkout encrypts",
-        help = "merge that branch before you write a state; if you have already written one, run `keyhost rekey` after the merge"
-    );
-    if let Some(branch) = replacing_branch(&path, own) {
-        let file = shell_word(&shown_text::path(&relative(&path)));
-        warning = warning.help(format!(
-            "to take only the key file, run `git checkout {branch} -- {file}`"
-        ));
+        match self.missing_removal() {
+            Some(warning) => Some(Outdated {
+                warning,
+                is_certain: true,
+            }),
+            None => self.nearer_key_file(module),
+        }
     }
-    Some(warning)
+
+    fn missing_removal(&self) -> Option<Message> {
+        let own = &self.team.file.contents;
+        let names = versions(slice::from_ref(&self.path), &git::DEFAULT_BRANCHES)
+            .iter()
+            .find_map(|theirs| missing_removals(own, theirs))?;
+
+        let mut warning = message!(
+            "the remote's default branch has removed {names}, but this checkout's {} has not",
+            self.team.block.name(),
+            cause = "the removed keys can decrypt what this checkout encrypts",
+            help = "merge that branch before you write a state; if you have already written one, run `keyhost rekey` after the merge"
+        );
+        if let Some(branch) = self.replacing_branch() {
+            let file = shell_word(&shown_text::path(&relative(&self.path)));
+            warning = warning.help(format!(
+                "to take only the key file, run `git checkout {branch} -- {file}`"
+            ));
+        }
+        Some(warning)
+    }
+
+    /// A default branch whose key file has the removal, and can replace this one without the loss of
+    /// a generation.
+    fn replacing_branch(&self) -> Option<&'static str> {
+        let own = &self.team.file.contents;
+        let can_replace = |theirs: &Contents| {
+            theirs.has(&own.current().reference) && missing_removals(own, theirs).is_some()
+        };
+        git::DEFAULT_BRANCHES.into_iter().find(|branch| {
+            versions(slice::from_ref(&self.path), &[branch])
+                .iter()
+                .any(can_replace)
+        })
+    }
+
+    /// Finds another team's key file that a default branch has nearer to `module`. If the current
+    /// branch has had that file, it has deleted it on purpose.
+    fn nearer_key_file(&self, module: &Path) -> Option<Outdated> {
+        let own = &self.team.file.contents;
+        self.nearer_paths(module).into_iter().find_map(|path| {
+            let is_other_team = versions(slice::from_ref(&path), &git::DEFAULT_BRANCHES)
+                .iter()
+                .any(|theirs| !theirs.is_related_to(own));
+            if !is_other_team {
+                return None;
+            }
+
+            let was_committed = git::was_committed(&path);
+            let warning = message!(
+                "the remote's default branch has {}, but this checkout has not",
+                shown_text::path(&relative(&path)),
+                cause = format!(
+                    "the members of {} can decrypt what this checkout encrypts there",
+                    self.team.block.name()
+                ),
+                help = "merge that branch before you write a state; if you have already written one, run `keyhost rekey --migrate-from parent` after the merge"
+            );
+            (was_committed != Some(true)).then_some(Outdated {
+                warning,
+                is_certain: was_committed.is_some(),
+            })
+        })
+    }
+
+    /// The absent key files that would be nearer to the absolute directory `module` than this one.
+    fn nearer_paths(&self, module: &Path) -> Vec<PathBuf> {
+        outside_caches(module)
+            .ancestors()
+            .take_while(|directory| !self.path.starts_with(directory))
+            .map(|directory| directory.join(FILE_NAME))
+            .filter(|path| !path.exists())
+            .collect()
+    }
 }
 
-/// A default branch whose key file has the removal, and can replace `own` without the loss of a
-/// generation.
-fn replacing_branch(path: &Path, own: &Contents) -> Option<&'static str> {
-    let can_replace = |theirs: &Contents| {
-        theirs.has(&own.current().reference) && missing_removals(own, theirs).is_some()
-    };
-    git::DEFAULT_BRANCHES
-        .into_iter()
-        .find(|branch| versions(path, &[branch]).iter().any(can_replace))
-}
-
-/// The distinct versions of the key file at `path` on these remote branches.
-fn versions(path: &Path, branches: &[&str]) -> Vec<Contents> {
-    let concatenated = git::on_remote_branches(path, branches).unwrap_or_default();
+/// The distinct versions of the key files at `paths` on these remote branches.
+fn versions(paths: &[PathBuf], branches: &[&str]) -> Vec<Contents> {
+    let concatenated = git::on_remote_branches(paths, branches).unwrap_or_default();
     let texts: BTreeSet<_> = concatenated.split(HEADER).collect();
     texts
         .into_iter()

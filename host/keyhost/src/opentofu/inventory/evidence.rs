@@ -123,10 +123,22 @@ impl Evidence<'_> {
             locations.push(Location {
                 workspaces: declaration.workspaces.clone(),
                 is_declared: true,
+                has_wildcard: self.has_wildcard(declaration, &backend),
                 ..self.location(backend, variables)
             });
         }
         Ok(locations)
+    }
+
+    /// Whether a `NAME=VALUE` puts a `*` into the location. A description has no credentials, so a
+    /// password does not count, even inside a URL.
+    fn has_wildcard(&self, declaration: &Declaration, backend: &Backend) -> bool {
+        let is_in_location =
+            |workspace| backend.describe(workspace, self.environment).contains('*');
+        let is_in_setting = |entry: &String| entry.contains('*');
+
+        declaration.backend_config.iter().any(is_in_setting)
+            && (is_in_location(workspace::DEFAULT) || is_in_location("other"))
     }
 
     /// Evaluates the `backend` block of a module that has no declaration.

@@ -38,7 +38,7 @@ pub struct Visited<T> {
     pub workspace: Option<String>,
     /// The number of the entry's workspaces that are visited.
     pub workspaces: usize,
-    /// A gap in the list of the entry's workspaces. Only its first result has one.
+    /// A gap in the list of the entry's workspaces, or the gap that none of them has a state.
     pub gap: Option<Gap>,
     /// The result of the work.
     pub result: Result<T>,
@@ -55,9 +55,10 @@ impl Inventory<'_> {
         work: impl Fn(&Module<'_>, &str) -> Result<T> + Sync,
         mut report: impl FnMut(Visited<T>) -> ControlFlow<()> + Send,
     ) {
+        let first_keys = FirstKeys::default();
         let runners: Vec<_> = (0..self.servers.len())
             .map(|server| Runner {
-                first_keys: Some(FirstKeys::default()),
+                first_keys: Some(first_keys.clone()),
                 ..self.runner(server)
             })
             .collect();
@@ -192,7 +193,8 @@ impl<'a, T: Send> Visit<'a, T> {
         threads::map(&workspaces, self.jobs, |&(part, name)| {
             let result = self.state(&module, name);
             self.slots.set_limit(self.jobs);
-            let gap = if part == 0 { gap.clone() } else { None };
+            let listed = if part == 0 { gap.clone() } else { None };
+            let gap = module.take_empty_gap().or(listed);
             self.report(position(part, workspaces.len()), Some(name), gap, result);
         });
     }

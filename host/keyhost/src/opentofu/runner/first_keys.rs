@@ -1,6 +1,7 @@
 //! Keeps a checkout during a rekey from giving the remaining states another key.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
 use keyhost_config::reference::Address;
@@ -8,11 +9,16 @@ use keyhost_secrets::message::message;
 use serde_json::Value;
 
 use super::error::TofuError;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::keys::cache::lock;
 use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::keys::team::Team;
+use crate::keys::team::contents::Contents;
+use crate::keys::team::file::KeyFile;
 use crate::opentofu::agent::readers::access_changes;
+use crate::opentofu::paths::canonical;
 use crate::opentofu::unit::loader::Variant;
+use crate::opentofu::unit::lookup::Lookup;
 
 /// What identifies a new key and its readers.
 #[derive(Clone)]
@@ -22,14 +28,19 @@ pub(crate) struct KeyDescription {
     pub(crate) metadata: StoredMetadata,
 }
 
-/// The first key that each configuration provided during one rekey. Clones share the keys.
+/// The keys with which one rekey has started. Clones share them.
 #[derive(Clone, Default)]
-pub(crate) struct FirstKeys(Arc<Mutex<BTreeMap<Variant, KeyDescription>>>);
+pub(crate) struct FirstKeys {
+    /// The first key that each configuration provided.
+    keys: Arc<Mutex<BTreeMap<Variant, KeyDescription>>>,
+    /// The newest version of each team key file. `None` until the first state's check.
+    key_files: Arc<Mutex<Option<BTreeMap<PathBuf, Contents>>>>,
+}
 
 impl FirstKeys {
     /// Records the first key of a configuration, and fails if a later one differs from it.
     pub(crate) fn check(&self, configuration: &Variant, key: &KeyDescription) -> Result<()> {
-        let mut keys = lock(&self.0);
+        let mut keys = lock(&self.keys);
         let first = keys
             .entry(configuration.clone())
             .or_insert_with(|| key.clone());
@@ -39,10 +50,53 @@ impl FirstKeys {
             return Ok(());
         }
 
-        let cause = message!(
+        Err(stopped(
             "the configuration now gives the state another key or other readers",
-            help = "check your checkout, then run the command again"
-        );
-        Err(TofuError::failed("stopped rekeying the state", cause).into())
+        ))
     }
+
+    /// Fails if a state's key file has lost a generation or gained a member. The first call records
+    /// all `*.team` files, also for a state without a `team`, because a checkout can change a file
+    /// before its first state's turn.
+    pub(crate) fn check_key_file(&self, lookup: &Lookup, team: Option<&Team>) -> Result<()> {
+        let mut key_files = lock(&self.key_files);
+        let key_files = key_files.get_or_insert_with(|| read_key_files(lookup));
+        let Some(team) = team else {
+            return Ok(());
+        };
+
+        let current = &team.file.contents;
+        let known = key_files
+            .entry(canonical(&team.block.path))
+            .or_insert_with(|| current.clone());
+
+        let name = team.block.name();
+        let generation = known.current().reference;
+        if !current.has(&generation) {
+            let number = generation.number;
+            return Err(stopped(&format!("{name} has lost generation {number}")));
+        }
+        if current.has_new_holder(known) {
+            return Err(stopped(&format!("{name} has gained a member")));
+        }
+
+        *known = current.clone();
+        Ok(())
+    }
+}
+
+fn read_key_files(lookup: &Lookup) -> BTreeMap<PathBuf, Contents> {
+    lookup
+        .tree()
+        .key_files()
+        .filter_map(|path| Some((canonical(&path), KeyFile::read(&path).ok()?.contents)))
+        .collect()
+}
+
+fn stopped(change: &str) -> Error {
+    let cause = message!(
+        "{change}",
+        help = "check your checkout, then run the command again"
+    );
+    TofuError::failed("stopped rekeying the state", cause).into()
 }

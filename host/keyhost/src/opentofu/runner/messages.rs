@@ -30,6 +30,9 @@ pub(super) const INTERRUPTED: &str = "(signal: interrupt)";
 /// about `tofu`'s own options.
 pub(super) const LOCK_ADVICE: &str = "OpenTofu acquires a state lock";
 
+/// `tofu` prints this after its other errors, and even if it succeeds.
+pub(super) const UNLOCK_FAILED: &str = "Error releasing the state lock";
+
 /// Evidence that another process holds the lock. `tofu` reports every other failure to take it, such
 /// as a denied request, as a lock error too. It prints the first phrase if it can read the holder.
 pub(super) const LOCK_IS_HELD: [&str; 8] = [

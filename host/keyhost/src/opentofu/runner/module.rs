@@ -1,9 +1,10 @@
 //! Accesses the states in one backend location through `tofu`, which supports every backend.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use keyhost_config::inputs::Inputs;
@@ -19,7 +20,9 @@ use zeroize::Zeroizing;
 use super::command::{self, start_quickly};
 use super::error::TofuError;
 use super::lock_wait::LockWait;
-use super::messages::{self, LISTING_DENIED, NO_PROVIDERS, NO_WORKSPACES, NOT_INITIALIZED};
+use super::messages::{
+    self, LISTING_DENIED, NO_PROVIDERS, NO_WORKSPACES, NOT_INITIALIZED, UNLOCK_FAILED,
+};
 use super::process::{self, Finished, Observed};
 use super::scratch::{OVERRIDE_FILE, Scratch};
 use super::variables::Variables;
@@ -67,6 +70,8 @@ pub struct Module<'a> {
     variables: Arc<Variables>,
     /// Why the backend lacks the credentials and options that `tofu init` saved.
     unconfirmed: Option<Message>,
+    /// The workspaces that may still have a state, if it would be a gap that none has one.
+    candidates: Mutex<Option<BTreeSet<String>>>,
 }
 
 /// Which other states a command covers, seen from one of them.
@@ -101,6 +106,7 @@ impl<'a> Module<'a> {
             scratch,
             variables: Arc::default(),
             unconfirmed: None,
+            candidates: Mutex::default(),
             lock_timeout: Duration::from_secs(60),
             coverage: Coverage::default(),
             runner,
@@ -171,6 +177,7 @@ impl<'a> Module<'a> {
             scratch: Some(scratch),
             variables: self.variables.clone(),
             unconfirmed: None,
+            candidates: Mutex::default(),
         };
         module.register();
 
@@ -524,6 +531,7 @@ impl<'a> Module<'a> {
             _ => self.ask_for_workspaces()?,
         };
         let Some(list) = listing else {
+            self.expect_state(&default);
             return Ok((default, self.location.gap.clone()));
         };
 
@@ -540,9 +548,37 @@ impl<'a> Module<'a> {
                 Sign::UnlistedWorkspaces,
             ))
         } else {
+            self.expect_state(&names);
             self.location.gap.clone()
         };
         Ok((names, gap))
+    }
+
+    /// A declared location should have a state in one of its `workspaces`. A missing local state
+    /// has a gap of its own, unless a wildcard explains it.
+    fn expect_state(&self, workspaces: &[String]) {
+        let location = &self.location;
+        if location.has_wildcard || location.is_declared && !location.site.backend.is_local() {
+            *lock(&self.candidates) = Some(workspaces.iter().cloned().collect());
+        }
+    }
+
+    /// Records that a workspace has no state.
+    pub(crate) fn note_empty(&self, workspace: &str) {
+        if let Some(candidates) = &mut *lock(&self.candidates) {
+            candidates.remove(workspace);
+        }
+    }
+
+    /// Returns a gap, only once, if each workspace of a declared location has turned out to be empty.
+    pub(crate) fn take_empty_gap(&self) -> Option<Gap> {
+        lock(&self.candidates).take_if(|candidates| candidates.is_empty())?;
+
+        let sign = Sign::EmptyLocation {
+            location: self.location(workspace::DEFAULT),
+            has_wildcard: self.location.has_wildcard,
+        };
+        Some(Gap::new(self.location.site.source(), sign))
     }
 
     /// Returns `None` if the backend does not support workspaces.
@@ -638,6 +674,10 @@ impl<'a> Module<'a> {
         lock_timeout: Duration,
     ) -> Result<Observed> {
         let process = self.run_with_retries(workspace, encryption, arguments, lock_timeout)?;
+        if process.printed(UNLOCK_FAILED) {
+            self.warn_about_lock(workspace);
+        }
+
         let mut observed = Observed {
             process: process.redacting(self.secrets()),
             has_other_method: matches!(
@@ -680,6 +720,16 @@ impl<'a> Module<'a> {
             observed.instead_of_migration = Some(neighbour::advice(self.location.site.source()));
         }
         Ok(observed)
+    }
+
+    fn warn_about_lock(&self, workspace: &str) {
+        let warning = message!(
+            "tofu could not release the lock on the state in {}",
+            self.location(workspace),
+            help = "if the next plan in {} reports that lock, pass its ID to `keyhost exec -- tofu force-unlock`",
+            module_name(self.location.site.source())
+        );
+        self.runner.agent().warn_once(&warning.to_string());
     }
 
     /// Runs a command, and repeats it after an interrupt or while the workspace is locked. The

@@ -55,8 +55,7 @@ pub(super) fn check_waiting(
     if !reads_state || !writes(unit, command) || command.writes_without_lock() {
         return Ok(());
     }
-    let config = &unit.loaded.config;
-    if !config.is_stale() && !config.context().has_changed() {
+    if !unit.loaded.has_changed() {
         return Ok(());
     }
 

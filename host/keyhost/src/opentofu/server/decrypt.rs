@@ -127,6 +127,10 @@ pub(super) fn decrypt(
         }
     }
 
+    if let Some(plaintext) = reread(agent, resolved, &candidates, data) {
+        return Ok(plaintext);
+    }
+
     let attempt = Undecryptable {
         resolved,
         session,
@@ -135,6 +139,53 @@ pub(super) fn decrypt(
         excludes_parent: relatives.excludes_parent,
     };
     Err(attempt.report(agent))
+}
+
+/// Decrypts with the current files, if they have changed during an unlocked write of a local state.
+/// `tofu` then reads the state again, only for its backup, and silently skips a write if that fails.
+fn reread(
+    agent: &Agent,
+    resolved: &Resolved<'_>,
+    candidates: &[StoredMetadata],
+    data: &mut Vec<u8>,
+) -> Option<Secret> {
+    let Resolved {
+        call,
+        caller,
+        lookup,
+        unit,
+    } = resolved;
+    let is_unlocked_write = call.target == TargetName::State
+        && unit.site.backend.is_local()
+        && caller.command.writes_without_lock();
+    if !is_unlocked_write || !unit.loaded.has_changed() {
+        return None;
+    }
+
+    let current = agent
+        .resolver
+        .resolve_site(lookup, unit.site.clone(), &unit.workspace);
+    let plaintext = current.ok().and_then(|current| {
+        let session = agent.session(&current.loaded);
+        let decision = session.keys_for(&call.target).ok()?;
+        let methods = Vec::from_iter(decision.own());
+        let (_, plaintext) = try_methods(agent, &session, &methods, call, candidates, data).ok()?;
+        Some(plaintext)
+    });
+
+    let subject = subject(unit, &call.target);
+    agent.warn_about_key(&match plaintext {
+        Some(_) => message!(
+            "{subject} was re-encrypted while tofu ran, and tofu saves it with the earlier key",
+            help = "run `keyhost rekey` again"
+        ),
+        None => message!(
+            "tofu may not have saved {subject}",
+            cause = "it was re-encrypted while tofu ran, and with -lock=false, tofu skips a write if it cannot decrypt the state again",
+            help = "run `keyhost exec -- tofu plan`, and import each resource that it would create a second time"
+        ),
+    });
+    plaintext
 }
 
 /// The file that a command reads in place of the module's state.
@@ -609,11 +660,8 @@ impl Undecryptable<'_> {
         is_selected: impl Fn(&Path) -> bool,
     ) -> Option<PathBuf> {
         let tree = self.resolved.lookup.tree();
-        tree.listings
-            .iter()
-            .filter(|listing| is_selected(&listing.path))
-            .flat_map(|listing| listing.files.iter().map(|name| listing.path.join(name)))
-            .filter(|path| path.extension() == Some("team".as_ref()) && path.is_file())
+        tree.key_files()
+            .filter(|path| path.parent().is_some_and(&is_selected))
             .find(|path| KeyFile::read(path).is_ok_and(|file| file.contents.has(generation)))
     }
 

@@ -11,10 +11,10 @@ use keyhost_secrets::message::{Message, message};
 
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::selection::{
-    self, BAO_NAMESPACE, NO_SELECTION, SELECT_BY_STATE, is_secret, plain_variables, writer,
+    self, BAO_NAMESPACE, SELECT_BY_STATE, is_secret, no_selection, plain_variables, writer,
 };
 use crate::keys::overridden::replaced_attribute;
-use crate::keys::team::branch;
+use crate::keys::team::branch::{self, Outdated};
 use crate::opentofu::agent::difference::{Comparison, SharedVariable, Tofu, effective};
 use crate::opentofu::paths::module_name;
 use crate::opentofu::runner::alias::is_same_key;
@@ -54,8 +54,10 @@ pub(super) enum Kind {
     PlannedValue,
     /// `tofu` has other inputs, but keyhost's win, because the user chose them.
     Override,
-    /// The key file lacks a removal that the remote's default branch has.
+    /// The checkout lacks a removal or a nearer key file that the remote's default branch has.
     OutdatedBranch,
+    /// Like `OutdatedBranch`, but a shallow clone cannot tell whether it has deleted the key file.
+    PossiblyOutdatedBranch,
     /// A rewrite has an explicit value for an opaque block, which may be another environment's.
     ExplicitOpaqueValue,
     /// A recovery gives one value to several states, which may have had their own.
@@ -177,7 +179,8 @@ impl Doubts {
             cause = format!(
                 "var.{first} selects the new key, and is not from that state's `var_files`"
             ),
-            help = "{SELECT_BY_STATE}; {NO_SELECTION}"
+            help = "{SELECT_BY_STATE}; {}",
+            no_selection(comparison.providers, first)
         );
 
         let mut opaque = comparison.opaque_variables(tofu, addresses);
@@ -255,7 +258,20 @@ impl Doubts {
 
     /// This runs Git, so it is only for commands that would show the warning.
     pub(super) fn add_branch(&mut self, providers: &KeyProviders<'_>, addresses: &[Address]) {
-        self.add_warning(Kind::OutdatedBranch, branch::warning(providers, addresses));
+        self.add_outdated(branch::outdated(providers, addresses, &self.module));
+    }
+
+    pub(super) fn add_outdated(&mut self, outdated: Option<Outdated>) {
+        let Some(outdated) = outdated else {
+            return;
+        };
+
+        let kind = if outdated.is_certain {
+            Kind::OutdatedBranch
+        } else {
+            Kind::PossiblyOutdatedBranch
+        };
+        self.add_warning(kind, Some(outdated.warning));
     }
 
     fn add_opaque(

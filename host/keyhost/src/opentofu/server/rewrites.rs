@@ -14,6 +14,7 @@ use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::selection::{self, writer};
 use crate::keys::migration::{Migration, OtherMethod};
+use crate::keys::team::branch;
 use crate::opentofu::agent::difference::{Comparison, Tofu};
 use crate::opentofu::agent::readers::access_changes;
 use crate::opentofu::runner::module::{Coverage, Module};
@@ -185,6 +186,9 @@ impl KeyProviders<'_> {
             doubts.add_inputs(&comparison, tofu, &addresses);
         }
         doubts.add_rewrite(&comparison, tofu, &addresses, selecting_variables);
+        for address in &addresses {
+            doubts.add_outdated(branch::nearer_key_file(self, address, module));
+        }
         doubts
     }
 

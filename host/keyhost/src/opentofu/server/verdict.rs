@@ -119,6 +119,16 @@ fn verdict(kind: Kind, command: Command, is_strict: bool, state: Proof, plan: Pr
         {
             Allow
         }
+        // A workspace whose state decrypts exists already, and is only selected.
+        Kind::PassedOver | Kind::PassedOverOpaque
+            if command.creates_workspace && !state.fits_key() =>
+        {
+            if is_strict {
+                Refuse(Ground::Strict)
+            } else {
+                Warn
+            }
+        }
         Kind::PassedOver | Kind::PassedOverOpaque => warn_or_refuse,
 
         Kind::SelectingVariable if state.fits_key() => Allow,
@@ -139,6 +149,7 @@ fn verdict(kind: Kind, command: Command, is_strict: bool, state: Proof, plan: Pr
         Kind::UnkeptKey => warn,
 
         Kind::OutdatedBranch => warn_or_refuse,
+        Kind::PossiblyOutdatedBranch => warn,
 
         Kind::ReplacedAttribute if state == Proof::Confirms => Allow,
         Kind::ReplacedAttribute if is_strict_write || is_strict && command.creates_workspace => {

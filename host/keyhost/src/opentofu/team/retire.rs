@@ -395,7 +395,14 @@ impl Retirement<'_> {
         if !found.is_empty() && !found.contains(&true) {
             self.absent += 1;
         }
-        Ok(gap)
+
+        match module.take_empty_gap() {
+            Some(empty) if empty.may_be_undeployed() => {
+                self.key.providers.user.warn_once(&empty.explain());
+                Ok(gap)
+            }
+            empty => Ok(empty.or(gap)),
+        }
     }
 
     /// Returns whether the state exists, or `None` if the retirement does not affect it.

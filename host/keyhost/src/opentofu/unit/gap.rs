@@ -44,6 +44,12 @@ pub(crate) enum Sign {
         /// How to say that there is no such state.
         advice: String,
     },
+    /// No workspace of a declared location has a state.
+    EmptyLocation {
+        location: String,
+        /// Whether the declaration has a `*` that the user may have taken for a pattern.
+        has_wildcard: bool,
+    },
     /// A file that may name another location cannot be read.
     UnreadableFile(Unreadable, Suggestion),
     /// A Terragrunt stack has no unit.
@@ -98,13 +104,20 @@ impl Gap {
     }
 
     /// Whether no correct setup has this gap. Such a gap fails `status --check` and `rekey`, which
-    /// only name the others. Any gap blocks `team retire`.
+    /// only name the others. Any gap but that of an empty location blocks `team retire`.
     pub fn is_mistake(&self) -> bool {
         match &self.sign {
             Sign::UnusedFile { kind, .. } => *kind == FileKind::Backend,
             Sign::SharedLocation { variable, .. } => variable.is_some(),
+            Sign::EmptyLocation { has_wildcard, .. } => *has_wildcard,
             _ => false,
         }
+    }
+
+    /// Whether the gap fails no command, because its location may just not be deployed yet.
+    #[doc(hidden)]
+    pub fn may_be_undeployed(&self) -> bool {
+        matches!(self.sign, Sign::EmptyLocation { .. }) && !self.is_mistake()
     }
 
     /// What is missing, with the cause on an indented line.
@@ -127,6 +140,15 @@ impl Gap {
                 "{module} may have a state that keyhost cannot find\n  its backend is local, and this checkout lacks {}",
                 shown(path)
             ),
+            Sign::EmptyLocation {
+                location,
+                has_wildcard: true,
+            } => format!(
+                "{module} has no state in {location}\n  in `backend_config`, `*` is a pattern only in a file name, and not in NAME=VALUE"
+            ),
+            Sign::EmptyLocation { location, .. } => {
+                format!("{module} has no state in the declared location {location}")
+            }
             Sign::UnreadableFile(file, _) => {
                 format!("{module} may have a state that keyhost cannot find\n  {file}")
             }
@@ -171,6 +193,12 @@ impl Gap {
                 suggestion.exclude(),
             ],
             Sign::NoLocalState { advice, .. } => vec!["use the checkout that has the state".to_owned(), advice.clone()],
+            Sign::EmptyLocation { has_wildcard: true, .. } => {
+                vec!["declare each location with its own `module` block".to_owned()]
+            }
+            Sign::EmptyLocation { .. } => vec![
+                "if it has been deployed, correct its settings in the `states` block, and run `keyhost rekey`".to_owned(),
+            ],
             Sign::UnreadableFile(file, suggestion) => vec![format!(
                 "make it readable; if it names no other location, {}",
                 suggestion.exclude_file(&file.path)

@@ -201,7 +201,7 @@ impl KeyProviders<'_> {
     pub fn advice_before_rekey(&self, module: &Path) -> Option<String> {
         PassedOver::find(self, &canonical(module))
             .advice()
-            .or_else(|| command_variable(self).map(before_rekey))
+            .or_else(|| command_variable(self).map(|name| before_rekey(self, name)))
     }
 
     /// Recommends `strict` if the states of the repository can have different keys.

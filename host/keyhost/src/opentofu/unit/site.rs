@@ -389,6 +389,8 @@ pub(crate) struct Location {
     pub(crate) workspaces: Vec<String>,
     /// Whether a `states` block declares it.
     pub(crate) is_declared: bool,
+    /// Whether that block has a `*` in the location's name, where it is not a pattern.
+    pub(crate) has_wildcard: bool,
     /// The backend with the credentials and options that `tofu init` saved. They apply only if
     /// `tofu` confirms that they are current.
     pub(crate) with_saved: Option<Backend>,
@@ -405,6 +407,7 @@ impl Location {
             site,
             workspaces: Vec::new(),
             is_declared: false,
+            has_wildcard: false,
             with_saved: None,
             may_be_stale: false,
             gap: None,

@@ -133,6 +133,17 @@ pub(crate) struct Tree {
 }
 
 impl Tree {
+    /// The files named `*.team`.
+    pub(crate) fn key_files(&self) -> impl Iterator<Item = PathBuf> {
+        self.listings
+            .iter()
+            .flat_map(|listing| {
+                let names = listing.files.iter().filter(|name| name.ends_with(".team"));
+                names.map(|name| listing.path.join(name))
+            })
+            .filter(|path| path.is_file())
+    }
+
     /// Lists `top` and the directories below it. Skips links, and hidden directories except
     /// Terragrunt's.
     pub(crate) fn read(top: &Path) -> Self {
