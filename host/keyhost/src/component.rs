@@ -18,6 +18,7 @@ pub use keyhost_sandbox::plugins::credentials_helper::{Answer, Change};
 pub use keyhost_sandbox::plugins::ephemeral_resource::{Opened, Part};
 pub use keyhost_sandbox::plugins::key_provider::{Decision, KeyResponse};
 pub use keyhost_sandbox::plugins::kms_provider::UnwrapRequest;
+pub use keyhost_sandbox::recipe::RevealError;
 pub use keyhost_secrets::sha256::Digest;
 
 pub mod recipe {

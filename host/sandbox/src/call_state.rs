@@ -13,7 +13,7 @@ use wasmtime::component::ResourceTable;
 use crate::derivation::{Key, Made, TextStep};
 use crate::meter::Meter;
 use crate::network::Network;
-use crate::recipe::{Recipe, RevealKey};
+use crate::recipe::{Recipe, RevealError, RevealKey};
 use crate::sandbox::Sandbox;
 use crate::wasi::RestrictedWasi;
 
@@ -24,7 +24,7 @@ const MINIMUM_MESSAGE_COST: usize = 64;
 const RECENT_MESSAGES: usize = 60;
 
 /// Computes a key from the steps recorded so far.
-pub type Reveal = Arc<dyn Fn(&Made, Key) -> wasmtime::Result<Secret> + Send + Sync>;
+pub type Reveal = Arc<dyn Fn(&Made, Key) -> Result<Secret, RevealError> + Send + Sync>;
 
 /// The data of a Wasmtime `Store`.
 pub(crate) struct State {

@@ -11,7 +11,12 @@ use keyhost_secrets::secret::Secret;
 use crate::derivation::{Key, Made, Pbkdf2, Step, TextStep};
 
 /// Computes a key during a call, for a component with the `secrets` grant.
-pub type RevealKey = Arc<dyn Fn(&Recipe, Key) -> wasmtime::Result<Secret> + Send + Sync>;
+pub type RevealKey = Arc<dyn Fn(&Recipe, Key) -> Result<Secret, RevealError> + Send + Sync>;
+
+/// The error of a callback that computes a key. Create one with `RevealError::msg`.
+///
+/// Use this name instead of depending on Wasmtime, whose version can change in any release.
+pub type RevealError = wasmtime::Error;
 
 /// How one key is computed.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -77,6 +77,7 @@ impl Component {
     }
 
     /// As [`Component::provide_recipe`], but fails if the component uses Argon2id or HKDF.
+    #[deprecated(note = "fails for Argon2id and HKDF; use `provide_recipe`")]
     pub fn provide(
         &self,
         given: &Given,
