@@ -7,6 +7,7 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 use std::thread;
+use std::time::{Duration, Instant};
 
 use keyhost_policy::limits::Limits;
 use keyhost_policy::log::NoLog;
@@ -33,6 +34,19 @@ fn usage() -> (u64, usize, usize) {
     (resident, count("/proc/self/fd"), count("/proc/self/task"))
 }
 
+/// Waits for threads that have finished. Linux lists a thread for a moment after it is joined.
+fn wait_for_threads(count: usize) {
+    let deadline = Instant::now() + Duration::from_secs(120);
+    loop {
+        let (_, _, threads) = usage();
+        if threads == count {
+            return;
+        }
+        assert!(Instant::now() < deadline, "{threads} threads, not {count}");
+        thread::sleep(Duration::from_millis(1));
+    }
+}
+
 fn load(engine: &Engine, name: &str) -> Component {
     let guests = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../target/guests");
     let path = guests.join(format!("{name}.wasm"));
@@ -57,7 +71,13 @@ fn check(engine: &Engine) {
     ]);
     let host = "example.com".parse().expect("host");
     let kinds: [&(dyn Fn() + Sync); 3] = [
-        &|| drop(provider.provide(&with_key, false, None).expect("a key")),
+        &|| {
+            drop(
+                provider
+                    .provide_recipe(&with_key, None, false, None)
+                    .expect("a key"),
+            )
+        },
         &|| drop(helper.get(&Given::default(), &host).expect("a response")),
         &|| {
             let opened = resource.open(&configured, 1_800_000_000).expect("a value");
@@ -78,13 +98,15 @@ fn check(engine: &Engine) {
                 scope.spawn(|| (0..calls / 10).for_each(|_| call()));
             }
         });
+        wait_for_threads(threads);
     }
 }
 
 /// Both engines run sequentially in one test, because the measurements cover the whole process and
 /// parallel tests would disturb each other.
 #[test]
-#[ignore = "needs guests: `make test`"]
+#[cfg_attr(target_os = "linux", ignore = "needs guests: `make test`")]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn memory_stays_flat_with_on_demand_and_pooled_allocation() {
     check(&Engine::new().expect("engine"));
     check(&Engine::pooling().expect("engine"));

@@ -640,6 +640,7 @@ fn supervisor(parent: &Child) -> Pid {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn exec_takes_over_the_leases_of_a_killed_supervisor() {
     assert_renews(|fixture, child| {
         kill_process(supervisor(child), Signal::KILL).expect("kill");
@@ -658,7 +659,8 @@ fn usage(process: i32) -> (u64, usize) {
 }
 
 #[test]
-#[ignore = "takes an hour: `make endurance`"]
+#[cfg_attr(target_os = "linux", ignore = "takes an hour: `make endurance`")]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn an_hour_of_renewals_leaks_no_memory_or_files() {
     let fixture = Fixture::with_session("lifetime = 4");
     let mut child = fixture.start(&[SESSION, ENV, "--", "sleep", "3600"]);
@@ -680,6 +682,7 @@ fn an_hour_of_renewals_leaks_no_memory_or_files() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn a_hung_supervisor_does_not_block_exec() {
     let fixture = Fixture::new();
     let child = fixture.hold("");

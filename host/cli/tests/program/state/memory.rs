@@ -70,6 +70,7 @@ fn assert_peak(label: &str, peak: usize, file: usize) {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn a_large_state_needs_little_more_memory_than_its_size() {
     let fixture = Fixture::new(STATIC);
     // Fill the compile cache first, so that compilation is not part of any measurement.

@@ -197,6 +197,7 @@ mod tests {
     /// The failure is not an error, because not every file system can sync a directory, and the
     /// file has already been replaced.
     #[test]
+    #[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
     fn a_failed_directory_sync_is_a_warning() {
         assert!(sync_directory(File::open(".")).is_none());
         for directory in [
