@@ -56,7 +56,7 @@ OFFICIAL = $(patsubst %/Cargo.toml,%.wasm,$(filter-out sdk/% faulty/%,$(subst gu
 include host/packaging/rules.mk
 
 .PHONY: demo endurance sequences fuzz mutants test test-quick transcripts guests components bindings secrecy bench bench-install bench-programs bench-cached bench-smoke bench-peers setup tools keyhost clean
-.PHONY: test-all test-tofu basic-tools rust-guests bundled-guests rebuilt-components test-install test-programs
+.PHONY: test-all test-tofu basic-tools guest-toolchain rust-guests bundled-guests rebuilt-components test-install test-programs
 .PHONY: without-compiler check check-rust check-scripts check-dependencies check-components check-benches compat
 
 secrecy: rust-guests
@@ -104,12 +104,12 @@ RUN_OPTIONS =
 RUN_TESTS = CARGO="$(CARGO)" python3 host/test-support/run_tests.py $(addprefix --tier ,$(1)) --skips $(SKIPS) --cache "$(CACHE)" \
 	$(RUN_OPTIONS) -- $(WITH_TEST_BUILD) $(PRYSK)
 
-test: basic-tools test-programs rust-guests test-install
+test: basic-tools guest-toolchain test-programs rust-guests test-install
 	@$(call RUN_TESTS,test)
 
 # TIERS=test-all leaves out what `make test` runs.
 TIERS = test test-all
-test-all test-tofu: tools test-programs guests without-compiler test-install
+test-all test-tofu: tools guest-toolchain test-programs guests without-compiler test-install
 	@# Otherwise several tests would compile each of these at once.
 	@for guest in $(GUESTS)/pbkdf2-*.wasm; do $(KEYHOST) --cache-dir "$(CACHE)" inspect $$guest >/dev/null || exit; done
 	@$(WITH_TOFU) $(call RUN_TESTS,$(TIERS))
@@ -180,6 +180,10 @@ basic-tools: setup
 
 tools: setup
 	sh host/test-support/setup.sh "$(TOOLS)"
+
+# Finds or installs the WebAssembly target, so that a missing one fails before the long build.
+guest-toolchain: setup
+	. guest-providers/toolchain.sh
 
 check: check-rust check-scripts check-dependencies
 
