@@ -3,7 +3,7 @@ on:
   push:
     branches: [main]
   pull_request:
-  # Security advisories and OpenTofu releases are published between pushes too.
+  # Security advisories and releases of OpenTofu and Rust are published between pushes too.
   schedule:
     - cron: "17 5 * * 1"
 
@@ -86,6 +86,22 @@ jobs:
       - run: make test-tofu TOFU=/tmp/tofu TIERS="$TIER" SKIPS=deny
         env:
           TIER: ${{ matrix.tier }}
+
+  stable-rust:
+    if: github.event_name == 'schedule'
+    runs-on: ubuntu-24.04
+    container:
+      image: rust:bookworm
+      options: --init --cap-add SYS_ADMIN --security-opt apparmor=unconfined
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - run: git config --global --add safe.directory "$PWD"
+      - run: rustup component add rustfmt clippy
+      - run: apt-get update && apt-get install --yes python3-venv
+      - run: make test SKIPS=deny
 
   platforms:
     strategy:

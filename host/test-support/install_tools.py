@@ -4,7 +4,7 @@ Usage: install_tools.py DIRECTORY NAME...
 
 Each program comes from PATH, else from conda-forge through micromamba, else from its maker's
 release, verified against the published checksums. KEYHOST_TOOLS_MIRROR replaces the "https://"
-of release URLs. A tofu on PATH must have the pinned version.
+of release URLs. A tofu or terraform on PATH must have the pinned version.
 """
 
 import hashlib
@@ -113,20 +113,23 @@ TOOLS = {
     ),
 }
 
+# The programs whose version is checked, and how their `version` command names them.
+PRODUCTS = {"tofu": "OpenTofu", "terraform": "Terraform"}
+
 
 def from_path(name, links):
     # A link from an earlier run may point to a version that is no longer pinned.
     path = [entry for entry in os.get_exec_path() if Path(entry).resolve() != links]
     program = shutil.which(name, path=os.pathsep.join(path))
-    return program if program and (name != "tofu" or is_pinned_tofu(program)) else None
+    return program if program and (name not in PRODUCTS or is_pinned(name, program)) else None
 
 
-def is_pinned_tofu(program: str) -> bool:
+def is_pinned(name: str, program: str) -> bool:
     """A version manager's shim does not count, because the transcripts change the environment that it needs."""
     with tempfile.TemporaryDirectory() as home:
         environment = {"HOME": home, "PATH": home, "CHECKPOINT_DISABLE": "1"}
         run = subprocess.run([program, "version"], env=environment, capture_output=True, text=True, check=False)
-    return f"OpenTofu v{TOOLS['tofu'].version}" in run.stdout.splitlines()
+    return f"{PRODUCTS[name]} v{TOOLS[name].version}" in run.stdout.splitlines()
 
 
 def find_executable(name, tool, prefix):
