@@ -46,12 +46,13 @@ impl Place<'_> {
             .with_key(self.key.as_ref())
     }
 
-    /// Says that there is no state in `location`, which [`Self::name`] may have already.
+    /// Says that there is no state in `location`. [`Self::name`] may have named it already, and so has
+    /// a gap if a local state is missing.
     pub(crate) fn no_state(&self, location: &str) -> String {
-        match self.location {
-            Some(_) => "no state".to_owned(),
-            None => format!("no state in {location}"),
+        if self.location.is_some() || location.starts_with("local ") {
+            return "no state".to_owned();
         }
+        format!("no state in {location}")
     }
 
     pub(crate) fn name(&self) -> String {

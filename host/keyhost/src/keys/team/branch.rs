@@ -147,12 +147,14 @@ impl Checkout {
     /// Finds another team's key file that a default branch has nearer to `module`. If the current
     /// branch has had that file, it has deleted it on purpose.
     fn nearer_key_file(&self, module: &Path) -> Option<Outdated> {
-        let own = &self.team.file.contents;
         self.nearer_paths(module).into_iter().find_map(|path| {
-            let is_other_team = versions(slice::from_ref(&path), &git::DEFAULT_BRANCHES)
-                .iter()
-                .any(|theirs| !theirs.is_related_to(own));
-            if !is_other_team {
+            // A fork that has replaced the key file has nothing to do with the original's teams.
+            let applies = |branch| {
+                self.is_other_team(&path, &[branch]) && !self.is_other_team(&self.path, &[branch])
+            };
+            if !self.is_other_team(&path, &git::DEFAULT_BRANCHES)
+                || !git::DEFAULT_BRANCHES.into_iter().any(applies)
+            {
                 return None;
             }
 
@@ -171,6 +173,13 @@ impl Checkout {
                 is_certain: was_committed.is_some(),
             })
         })
+    }
+
+    /// Whether one of these branches has another team's key file at `path`.
+    fn is_other_team(&self, path: &Path, branches: &[&str]) -> bool {
+        versions(&[path.to_owned()], branches)
+            .iter()
+            .any(|theirs| !theirs.is_related_to(&self.team.file.contents))
     }
 
     /// The absent key files that would be nearer to the absolute directory `module` than this one.

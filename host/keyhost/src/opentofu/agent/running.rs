@@ -19,7 +19,7 @@ use crate::opentofu::unit::ancestors::Process;
 use crate::opentofu::unit::caller::Caller;
 use crate::opentofu::unit::loader::Loaded;
 use crate::opentofu::unit::lookup::Lookup;
-use crate::opentofu::unit::resolver::Unit;
+use crate::opentofu::unit::resolver::{Unit, state_metadata};
 
 /// The `tofu` processes that write, and have not ended.
 #[derive(Default)]
@@ -55,14 +55,24 @@ impl Running {
 pub(crate) struct Run {
     pub(crate) lookup: Lookup,
     pub(crate) unit: Unit,
+    /// For a write without a lock, the metadata that the local state had when `tofu` started.
+    pub(crate) first_metadata: Option<StoredMetadata>,
     session: Arc<Session>,
     /// The keys that `tofu` has received, by the text of its request.
     responses: Mutex<BTreeMap<String, Response>>,
 }
 
 impl Run {
-    pub(crate) fn new(lookup: Lookup, unit: Unit, session: Arc<Session>) -> Self {
+    pub(crate) fn new(lookup: Lookup, unit: Unit, session: Arc<Session>, caller: &Caller) -> Self {
+        let command = &caller.command;
+        let first_metadata = if command.writes_without_lock() {
+            state_metadata(&unit, command)
+        } else {
+            None
+        };
+
         Self {
+            first_metadata,
             lookup,
             unit,
             session,

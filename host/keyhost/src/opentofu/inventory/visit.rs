@@ -189,12 +189,12 @@ impl<'a, T: Send> Visit<'a, T> {
             Some(Ok(_)) | None => return self.report(position(0, 1), None, None, None),
         };
 
-        let workspaces: Vec<_> = workspaces.iter().enumerate().collect();
-        threads::map(&workspaces, self.jobs, |&(part, name)| {
+        let parts: Vec<_> = workspaces.iter().enumerate().collect();
+        threads::map(&parts, self.jobs, |&(part, name)| {
             let result = self.state(&module, name);
             self.slots.set_limit(self.jobs);
             let listed = if part == 0 { gap.clone() } else { None };
-            let gap = module.take_empty_gap().or(listed);
+            let gap = module.take_empty_gap(&workspaces).or(listed);
             self.report(position(part, workspaces.len()), Some(name), gap, result);
         });
     }

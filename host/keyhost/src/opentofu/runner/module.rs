@@ -70,8 +70,8 @@ pub struct Module<'a> {
     variables: Arc<Variables>,
     /// Why the backend lacks the credentials and options that `tofu init` saved.
     unconfirmed: Option<Message>,
-    /// The workspaces that may still have a state, if it would be a gap that none has one.
-    candidates: Mutex<Option<BTreeSet<String>>>,
+    /// The workspaces that have turned out to have no state. `None` unless that could be a gap.
+    empty: Mutex<Option<BTreeSet<String>>>,
 }
 
 /// Which other states a command covers, seen from one of them.
@@ -106,7 +106,7 @@ impl<'a> Module<'a> {
             scratch,
             variables: Arc::default(),
             unconfirmed: None,
-            candidates: Mutex::default(),
+            empty: Mutex::default(),
             lock_timeout: Duration::from_secs(60),
             coverage: Coverage::default(),
             runner,
@@ -177,7 +177,7 @@ impl<'a> Module<'a> {
             scratch: Some(scratch),
             variables: self.variables.clone(),
             unconfirmed: None,
-            candidates: Mutex::default(),
+            empty: Mutex::default(),
         };
         module.register();
 
@@ -531,9 +531,14 @@ impl<'a> Module<'a> {
             _ => self.ask_for_workspaces()?,
         };
         let Some(list) = listing else {
-            self.expect_state(&default);
+            self.expect_state();
             return Ok((default, self.location.gap.clone()));
         };
+
+        // A remote backend lists another workspace only if that has a state.
+        if directory.is_some() || list.names.len() == 1 && !list.is_denied {
+            self.expect_state();
+        }
 
         let mut names = list.names;
         for name in self.unlisted_workspaces() {
@@ -548,34 +553,35 @@ impl<'a> Module<'a> {
                 Sign::UnlistedWorkspaces,
             ))
         } else {
-            self.expect_state(&names);
             self.location.gap.clone()
         };
         Ok((names, gap))
     }
 
-    /// A declared location should have a state in one of its `workspaces`. A missing local state
-    /// has a gap of its own, unless a wildcard explains it.
-    fn expect_state(&self, workspaces: &[String]) {
+    /// A declared location should have a state. A missing local state has a gap of its own, unless a
+    /// wildcard explains it.
+    fn expect_state(&self) {
         let location = &self.location;
         if location.has_wildcard || location.is_declared && !location.site.backend.is_local() {
-            *lock(&self.candidates) = Some(workspaces.iter().cloned().collect());
+            *lock(&self.empty) = Some(BTreeSet::new());
         }
     }
 
     /// Records that a workspace has no state.
     pub(crate) fn note_empty(&self, workspace: &str) {
-        if let Some(candidates) = &mut *lock(&self.candidates) {
-            candidates.remove(workspace);
+        if let Some(empty) = &mut *lock(&self.empty) {
+            empty.insert(workspace.to_owned());
         }
     }
 
-    /// Returns a gap, only once, if each workspace of a declared location has turned out to be empty.
-    pub(crate) fn take_empty_gap(&self) -> Option<Gap> {
-        lock(&self.candidates).take_if(|candidates| candidates.is_empty())?;
+    /// Returns a gap, only once, if none of the `workspaces` that a command covers has the state that
+    /// a declared location should have.
+    pub(crate) fn take_empty_gap(&self, workspaces: &[String]) -> Option<Gap> {
+        let first = workspaces.first()?;
+        lock(&self.empty).take_if(|empty| workspaces.iter().all(|name| empty.contains(name)))?;
 
         let sign = Sign::EmptyLocation {
-            location: self.location(workspace::DEFAULT),
+            location: self.location(first),
             has_wildcard: self.location.has_wildcard,
         };
         Some(Gap::new(self.location.site.source(), sign))

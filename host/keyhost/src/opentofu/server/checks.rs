@@ -55,7 +55,8 @@ pub(super) fn check_waiting(
     if !reads_state || !writes(unit, command) || command.writes_without_lock() {
         return Ok(());
     }
-    if !unit.loaded.has_changed() {
+    let config = &unit.loaded.config;
+    if !config.is_stale() && !config.context().has_changed() {
         return Ok(());
     }
 

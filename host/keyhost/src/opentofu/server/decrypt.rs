@@ -37,10 +37,9 @@ use crate::opentofu::agent::protocol::{Call, Keys, Plaintext, Role};
 use crate::opentofu::agent::relatives::{Relatives, relatives_among};
 use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::paths::{canonical, shown};
-use crate::opentofu::unit::command_line::CommandLine;
 use crate::opentofu::unit::lookup::Origin;
 use crate::opentofu::unit::neighbour;
-use crate::opentofu::unit::resolver::{Unit, file_metadata, local_metadata, module_suffix};
+use crate::opentofu::unit::resolver::{Unit, module_suffix, state_metadata};
 
 /// Decrypts the ciphertext of a module's local state, with the same keys that the agent would
 /// try for `tofu`.
@@ -83,10 +82,7 @@ pub(super) fn decrypt(
     if call.target == TargetName::State {
         // `tofu` never passes the metadata of its built-in key providers to an external
         // provider, so read that metadata from the local state file.
-        let stored = match named_state(unit, &caller.command) {
-            Some(path) => file_metadata(&unit.site.working.join(path)),
-            None => local_metadata(unit),
-        };
+        let stored = state_metadata(unit, &caller.command);
         record_metadata(agent, caller, call, stored.as_ref());
     }
     let candidates = agent
@@ -141,8 +137,8 @@ pub(super) fn decrypt(
     Err(attempt.report(agent))
 }
 
-/// Decrypts with the current files, if they have changed during an unlocked write of a local state.
-/// `tofu` then reads the state again, only for its backup, and silently skips a write if that fails.
+/// Decrypts with the current files, if a local state was replaced during an unlocked write.
+/// `tofu` reads the state again, only for its backup, and silently skips a write if that fails.
 fn reread(
     agent: &Agent,
     resolved: &Resolved<'_>,
@@ -158,7 +154,9 @@ fn reread(
     let is_unlocked_write = call.target == TargetName::State
         && unit.site.backend.is_local()
         && caller.command.writes_without_lock();
-    if !is_unlocked_write || !unit.loaded.has_changed() {
+    if !is_unlocked_write
+        || agent.running.of(caller)?.first_metadata == state_metadata(unit, &caller.command)
+    {
         return None;
     }
 
@@ -177,7 +175,7 @@ fn reread(
     agent.warn_about_key(&match plaintext {
         Some(_) => message!(
             "{subject} was re-encrypted while tofu ran, and tofu saves it with the earlier key",
-            help = "run `keyhost rekey` again"
+            help = "run `keyhost rekey` again; if that key has been retired meanwhile, add --allow-retired"
         ),
         None => message!(
             "tofu may not have saved {subject}",
@@ -186,15 +184,6 @@ fn reread(
         ),
     });
     plaintext
-}
-
-/// The file that a command reads in place of the module's state.
-fn named_state(unit: &Unit, command: &CommandLine) -> Option<String> {
-    match command.words()[..] {
-        ["show", file] => Some(file.to_owned()),
-        _ if unit.site.backend.is_local() => command.values("state").pop(),
-        _ => None,
-    }
 }
 
 /// Logs and records that a method of the configuration `source` has decrypted the data.

@@ -206,7 +206,7 @@ fn serve_call(
     lock(&agent.outdated).remove(&unit.loaded.variant.identity);
 
     let session = agent.session(&unit.loaded);
-    let run = Arc::new(Run::new(lookup, unit, session));
+    let run = Arc::new(Run::new(lookup, unit, session, caller));
     // A command that only reads is better served by the newest files.
     if writes(&run.unit, &caller.command) {
         agent.running.keep(caller, &run);

@@ -366,13 +366,17 @@ impl Retirement<'_> {
         let module = inventory.open(location)?;
         let (workspaces, gap) = module.list_workspaces()?;
 
-        let mut found = Vec::new();
+        let mut affected = Vec::new();
+        let mut has_state = false;
         for workspace in workspaces {
             let name = match workspace.as_str() {
                 workspace::DEFAULT => name.to_owned(),
                 other => format!("{name} (workspace {})", sanitize(other)),
             };
-            found.extend(self.examine_state(&module, &workspace, &name)?);
+            if let Some(exists) = self.examine_state(&module, &workspace, &name)? {
+                has_state |= exists;
+                affected.push(workspace);
+            }
         }
 
         // With a key file per workspace, this one's workspace may not be listed at all.
@@ -382,8 +386,9 @@ impl Retirement<'_> {
             .environment()
             .workspace(self.key.providers.config.directory());
         let is_own = |unit| self.file().use_by(agent, &unit, false) == Use::Own;
-        if found.is_empty() && module.unit(&selected).is_ok_and(is_own) {
-            found.push(false);
+        if affected.is_empty() && module.unit(&selected).is_ok_and(is_own) {
+            module.note_empty(&selected);
+            affected.push(selected.clone());
             let declared = agent.resolver.lookup.declared(site.source())?;
             let gap = site
                 .backend
@@ -392,11 +397,11 @@ impl Retirement<'_> {
             self.unlisted.extend(gap.as_ref().map(Gap::explain));
         }
 
-        if !found.is_empty() && !found.contains(&true) {
+        if !affected.is_empty() && !has_state {
             self.absent += 1;
         }
 
-        match module.take_empty_gap() {
+        match module.take_empty_gap(&affected) {
             Some(empty) if empty.may_be_undeployed() => {
                 self.key.providers.user.warn_once(&empty.explain());
                 Ok(gap)

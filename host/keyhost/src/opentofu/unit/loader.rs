@@ -43,11 +43,6 @@ impl Loaded {
         let names = [TargetName::State, TargetName::Plan];
         names.iter().any(|name| self.config.has_target(name))
     }
-
-    /// Whether the configuration, or a file that it uses, has changed since it was read.
-    pub(crate) fn has_changed(&self) -> bool {
-        self.config.is_stale() || self.config.context().has_changed()
-    }
 }
 
 /// The configurations of one command.

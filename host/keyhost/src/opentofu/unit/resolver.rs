@@ -12,6 +12,7 @@ use keyhost_secrets::file;
 use super::backend::envelope_metadata;
 use super::caller::Caller;
 use super::command_check::check_command;
+use super::command_line::CommandLine;
 use super::fallback;
 use super::loader::{Loaded, Loader};
 use super::lookup::{Lookup, Origin};
@@ -243,6 +244,23 @@ fn shared_data(worktree: &Path) -> PathBuf {
 /// The key providers' metadata in a unit's state, if it is local and encrypted.
 pub(crate) fn local_metadata(unit: &Unit) -> Option<StoredMetadata> {
     file_metadata(&unit.site.backend.state_path(&unit.workspace)?)
+}
+
+/// Like [`local_metadata`], for the file that `command` reads as the state.
+pub(crate) fn state_metadata(unit: &Unit, command: &CommandLine) -> Option<StoredMetadata> {
+    match named_state(unit, command) {
+        Some(path) => file_metadata(&unit.site.working.join(path)),
+        None => local_metadata(unit),
+    }
+}
+
+/// The file that a command reads in place of the module's state.
+fn named_state(unit: &Unit, command: &CommandLine) -> Option<String> {
+    match command.words()[..] {
+        ["show", file] => Some(file.to_owned()),
+        _ if unit.site.backend.is_local() => command.values("state").pop(),
+        _ => None,
+    }
 }
 
 /// The key providers' metadata in a file, if it is encrypted.
