@@ -5,7 +5,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -13,6 +13,8 @@ from context import REPOSITORY, Context
 from measure import Command
 
 BAO_TOKEN = "root-token-for-benchmarks"
+# What a request to a distant key service costs.
+DISTANCE_MS = 50
 
 
 @dataclass(frozen=True)
@@ -46,6 +48,12 @@ def listening(words: list[str]) -> Iterator[str]:
             yield f"http://127.0.0.1:{port}"
         finally:
             server.kill()
+
+
+def distant(url: str) -> AbstractContextManager[str]:
+    """Return another URL of a server, at which each request takes `DISTANCE_MS` longer."""
+    script = Path(__file__).with_name("delay.py")
+    return listening([sys.executable, str(script), "{port}", url.rpartition(":")[2], str(DISTANCE_MS)])
 
 
 @contextmanager

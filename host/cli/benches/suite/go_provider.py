@@ -7,7 +7,7 @@ from pathlib import Path
 
 import backend
 from context import REPOSITORY, Context, encryption
-from measure import Command
+from measure import Command, Results
 from plans import applied
 from setups import PLAIN, Setup
 
@@ -53,16 +53,22 @@ def component_setup(context: Context, project: Path, url: str) -> Setup:
     return Setup({"keyhost.hcl": (directory / "keyhost.hcl").read_text()}, environment)
 
 
+def measure(context: Context, project: Path, url: str) -> Results:
+    external = encryption("external", f"command = {json.dumps([str(project / 'external'), url])}")
+    setups = {
+        "Native `external` program": Setup({"encryption.tf": external}, {"CLIENT_SECRET": SECRET}),
+        "Cached component": component_setup(context, project, url),
+        PLAIN: Setup(),
+    }
+    commands = {name: applied(context, setup) for name, setup in setups.items()}
+    return context.measure(commands, seconds=20, is_headline=True)
+
+
 def compare(context: Context, project: Path) -> None:
-    with backend.listening([sys.executable, str(EXAMPLE / "service.py"), "{port}"]) as url:
-        external = encryption("external", f"command = {json.dumps([str(project / 'external'), url])}")
-        setups = {
-            "Native `external` program": Setup({"encryption.tf": external}, {"CLIENT_SECRET": SECRET}),
-            "Cached component": component_setup(context, project, url),
-            PLAIN: Setup(),
-        }
-        commands = {name: applied(context, setup) for name, setup in setups.items()}
-        results = context.measure(commands, seconds=20, is_headline=True)
+    service = [sys.executable, str(EXAMPLE / "service.py"), "{port}"]
+    with backend.listening(service) as url, backend.distant(url) as distant_url:
+        near = measure(context, project, url)
+        far = measure(context, project, distant_url)
 
     size = (project / "acme.wasm").stat().st_size / 1024
     caption = (
@@ -70,4 +76,6 @@ def compare(context: Context, project: Path) -> None:
         "[Porting a Go key provider](guide/porting-a-go-provider.md), and log in to one service on "
         f"loopback, without TLS. The state is local. With `net/http`, the component has {size:,.0f} KiB."
     )
-    context.report.comparison("`tofu plan` with a Go provider", caption, results)
+    context.report.comparison("`tofu plan` with a Go provider", caption, near)
+    caption = f"As above, but a proxy delays each request by {backend.DISTANCE_MS} ms."
+    context.report.comparison("`tofu plan` with a Go provider and a distant service", caption, far)

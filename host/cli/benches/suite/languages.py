@@ -52,17 +52,21 @@ def selected(context: Context) -> list[str]:
     return ["Rust", "C"] if context.smoke else list(COMPONENTS)
 
 
-def first_starts(context: Context, guests: Path) -> None:
+def first_starts(context: Context, guests: Path, go_client: Path) -> None:
+    components = {language: guests / COMPONENTS[language] for language in selected(context)}
+    if not context.smoke:
+        components["Go with `net/http`"] = go_client
+
     rows = []
-    for language in selected(context):
+    for language, component in components.items():
         cache = context.directory({})
-        words = ["keyhost", "inspect", str(guests / COMPONENTS[language])]
+        words = ["keyhost", "inspect", str(component)]
         inspect = Command(context.home, words, {"KEYHOST_CACHE_DIR": str(cache)})
         clear = partial(shutil.rmtree, cache, ignore_errors=True)
         rows.append(first_start(context, language, replace(inspect, prepare=clear)))
     caption = (
-        "The keyhost column times `keyhost inspect` on a PBKDF2 provider in each language, with an "
-        f"empty compile cache. The Wasmtime column times PyPI's `wasmtime` {version('wasmtime')} "
+        "The keyhost column times `keyhost inspect` on a PBKDF2 provider in each language, and on the "
+        f"Go provider above, with an empty compile cache. The Wasmtime column times PyPI's `wasmtime` {version('wasmtime')} "
         "as it compiles the same file with the same settings."
     )
     header = ["", "keyhost (ms)", "Wasmtime (ms)", "Ratio", "Rounds"]

@@ -86,7 +86,7 @@ def run(context: Context, guests: Path, peers: Path) -> tuple[dict[str, str], st
 
     go_provider.compare(context, go_project)
     rust_provider.compare(context, rust_component)
-    languages.first_starts(context, guests)
+    languages.first_starts(context, guests, go_project / "acme.wasm")
     languages.later_starts(context, guests)
     sections["components"] = report.take()
 

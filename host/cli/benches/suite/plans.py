@@ -95,26 +95,34 @@ def with_plugin(context: Context, setups: Setups) -> None:
     context.report.comparison("`tofu plan` with a provider plugin", caption, results)
 
 
+def openbao_setups(url: str) -> Setups:
+    token = f'token = "{backend.BAO_TOKEN}"\n'
+    native = encryption("openbao", f'{token}address = "{url}"\nkey_name = "state"')
+    described = encryption(
+        "http_kms",
+        f'{token}wrap_url = "{url}/v1/transit/encrypt/state"\n'
+        f'unwrap_url = "{url}/v1/transit/decrypt/state"\n'
+        'stored_fields = { ciphertext = "data.ciphertext" }\nresponse_object = "data"',
+    )
+    return {
+        "OpenTofu `openbao`": Setup({"encryption.tf": native}),
+        "keyhost `openbao`": Setup({"keyhost.hcl": native}),
+        "keyhost `http_kms`": Setup({"keyhost.hcl": described}),
+    }
+
+
 def with_openbao(context: Context) -> None:
-    with backend.openbao(context) as url:
-        token = f'token = "{backend.BAO_TOKEN}"\n'
-        native = encryption("openbao", f'{token}address = "{url}"\nkey_name = "state"')
-        described = encryption(
-            "http_kms",
-            f'{token}wrap_url = "{url}/v1/transit/encrypt/state"\n'
-            f'unwrap_url = "{url}/v1/transit/decrypt/state"\n'
-            'stored_fields = { ciphertext = "data.ciphertext" }\nresponse_object = "data"',
-        )
-        setups = {
-            PLAIN: Setup(),
-            "OpenTofu `openbao`": Setup({"encryption.tf": native}),
-            "keyhost `openbao`": Setup({"keyhost.hcl": native}),
-            "keyhost `http_kms`": Setup({"keyhost.hcl": described}),
-        }
-        commands = {name: applied(context, setup) for name, setup in setups.items()}
-        results = context.measure(commands, seconds=15)
+    def measure(setups: Setups) -> Results:
+        return context.measure({name: applied(context, setup) for name, setup in setups.items()}, seconds=15)
+
+    with backend.openbao(context) as url, backend.distant(url) as distant_url:
+        near = measure({PLAIN: Setup()} | openbao_setups(url))
+        far = measure(openbao_setups(distant_url))
+
     caption = "The state is local. The keys are in one OpenBao server on loopback, without TLS."
-    context.report.comparison("`tofu plan` with a key service", caption, results)
+    context.report.comparison("`tofu plan` with a key service", caption, near)
+    caption = f"As above, but a proxy delays each request by {backend.DISTANCE_MS} ms."
+    context.report.comparison("`tofu plan` with a distant key service", caption, far)
 
 
 def many_plans(context: Context, setups: Setups) -> None:
