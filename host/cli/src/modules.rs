@@ -46,8 +46,8 @@ impl Place<'_> {
             .with_key(self.key.as_ref())
     }
 
-    /// Says that there is no state in `location`. [`Self::name`] may have named it already, and so has
-    /// a gap if a local state is missing.
+    /// Says that there is no state. It adds a remote `location`, which begins with the backend's
+    /// type, unless [`Self::name`] has it. A missing local state is reported as a gap.
     pub(crate) fn no_state(&self, location: &str) -> String {
         if self.location.is_some() || location.starts_with("local ") {
             return "no state".to_owned();

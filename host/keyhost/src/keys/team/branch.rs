@@ -22,6 +22,7 @@ use crate::keys::git;
 use crate::keys::key_provider::KeyProviders;
 
 /// What a checkout lacks.
+#[derive(Clone)]
 pub(crate) struct Outdated {
     pub(crate) warning: Message,
     /// `false` if the clone has too little history to rule out that the branch is right.
@@ -58,13 +59,16 @@ pub(crate) fn outdated(
     checkouts.find_map(|checkout| checkout.outdated(module))
 }
 
-/// Like [`outdated`], apart from what [`check`] reports.
+/// Like [`outdated`], apart from what [`check`] reports. Git runs once for all files of a module.
 pub(crate) fn nearer_key_file(
     providers: &KeyProviders<'_>,
     address: &Address,
     module: &Path,
 ) -> Option<Outdated> {
-    Checkout::of(providers, address)?.nearer_key_file(module)
+    lock(&providers.teams.nearer)
+        .entry((address.clone(), module.to_owned()))
+        .or_insert_with(|| Checkout::of(providers, address)?.nearer_key_file(module))
+        .clone()
 }
 
 /// The checkout's version of a key file that encrypts.
