@@ -278,6 +278,17 @@ impl Error {
         }
     }
 
+    /// Whether the advice can be a `team` command, which depends on the directory that it runs in.
+    pub(crate) fn may_suggest_team_command(&self) -> bool {
+        match self {
+            Self::Team(error) => error.may_suggest_command(),
+            Self::NoKey { cause, .. } | Self::Unrecoverable(cause) => {
+                cause.may_suggest_team_command()
+            }
+            _ => false,
+        }
+    }
+
     /// The advice if a provider or its service failed to decrypt, which is no sign of a wrong
     /// passphrase.
     pub(crate) fn provider_help(&self) -> Option<&'static str> {

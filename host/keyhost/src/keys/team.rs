@@ -338,7 +338,7 @@ impl TeamBlock {
                         Ok(secret) => return Ok(secret),
                         Err(error) => {
                             has_unusable_key |= is_about_unusable_key(&providers.blocks, &error);
-                            causes.push(with_address(key, error.explain()));
+                            causes.push(with_address(key, &error));
                         }
                     }
                 }
@@ -436,11 +436,21 @@ fn is_about_unusable_key(blocks: &ProviderBlocks<'_>, error: &Error) -> bool {
     }
 }
 
-fn with_address(key: &ProviderKey, cause: Message) -> Message {
-    if cause.summary().starts_with(&key.address.to_string()) {
-        cause
+/// Explains an error of [`ProviderKey::unwrap_secret`], beginning with the member's address.
+fn with_address(key: &ProviderKey, error: &Error) -> Message {
+    let has_address = match error {
+        Error::Native { address, .. }
+        | Error::Metadata { address, .. }
+        | Error::Team(TeamError::NotRekeyed(address)) => *address == key.address,
+        Error::Call { user, .. } | Error::Unusable { user, .. } => *user == key.address.to_string(),
+        Error::Method(_) => true,
+        _ => false,
+    };
+
+    if has_address {
+        error.explain()
     } else {
-        message!("{}: ", key.address, then = cause)
+        message!("{}: ", key.address, then = error)
     }
 }
 

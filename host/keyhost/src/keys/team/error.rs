@@ -227,6 +227,28 @@ impl TeamError {
         }
     }
 
+    /// Whether the advice can be a `team` command.
+    pub(crate) fn may_suggest_command(&self) -> bool {
+        match self {
+            Self::Missing(_)
+            | Self::Conflict(_)
+            | Self::UnlistedReader(_)
+            | Self::RecoveryBlock { .. } => true,
+            Self::Locked {
+                causes,
+                is_member,
+                has_unusable_key,
+                is_foreign,
+                ..
+            } => !is_foreign && is_outsider(causes, *is_member || *has_unusable_key),
+            Self::NewerGeneration { advice, .. } | Self::UnknownGeneration { advice, .. } => {
+                advice.is_some()
+            }
+            Self::OfOtherKey(_, error) => error.may_suggest_command(),
+            _ => false,
+        }
+    }
+
     pub(crate) fn blame(&self) -> Blame {
         match self {
             Self::Missing(_)
@@ -288,13 +310,15 @@ fn missing(file: &str) -> Message {
     }
 }
 
+/// A user who could not be prompted may be a member too.
+fn is_outsider(causes: &[Message], may_be_member: bool) -> bool {
+    !may_be_member && !causes.iter().any(terminal::was_needed)
+}
+
 fn locked(file: &str, causes: &[Message], may_be_member: bool, is_foreign: bool) -> Message {
     let summary = message!("cannot unlock {file} as any of its members");
-
-    // A user who could not be prompted may be a member too.
-    let message = summary.clone().causes(causes);
-    if may_be_member || terminal::was_needed(&message) {
-        return message;
+    if !is_outsider(causes, may_be_member) {
+        return summary.causes(causes);
     }
 
     let join = if is_foreign {

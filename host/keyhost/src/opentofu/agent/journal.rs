@@ -158,6 +158,8 @@ pub(crate) struct Activity {
     pub(crate) source: Option<PathBuf>,
     /// Whether the agent refused `tofu` a key, with an error that says how to fix the problem.
     pub(crate) was_refused: bool,
+    /// Whether one of the errors may advise a `team` command.
+    pub(crate) suggests_team_command: bool,
     pub(crate) refusals: Refusals,
 }
 

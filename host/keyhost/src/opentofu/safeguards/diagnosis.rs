@@ -336,14 +336,9 @@ pub fn failures_with_sessions(agent: &Agent) -> Vec<(Message, Option<Arc<Session
         let module = shown(activity.source.as_ref().unwrap_or(directory));
         // `tofu` quotes a refusal well, but buries a failed decryption in an error about locking.
         let is_needed = agent.options.defers_errors || activity.failure.is_some();
+        // A `team` command in that quotation works only in the module's directory.
+        let is_needed = is_needed || activity.suggests_team_command && module != ".";
         for error in &activity.errors {
-            // The `team` command in that quotation works only in the module's directory.
-            let suggests_team = error
-                .advice()
-                .iter()
-                .any(|help| help.contains("`keyhost team "));
-            let is_needed = is_needed || suggests_team && module != ".";
-
             let reason = error
                 .clone()
                 .without_suffix(&format!(" of {module}"))

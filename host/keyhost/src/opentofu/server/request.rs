@@ -69,6 +69,7 @@ pub(super) fn handle(agent: &Agent, request: Request, payload: &mut Payload) -> 
         let message = error.explain().or_help(error.help());
         agent.journal.record(&caller, |activity| {
             activity.was_refused |= matches!(error, Error::Unit(_));
+            activity.suggests_team_command |= error.may_suggest_team_command();
             // `tofu show` tries one file as a plan, and then as a state.
             if caller.command.words().first() == Some(&"show") {
                 activity.errors.clear();

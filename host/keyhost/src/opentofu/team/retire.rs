@@ -142,11 +142,7 @@ impl Retirement<'_> {
         if let Some(error) = failure {
             let mut blocker = message!("{name}: ", then = error).or_help(error.help());
             // The error may be about another key file than this command's options select.
-            if blocker
-                .advice()
-                .iter()
-                .any(|help| help.contains("`keyhost team "))
-            {
+            if error.may_suggest_team_command() {
                 let module = shell_word(&shown(&source));
                 blocker = blocker.without_help().help(format!(
                     "run `keyhost status {module}`, and follow its advice"
