@@ -14,8 +14,9 @@ const MEBIBYTE: usize = 1 << 20;
 /// The size of the plaintext state, in bytes.
 const SIZE: usize = 60 * MEBIBYTE;
 
-/// The memory that keyhost needs besides the file, for the runtime and a component.
-const BASE: usize = 16 * MEBIBYTE;
+/// The memory that the manual allows besides the file. keyhost needs less than half of it, and a
+/// second copy of the state would need almost twice as much.
+const BASE: usize = 32 * MEBIBYTE;
 
 /// Base64 is a third longer than the data that it encodes.
 const ENCRYPTED_SIZE: usize = SIZE / 3 * 4 + MEBIBYTE;
