@@ -104,6 +104,12 @@ RUN_OPTIONS =
 RUN_TESTS = CARGO="$(CARGO)" python3 host/test-support/run_tests.py $(addprefix --tier ,$(1)) --skips $(SKIPS) --cache "$(CACHE)" \
 	$(RUN_OPTIONS) -- $(WITH_TEST_BUILD) $(PRYSK)
 
+BASIC_TRANSCRIPTS = $(shell grep '[.]md$$' host/cli/tests/transcripts/make-test.txt)
+BASIC_SOURCES = $(addprefix host/cli/tests/transcripts/,$(addprefix */,$(BASIC_TRANSCRIPTS)) *.sh) \
+	$(addprefix host/cli/tests/,*.rs program secrecy terraform) host/terraform/tests host/keyhost/tests compliance/tests
+
+# Builds only the faulty guests that these tests mention.
+test: FAULTY = $(sort $(shell basename -s .rs guest-providers/faulty/guests/*.rs | grep -rohwFf - $(BASIC_SOURCES)))
 test: basic-tools guest-toolchain test-programs rust-guests test-install
 	@$(call RUN_TESTS,test)
 
@@ -124,7 +130,7 @@ QUICK_TESTS = callbacks component_editing distribution http_client refusals sour
 test-quick: setup
 	$(CARGO) test --locked --workspace --no-fail-fast --lib --bins $(addprefix --test ,$(QUICK_TESTS)) -- --quiet
 
-NEEDS_ALL_TOOLS = $(filter-out $(shell grep '[.]md$$' host/cli/tests/transcripts/make-test.txt),$(notdir $(wildcard $(TRANSCRIPTS))))
+NEEDS_ALL_TOOLS = $(filter-out $(BASIC_TRANSCRIPTS),$(notdir $(wildcard $(TRANSCRIPTS))))
 MENTIONING = $(shell grep -lwE '$(1)' /dev/null $(wildcard $(TRANSCRIPTS)))
 # A transcript that builds a project uses the toolchain and the downloads of that language's guests.
 NEEDED_GUESTS = bundled-guests \
@@ -144,7 +150,8 @@ guests: tools rust-guests
 	sh guest-providers/build-other-languages.sh "$(CURDIR)/$(KEYHOST)" "$(CURDIR)/$(GUESTS)"
 
 rust-guests: keyhost bundled-guests
-	sh guest-providers/build.sh "$(CURDIR)/$(KEYHOST)" "$(CURDIR)/$(GUESTS)/faulty" faulty
+	@echo "building the faulty guests"
+	@sh guest-providers/build.sh "$(CURDIR)/$(KEYHOST)" "$(CURDIR)/$(GUESTS)/faulty" faulty $(FAULTY)
 
 # The tests use the bundled components as committed, and check that their sources are unchanged.
 bundled-guests:
@@ -230,14 +237,15 @@ bench: bench-peers bench-install dist bench-programs
 bench-install: setup
 	python3 -B host/cli/benches/suite/install.py
 
+# RUN_OPTIONS=--section=plans measures one section of the page.
 bench-programs: bench-peers
-	$(BENCH) $(BENCH_PROGRAMS) target/archive/$(ARCHIVE)/bin $(GUESTS) $(PEERS)
+	$(BENCH) $(BENCH_PROGRAMS) target/archive/$(ARCHIVE)/bin $(GUESTS) $(PEERS) $(RUN_OPTIONS)
 
 # A deprecated name.
 bench-cached: bench-programs
 
 bench-smoke: bench-peers
-	$(BENCH) target/debug target/debug $(GUESTS) $(PEERS) --smoke
+	$(BENCH) target/debug target/debug $(GUESTS) $(PEERS) --smoke $(RUN_OPTIONS)
 
 # Runs each Rust benchmark once.
 check-benches: guests

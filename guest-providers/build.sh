@@ -2,14 +2,16 @@
 # Builds Rust guests as core modules for wasm32-unknown-unknown and turns
 # them into components with `keyhost componentize`.
 #
-# Usage: build.sh KEYHOST OUTPUT_DIRECTORY bundled|faulty
+# Usage: build.sh KEYHOST OUTPUT_DIRECTORY bundled|faulty [NAME...]
 #
+# The names select faulty guests; the default is all of them.
 # With KEEP_COMPONENTS=yes, a newer keyhost alone does not rebuild the faulty components.
 set -eu
 
 keyhost=$1
 output=$2
 guests=$3
+shift 3
 cd "$(dirname "$0")"
 
 # Debian's compiler reproduces the committed files.
@@ -36,13 +38,16 @@ if [ "$guests" = bundled ]; then
         "$keyhost" componentize --output "$output/$guest.wasm" "$module"
     done
 else
-    $CARGO build --quiet --locked --release --target $target -p keyhost-faulty-guests --examples
-    for source in faulty/guests/*.rs; do
-        name=$(basename "$source" .rs)
-        module=$CARGO_TARGET_DIR/$target/release/examples/$name.wasm
-        if [ "$output/$name.wasm" -nt "$module" ]; then
+    # shellcheck disable=SC2046
+    [ $# -gt 0 ] || set -- $(basename -s .rs faulty/guests/*.rs)
+    # shellcheck disable=SC2046
+    $CARGO build --quiet --locked --release --target $target -p keyhost-faulty-guests $(printf ' --example %s' "$@")
+
+    modules=$CARGO_TARGET_DIR/$target/release/examples
+    for name in "$@"; do
+        if [ "$output/$name.wasm" -nt "$modules/$name.wasm" ]; then
             if [ "${KEEP_COMPONENTS:-}" = yes ] || [ "$output/$name.wasm" -nt "$keyhost" ]; then continue; fi
         fi
-        "$keyhost" componentize --output "$output/$name.wasm" "$module"
-    done
+        echo "$name"
+    done | xargs -P 4 -I {} "$keyhost" componentize --output "$output/{}.wasm" "$modules/{}.wasm"
 fi

@@ -34,6 +34,8 @@ CARGO_TEST = [*shlex.split(os.environ.get("CARGO", "cargo")), "test", "--locked"
 LISTED_TEST = r"^(\S+): test$"
 # Transcripts run the compliance checks of these, with their grants.
 NETWORK_COMPONENTS = ("openbao-kv", "openbao-lease")
+# `make test` checks only one cloud's component, `gcp_kms`.
+CLOUD_COMPONENTS = ("azure_vault", "exoscale_kms", "oci_kms", "ovh_kms", "scaleway_kms")
 LANGUAGES = ("python", "go", "javascript", "c")
 
 
@@ -113,11 +115,11 @@ def rust_jobs(tiers: list[str]) -> list[Job]:
     if "test" in tiers:
         selection = ["--include-ignored", "--exact", *(f"--skip={name}" for name in long_tests)]
         jobs.append(Job("Rust tests", [*CARGO_TEST, "--quiet", "--tests", "--", *selection]))
-        jobs.append(Job("Rust documentation tests", [*CARGO_TEST, "--quiet", "--doc"]))
     if "test-all" in tiers:
         terraform = ["env", "KEYHOST_TEST_CLIENT=terraform", *CARGO_TEST, "--quiet", "--test=terraform"]
         guests = [*CARGO_TEST, "--quiet", "--manifest-path=guest-providers/Cargo.toml"]
         jobs += [
+            Job("Rust documentation tests", [*CARGO_TEST, "--quiet", "--doc"]),
             Job("Rust tests with Terraform", [*terraform, "--", "--include-ignored"]),
             Job("Rust tests of the guests", [*guests, "--lib"]),
             Job("Rust documentation tests of the SDK", [*guests, "--doc"]),
@@ -128,9 +130,10 @@ def rust_jobs(tiers: list[str]) -> list[Job]:
 def component_jobs(tiers: list[str], cache: str) -> list[Job]:
     jobs, names = [], []
     if "test-all" in tiers:
-        names += [f"pbkdf2-{language}" for language in LANGUAGES]
+        names += [f"pbkdf2-{language}" for language in LANGUAGES] + list(CLOUD_COMPONENTS)
     if "test" in tiers:
-        names += sorted({path.stem for path in Path("host/components").glob("*.wasm")} - set(NETWORK_COMPONENTS))
+        bundled = {path.stem for path in Path("host/components").glob("*.wasm")}
+        names += sorted(bundled.difference(NETWORK_COMPONENTS, CLOUD_COMPONENTS))
         jobs.append(Job("sources of the bundled components", ["sh", "guest-providers/provenance.sh", "unchanged"]))
     compliance = ["target/debug/keyhost", "compliance", "--strict", "--time-limit=30m", "--cache-dir", cache]
     return jobs + [Job(f"compliance of {name}", [*compliance, f"target/guests/{name}.wasm"]) for name in names]
@@ -246,7 +249,7 @@ def main() -> int:
     print("\nSlowest:", *(f"{seconds:5} s  {name}" for name, seconds in durations.most_common(10)), sep="\n")
     print("", *errors, sep="\n")
     if tiers == ["test"]:
-        print("`make test-all` adds real servers, Terragrunt and Terraform, guests in other languages, and the models.")
+        print("`make test-all` adds variations, real servers, Terragrunt, Terraform, other languages and the models.")
     print(f"{totals['passed']} passed, {totals['failed']} failed, {totals['skipped']} skipped")
     return 1 if errors else 0
 

@@ -105,7 +105,7 @@ fn check(engine: &Engine) {
 /// Both engines run sequentially in one test, because the measurements cover the whole process and
 /// parallel tests would disturb each other.
 #[test]
-#[cfg_attr(target_os = "linux", ignore = "needs guests: `make test`")]
+#[cfg_attr(target_os = "linux", ignore = "needs guests: `make test-all`")]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn memory_stays_flat_with_on_demand_and_pooled_allocation() {
     check(&Engine::new().expect("engine"));

@@ -411,6 +411,7 @@ fn a_failure_to_open_or_run_leaves_no_lease_open() {
 
 /// Kills keyhost with several signals at varying times, including while it opens and closes leases.
 #[test]
+#[ignore = "slow: `make test-all`"]
 fn killing_exec_never_leaves_a_lease_open() {
     const KILLS: u64 = 200;
     let fixtures: Vec<_> = (0..4).map(|_| Fixture::new()).collect();

@@ -28,7 +28,8 @@ provider() {
 # component KIND: copies the kind's component here, if it needs one, and prints its block.
 component() {
     case $1 in
-        derivation | network) cp "$GUESTS/faulty/acme_$1.wasm" "$1.wasm" ;;
+        derivation) cp "$GUESTS/faulty/acme_derivation.wasm" derivation.wasm ;;
+        network) cp "$GUESTS/faulty/acme_network.wasm" network.wasm ;;
         kms) cp "$GUESTS/faulty/kms2_renamed_metadata.wasm" kms.wasm ;;
         *) return 0 ;;
     esac

@@ -38,6 +38,7 @@ fn growing_values_are_refused() {
 }
 
 #[test]
+#[ignore = "slow: `make test-all`"]
 fn try_and_conditionals_do_not_hide_the_limit() {
     let aliases: String = (0..60)
         .map(|it| format!("- &a{} [*a{it}, *a{it}]\\n", it + 1))

@@ -81,6 +81,7 @@ fn writer(fixture: &Fixture, host: &str, mut delay: KillDelay) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow: `make test-all`"]
 fn acknowledged_writes_survive_a_kill_at_any_time() {
     // The maximum kill delay is initially twice the duration of one `store`, because
     // concurrent writers slow each other down.

@@ -92,6 +92,7 @@ fn concurrent_first_writes_agree_on_the_key() {
 }
 
 #[test]
+#[ignore = "slow: `make test-all`"]
 fn concurrent_first_writes_to_a_file_store_agree_on_its_encryption_key() {
     let hosts = ["a.example", "b.example", "c.example"];
     for _ in 0..5 {

@@ -170,6 +170,7 @@ fn the_emergency_recipe_decrypts_a_state_without_changing_it() {
 }
 
 #[test]
+#[ignore = "slow: `make test-all`"]
 fn the_rotation_recipe_re_encrypts_every_state_with_the_new_passphrase() {
     let (fixture, plaintext) = fixture();
     fs::create_dir(fixture.path("states")).expect("directory");

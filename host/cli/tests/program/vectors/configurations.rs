@@ -96,6 +96,7 @@ fn check(vector: &Value, outcome: &str) -> Result<(), String> {
 }
 
 #[test]
+#[ignore = "slow: `make test-all`"]
 fn every_configuration_has_the_expected_outcome() {
     let deviations = Mutex::new(Deviations::of("negative_configs.json"));
     each(&data("vectors/negative_configs.json"), |vector: &Value| {

@@ -145,6 +145,7 @@ fn pbkdf2_keys_match_opentofu() {
 }
 
 #[test]
+#[ignore = "slow: `make test-all`"]
 fn chained_pbkdf2_keys_match_opentofu() {
     each(&data("vectors/pbkdf2_chain.json"), |vector| {
         let address = format!("key_provider.{}", text(vector, "provider")?);
