@@ -24,14 +24,15 @@ from report import machine, processor, with_sections
 
 PROGRAMS = ["keyhost", "terraform-provider-keyhost"]
 TOOLS = ["age", "age-keygen", "argon2", "bao", "go", "openssl", "ssh-keygen", "terragrunt", "tofu"]
-SECTIONS = ["plans", "components", "many states", "keys", "large states", "programs", "setting"]
+SECTIONS = ["plans", "components", "many states", "keys", "large states", "programs"]
+WITH_DIST = {"many states", "programs"}
 
 
-def check_inputs(programs: Path, dist: Path, guests: Path, peers: Path) -> None:
+def check_inputs(builds: list[Path], guests: Path, peers: Path) -> None:
     """Fail now rather than minutes into the run."""
     if platform.system() != "Linux":
         raise SystemExit("error: the benchmarks run only on Linux")
-    files = [directory / name for directory in (programs, dist) for name in PROGRAMS]
+    files = [directory / name for directory in builds for name in PROGRAMS]
     files += [guests / name for name in languages.COMPONENTS.values()]
     files += [peers / "in-guest.wasm", peers / "release/plain-pbkdf2"]
     missing = [str(file) for file in files if not file.exists()]
@@ -67,55 +68,68 @@ def installed_size(context: Context) -> None:
     context.report.section("Installed size", caption, ["", "Size (MB)", "From `make dist` (MB)"], rows)
 
 
-def run(context: Context, guests: Path, peers: Path) -> tuple[dict[str, str], str]:
-    """Return the text of each of the page's `SECTIONS`, and the chart."""
-    start = time.monotonic()
-    setting = describe(context)
-    report = context.report
-    sections = {}
-
-    ways = setups.create(context)
-    go_project = go_provider.build(context)
-    rust_component = rust_provider.build(context)
-
+def compare_plans(context: Context, ways: plans.Setups) -> str:
+    """Return the chart."""
     groups = {"Local state": plans.local(context, ways), "HTTP backend": plans.remote(context, ways)}
     plans.with_plugin(context, ways)
     plans.with_openbao(context)
     post_quantum.compare(context, ways[setups.TEAM_SSH])
-    sections["plans"] = report.take()
+
+    subtitle = f"Median and range. PBKDF2-SHA512, {context.iterations:,} iterations. {processor()}."
+    return chart.draw("Time for tofu plan", subtitle, groups)
+
+
+def compare_components(context: Context, guests: Path) -> None:
+    go_project = go_provider.build(context)
+    rust_component = rust_provider.build(context)
 
     go_provider.compare(context, go_project)
     rust_provider.compare(context, rust_component)
     languages.first_starts(context, guests, go_project / "acme.wasm")
     languages.later_starts(context, guests)
-    sections["components"] = report.take()
 
-    plans.terragrunt(context, ways)
-    plans.many_plans(context, ways)
-    modules.compare(context, ways[setups.TEAM_SSH])
-    sections["many states"] = report.take()
 
-    keys.pbkdf2(context, peers)
-    keys.argon2id(context)
-    states.many(context)
-    sections["keys"] = report.take()
+def run(context: Context, names: list[str], guests: Path, peers: Path) -> tuple[dict[str, str], str | None]:
+    """Return the text of each of these `SECTIONS`, and the chart if they include its section."""
+    start = time.monotonic()
+    setting = describe(context)
+    date = time.strftime("%Y-%m-%d")
+    ways = setups.create(context)
 
-    states.beside_age(context)
-    states.large(context)
-    sections["large states"] = report.take()
+    sections, image = {}, None
+    for name in names:
+        match name:
+            case "plans":
+                image = compare_plans(context, ways)
+            case "components":
+                compare_components(context, guests)
+            case "many states":
+                plans.terragrunt(context, ways)
+                plans.many_plans(context, ways)
+                modules.compare(context, ways[setups.TEAM_SSH])
+            case "keys":
+                keys.pbkdf2(context, peers)
+                keys.argon2id(context)
+                states.many(context)
+            case "large states":
+                states.beside_age(context)
+                states.large(context)
+            case "programs":
+                keys.startup(context)
+                installed_size(context)
+        sections[name] = context.report.take()
 
-    keys.startup(context)
-    installed_size(context)
-    sections["programs"] = report.take()
+    if names != SECTIONS:
+        # The page's setting still describes the other sections.
+        versions = " and ".join(context.versions(["keyhost --version", "tofu version"]))
+        note = f"\nThis section was measured separately, on {date}, with {versions}. {processor()}.\n"
+        return {name: text + note for name, text in sections.items()}, image
 
     build = "debug, for a smoke test that measures nothing" if context.smoke else "`make install`, unless stated"
     sections["setting"] = setting + (
-        f"- Build: {build}\n"
-        f"- Date: {time.strftime('%Y-%m-%d')}\n"
-        f"- Duration of the whole run: {time.monotonic() - start:.0f} s\n"
+        f"- Build: {build}\n- Date: {date}\n- Duration of the whole run: {time.monotonic() - start:.0f} s\n"
     )
-    subtitle = f"Median and range. PBKDF2-SHA512, {context.iterations:,} iterations. {processor()}."
-    return sections, chart.draw("Time for tofu plan", subtitle, groups)
+    return sections, image
 
 
 def main() -> None:
@@ -129,20 +143,23 @@ def main() -> None:
         action="store_true",
         help="run one small round of each benchmark, and write to target/bench-smoke",
     )
+    parser.add_argument("--section", action="append", choices=SECTIONS, help="measure only these sections")
     arguments = parser.parse_args()
+    names = arguments.section or SECTIONS
     programs, guests = arguments.programs.resolve(), arguments.guests.resolve()
     dist, peers = arguments.dist.resolve(), arguments.peers.resolve()
-    check_inputs(programs, dist, guests, peers)
+    check_inputs([programs, dist] if WITH_DIST.intersection(names) else [programs], guests, peers)
     page = REPOSITORY / "docs/benchmarks.md"
     # A page without the markers fails now rather than after the run.
-    with_sections(page, dict.fromkeys(SECTIONS, ""))
+    with_sections(page, dict.fromkeys([*SECTIONS, "setting"], ""))
     with tempfile.TemporaryDirectory(prefix="keyhost-bench-") as home:
-        sections, image = run(Context(Path(home), programs, dist, arguments.smoke), guests, peers)
+        sections, image = run(Context(Path(home), programs, dist, arguments.smoke), names, guests, peers)
     output = REPOSITORY / ("target/bench-smoke" if arguments.smoke else "docs")
     output.mkdir(parents=True, exist_ok=True)
     (output / "benchmarks.md").write_text(with_sections(page, sections))
-    (output / "benchmark.svg").write_text(image)
-    print(f"wrote benchmarks.md and benchmark.svg in {output}")
+    if image:
+        (output / "benchmark.svg").write_text(image)
+    print(f"wrote the results to {output}")
 
 
 if __name__ == "__main__":
