@@ -48,10 +48,15 @@ if [ ! -d "$baseline" ]; then
 fi
 document . "$work/current"
 
+# unhide FILE: cargo-semver-checks skips hidden items, but our promise covers them.
+unhide() { sed 's/#\[doc(hidden)\]/#[doc(inline)]/g' "$1"; }
+
 # By default, a new 0.x version would be allowed to break anything.
 status=0
 for api in "$baseline"/*.json; do
-    cargo semver-checks --release-type minor --baseline-rustdoc "$api" \
-        --current-rustdoc "$work/current/doc/${api##*/}" || status=1
+    unhide "$api" >"$work/old.json"
+    unhide "$work/current/doc/${api##*/}" >"$work/new.json"
+    cargo semver-checks --release-type minor --baseline-rustdoc "$work/old.json" \
+        --current-rustdoc "$work/new.json" || status=1
 done
 exit $status
