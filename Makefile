@@ -108,8 +108,11 @@ BASIC_TRANSCRIPTS = $(shell grep '[.]md$$' host/cli/tests/transcripts/make-test.
 BASIC_SOURCES = $(addprefix host/cli/tests/transcripts/,$(addprefix */,$(BASIC_TRANSCRIPTS)) *.sh) \
 	$(addprefix host/cli/tests/,*.rs program secrecy terraform) host/terraform/tests host/keyhost/tests compliance/tests
 
-# Builds only the faulty guests that these tests mention.
-test: FAULTY = $(sort $(shell basename -s .rs guest-providers/faulty/guests/*.rs | grep -rohwFf - $(BASIC_SOURCES)))
+# On its own, `make test` builds only the faulty guests that its tests mention.
+ifeq ($(MAKECMDGOALS),test)
+FAULTY = $(sort $(shell basename -s .rs guest-providers/faulty/guests/*.rs | grep -rohwFf - $(BASIC_SOURCES)))
+endif
+
 test: basic-tools guest-toolchain test-programs rust-guests test-install
 	@$(call RUN_TESTS,test)
 

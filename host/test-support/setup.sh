@@ -24,8 +24,8 @@ install_basic() {
         echo "error: the tests need Git, and Python 3.9 or later with venv; on Debian: sudo apt-get install git python3-venv" >&2
         exit 1
     fi
-    if ! command -v script >/dev/null || ! command -v setsid >/dev/null; then
-        echo "error: the tests need script and setsid from util-linux; on Debian: sudo apt-get install bsdutils util-linux" >&2
+    if [ "$(uname)" = Linux ] && ! { command -v script && command -v setsid; } >/dev/null; then
+        echo "error: the tests need the programs script and setsid; on Debian: sudo apt-get install bsdutils util-linux" >&2
         exit 1
     fi
     install_requirements requirements-basic.txt
