@@ -14,9 +14,11 @@ const MEBIBYTE: usize = 1 << 20;
 /// The size of the plaintext state, in bytes.
 const SIZE: usize = 60 * MEBIBYTE;
 
-/// The memory that the manual allows besides the file. keyhost needs less than half of it, and a
-/// second copy of the state would need almost twice as much.
-const BASE: usize = 32 * MEBIBYTE;
+/// The memory that keyhost needs besides the file, for the runtime and a component.
+const BASE: usize = 16 * MEBIBYTE;
+
+/// The memory that the manual allows besides the file. A second copy of the state exceeds it.
+const ALLOWANCE: usize = 32 * MEBIBYTE;
 
 /// Base64 is a third longer than the data that it encodes.
 const ENCRYPTED_SIZE: usize = SIZE / 3 * 4 + MEBIBYTE;
@@ -62,7 +64,7 @@ fn measure_until_exit(fixture: &Fixture, arguments: &[&str]) -> (Option<i32>, us
 }
 
 fn assert_peak(label: &str, peak: usize, file: usize) {
-    let bound = file + BASE;
+    let bound = file + ALLOWANCE;
     assert!(peak < bound, "{label}: {peak} bytes, at most {bound}");
     assert!(
         peak > file / 2,
