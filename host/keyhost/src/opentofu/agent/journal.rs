@@ -153,13 +153,11 @@ pub(crate) struct Activity {
     /// Why decryption last failed.
     pub(crate) failure: Option<Message>,
     /// The errors of all failed requests.
-    pub(crate) errors: BTreeSet<Message>,
+    pub(crate) errors: BTreeSet<RequestError>,
     /// The module's own directory. Terragrunt runs `tofu` in a copy.
     pub(crate) source: Option<PathBuf>,
     /// Whether the agent refused `tofu` a key, with an error that says how to fix the problem.
     pub(crate) was_refused: bool,
-    /// Whether one of the errors may advise a `team` command.
-    pub(crate) suggests_team_command: bool,
     pub(crate) refusals: Refusals,
 }
 
@@ -185,6 +183,13 @@ impl Activity {
         }
         candidates
     }
+}
+
+/// The error with which a request from `tofu` failed.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct RequestError {
+    pub(crate) message: Message,
+    pub(crate) may_suggest_team_command: bool,
 }
 
 /// What the agent refused a `tofu` that keyhost runs. `tofu` quotes these errors, but it also quotes

@@ -336,10 +336,12 @@ pub fn failures_with_sessions(agent: &Agent) -> Vec<(Message, Option<Arc<Session
         let module = shown(activity.source.as_ref().unwrap_or(directory));
         // `tofu` quotes a refusal well, but buries a failed decryption in an error about locking.
         let is_needed = agent.options.defers_errors || activity.failure.is_some();
-        // A `team` command in that quotation works only in the module's directory.
-        let is_needed = is_needed || activity.suggests_team_command && module != ".";
         for error in &activity.errors {
+            // A `team` command in that quotation works only in the module's directory.
+            let is_needed = is_needed || error.may_suggest_team_command && module != ".";
+
             let reason = error
+                .message
                 .clone()
                 .without_suffix(&format!(" of {module}"))
                 .without_suffix(&format!(" in {module}"));
@@ -347,7 +349,7 @@ pub fn failures_with_sessions(agent: &Agent) -> Vec<(Message, Option<Arc<Session
                 .entry(reason.clone())
                 .or_insert_with(|| (directory.clone(), workspace.clone()));
             let modules = reasons.entry(reason).or_default();
-            modules.insert(module.clone(), is_needed.then(|| error.clone()));
+            modules.insert(module.clone(), is_needed.then(|| error.message.clone()));
         }
     }
 

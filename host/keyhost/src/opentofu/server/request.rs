@@ -29,7 +29,7 @@ use crate::keys::credentials::{Credentials, helper_address};
 use crate::keys::key_provider::checks::round_trip::Recovery;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::{overridden, storage};
-use crate::opentofu::agent::journal::Overridden;
+use crate::opentofu::agent::journal::{Overridden, RequestError};
 use crate::opentofu::agent::protocol::{Call, HexKey, Operation, Payload, Request, Response, Role};
 use crate::opentofu::agent::running::Run;
 use crate::opentofu::agent::secrets::{check_hidden, enclosing};
@@ -69,12 +69,14 @@ pub(super) fn handle(agent: &Agent, request: Request, payload: &mut Payload) -> 
         let message = error.explain().or_help(error.help());
         agent.journal.record(&caller, |activity| {
             activity.was_refused |= matches!(error, Error::Unit(_));
-            activity.suggests_team_command |= error.may_suggest_team_command();
             // `tofu show` tries one file as a plan, and then as a state.
             if caller.command.words().first() == Some(&"show") {
                 activity.errors.clear();
             }
-            activity.errors.insert(message.clone());
+            activity.errors.insert(RequestError {
+                message: message.clone(),
+                may_suggest_team_command: error.may_suggest_team_command(),
+            });
         });
 
         if agent.options.defers_errors && !caller.command.has("json") {
