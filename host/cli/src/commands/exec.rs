@@ -154,6 +154,7 @@ fn run_prepared(
                 mark.as_ref(),
             );
         })?;
+        probe.clear();
         wait(child, &running, &mut probe, &mut leases, &received)
     });
     if let Some(mark) = &mark {

@@ -32,6 +32,7 @@ const SESSION: &str = "ephemeral_resource.session.ci";
 /// command.
 const ENV: &str = "--env=ID=ephemeral_resource.session.ci.id";
 const BACKUP: &str = "ephemeral_resource.derived-key.backup";
+const AWAIT_FORWARDING: &str = include_str!("../transcripts/await-forwarding.sh");
 
 /// A temporary directory with a configuration and its lease store.
 struct Fixture(tempfile::TempDir);
@@ -109,7 +110,9 @@ ephemeral_resource "derived-key" "backup" {{
     /// Starts `exec` in its own process group, and returns once its shell has run `setup`. The shell
     /// runs for as long as the file `hold` exists.
     fn hold(&self, setup: &str) -> Child {
-        let script = format!("{setup}\n: > hold; while [ -e hold ]; do sleep 0.05; done");
+        let script = format!(
+            "{AWAIT_FORWARDING}\n{setup}\n: > hold; while [ -e hold ]; do sleep 0.05; done"
+        );
         let _ = fs::remove_file(self.0.path().join("hold"));
         let stderr = File::create(self.0.path().join("stderr")).expect("create");
         let mut command = self.command(&[SESSION, ENV, "--", "sh", "-c", &script]);
@@ -355,6 +358,41 @@ fn a_signal_is_delivered_only_once() {
         child.wait().expect("ends");
         assert_eq!(fs::read_to_string(&received).expect("read"), "TERM\n");
         fs::remove_file(&received).expect("remove");
+    }
+}
+
+/// A signal to the group can reach the probe before the command exists.
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
+fn a_signal_while_the_command_starts_is_not_lost() {
+    let fixture = Fixture::new();
+    for delay in (0..4000).step_by(250).map(Duration::from_micros) {
+        let mut command = fixture.command(&["--", "sleep", "60"]);
+        command.stderr(Stdio::null()).process_group(0);
+        let mut child = command.spawn().expect("starts");
+        while find_helper(&child, "signal-probe").is_none() {
+            assert_eq!(child.try_wait().expect("status"), None);
+        }
+
+        thread::sleep(delay);
+        kill_process_group(Pid::from_child(&child), Signal::TERM).expect("sent");
+        let status = child.wait().expect("ends");
+        assert_eq!(status.code(), Some(128 + 15), "after {delay:?}");
+    }
+}
+
+/// Otherwise `killall keyhost` would reach the probe, and `exec` would not forward that signal.
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
+fn the_probe_has_its_own_name_before_the_command_starts() {
+    let fixture = Fixture::new();
+    // Only built-in commands are quick enough to see the name that the probe starts with.
+    let script = "read probe others < /proc/$PPID/task/$PPID/children
+        read name < /proc/$probe/comm
+        echo $name";
+    for _ in 0..50 {
+        let output = fixture.run(&["--", "/bin/sh", "-c", script]);
+        assert_eq!(output.stdout, "signal-probe\n", "{}", output.stderr);
     }
 }
 
@@ -627,13 +665,17 @@ fn resources_of_different_types_derive_different_subkeys() {
 
 /// The child of a running `exec` that has this option.
 fn helper(parent: &Child, option: &str) -> Pid {
+    find_helper(parent, option).expect(option)
+}
+
+fn find_helper(parent: &Child, option: &str) -> Option<Pid> {
     let children = format!("/proc/{0}/task/{0}/children", parent.id());
     let children = fs::read_to_string(children).expect("children");
     let found = children.split_whitespace().find(|child| {
         let cmdline = fs::read_to_string(format!("/proc/{child}/cmdline"));
         cmdline.is_ok_and(|cmdline| cmdline.split('\0').any(|word| word == option))
     });
-    Pid::from_raw(found.expect(option).parse().expect("a number")).expect("pid")
+    Pid::from_raw(found?.parse().expect("a number"))
 }
 
 fn supervisor(parent: &Child) -> Pid {

@@ -65,7 +65,7 @@ pub(super) struct SignalProbe {
 
 impl SignalProbe {
     pub(super) fn start(socket: Option<PathBuf>, words: &[OsString]) -> Self {
-        let process = std::env::current_exe()
+        let mut process = std::env::current_exe()
             .and_then(|program| {
                 let mut command = Command::new(program);
                 block_signals(&mut command);
@@ -79,10 +79,28 @@ impl SignalProbe {
                     .spawn()
             })
             .ok();
+
+        // Wait for an answer, because the probe has then renamed itself. KILL is never pending, so
+        // this request clears no signal.
+        if let Some(probe) = &mut process {
+            ask(probe, Signal::KILL);
+        }
+
         Self {
             process,
             socket,
             words: words.to_vec(),
+        }
+    }
+
+    /// Forgets the signals so far, so that they are forwarded. Call this once the command has
+    /// started, because it missed those that came earlier. A signal between its start and this call
+    /// arrives twice, but the command has no work to lose yet.
+    pub(super) fn clear(&mut self) {
+        if let Some(probe) = &mut self.process {
+            for signal in FATAL.into_iter().filter_map(Signal::from_named_raw) {
+                ask(probe, signal);
+            }
         }
     }
 

@@ -1,0 +1,7 @@
+# shellcheck shell=sh
+# The command of `keyhost exec` sources this to wait until keyhost has finished starting it. Before
+# then, a signal to both processes can reach the command twice.
+is_forwarding=no
+trap 'is_forwarding=yes' USR2
+kill -USR2 "$PPID"
+until [ "$is_forwarding" = yes ]; do sleep 0.05; done
