@@ -28,7 +28,7 @@ use keyhost_config::inputs::TF_ENCRYPTION;
 use keyhost_config::program::not_started;
 use keyhost_secrets::message::message;
 use keyhost_secrets::process::is_output_closed;
-use rustix::process::{Pid, Signal};
+use rustix::process::Pid;
 use serde_json::{Map, Value};
 
 use crate::cli::{Exec, Global};
@@ -38,7 +38,7 @@ use encryption::Setup;
 use environment::Values;
 use leases::LeaseManager;
 use orphans::Mark;
-use signals::SignalProbe;
+use signals::{Arrival, SignalProbe};
 use supervisor::Update;
 
 pub(crate) use signals::{PROBE_VARIABLE, run_signal_probe};
@@ -54,7 +54,7 @@ const MAXIMUM_VARIABLE_SIZE: usize = 128 << 10;
 
 /// An event for the process that runs the command.
 enum Event {
-    Signal(Signal),
+    Signal(Arrival),
     CommandExited(io::Result<ExitStatus>),
     /// The lease supervisor opened a resource, or a lease changed.
     LeaseUpdate(Update),
@@ -154,7 +154,7 @@ fn run_prepared(
                 mark.as_ref(),
             );
         })?;
-        probe.clear();
+        probe.collect_missed();
         wait(child, &running, &mut probe, &mut leases, &received)
     });
     if let Some(mark) = &mark {
@@ -338,7 +338,7 @@ fn wait(
             Ok(Event::CommandExited(status)) => {
                 return status.context("failed to wait for the command");
             }
-            Ok(Event::Signal(signal)) => probe.forward(signal, pid),
+            Ok(Event::Signal(arrival)) => probe.forward(arrival, pid),
             Ok(Event::LeaseUpdate(update)) => leases.record(update),
             Ok(Event::SupervisorExited) => leases.take_over(),
         }
@@ -368,7 +368,7 @@ fn wait_for_orphans(
         }
 
         match received.recv_timeout(TICK) {
-            Ok(Event::Signal(signal)) => probe.forward(signal, mark.clients()),
+            Ok(Event::Signal(arrival)) => probe.forward(arrival, mark.clients()),
             Ok(Event::LeaseUpdate(update)) => leases.record(update),
             Ok(Event::SupervisorExited) => leases.take_over(),
             Ok(Event::CommandExited(_)) | Err(_) => leases.renew_due(),

@@ -5,7 +5,7 @@ use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -338,8 +338,8 @@ fn signals_reach_the_command_and_leave_no_lease_open() {
 }
 
 /// A signal must reach the command only once, whether it was sent to the process group (as by a
-/// terminal or `timeout`) or only to keyhost (as by `kill`), because `tofu` aborts immediately on a
-/// second signal.
+/// terminal) or only to keyhost (as by `kill`), because `tofu` aborts immediately on a second
+/// signal.
 #[test]
 fn a_signal_is_delivered_only_once() {
     let fixture = Fixture::new();
@@ -359,6 +359,51 @@ fn a_signal_is_delivered_only_once() {
         assert_eq!(fs::read_to_string(&received).expect("read"), "TERM\n");
         fs::remove_file(&received).expect("remove");
     }
+}
+
+/// GNU `timeout` signals its child and then its group. On a busy machine, keyhost receives both.
+#[test]
+fn a_signal_to_keyhost_and_then_to_its_group_is_delivered_only_once() {
+    let was_tested = eventually(|| {
+        let fixture = Fixture::new();
+        let received = fixture.0.path().join("received");
+        let mut child = fixture.hold("trap 'echo TERM >> received' TERM; trap 'rm hold' USR1");
+
+        let start = Instant::now();
+        signal(&child, Signal::TERM);
+        thread::sleep(Duration::from_millis(20));
+        kill_process_group(Pid::from_child(&child), Signal::TERM).expect("sent");
+        fixture.wait_until(|| received.exists());
+        // Signals that a stalled machine sends further apart count as two, so the test repeats.
+        let was_in_time = start.elapsed() < Duration::from_millis(200);
+
+        signal(&child, Signal::USR1);
+        child.wait().expect("ends");
+        if was_in_time {
+            assert_eq!(fs::read_to_string(&received).expect("read"), "TERM\n");
+        }
+        was_in_time
+    });
+    assert!(was_tested, "the machine stalled every time");
+}
+
+#[test]
+fn a_later_signal_to_keyhost_is_forwarded_after_one_to_its_group() {
+    let fixture = Fixture::new();
+    let file = |name| fixture.0.path().join(name);
+    let child = fixture.hold("trap 'echo TERM >> received' TERM; trap ': > forwarded' USR1");
+    kill_process_group(Pid::from_child(&child), Signal::TERM).expect("sent");
+    fixture.wait_until(|| file("received").exists());
+
+    // Each of these takes keyhost as long as the time in which it merges signals.
+    for _ in 0..2 {
+        signal(&child, Signal::USR1);
+        fixture.wait_until(|| fs::remove_file(file("forwarded")).is_ok());
+    }
+
+    signal(&child, Signal::TERM);
+    fixture.wait_until(|| fs::read_to_string(file("received")).expect("read") == "TERM\nTERM\n");
+    fixture.release(child);
 }
 
 /// A signal to the group can reach the probe before the command exists.

@@ -4,4 +4,8 @@
 is_forwarding=no
 trap 'is_forwarding=yes' USR2
 kill -USR2 "$PPID"
-until [ "$is_forwarding" = yes ]; do sleep 0.05; done
+for _ in $(seq 2400); do
+    [ "$is_forwarding" = no ] || break
+    sleep 0.05
+done
+[ "$is_forwarding" = yes ] || exit 1

@@ -77,8 +77,8 @@ impl<'a> LeaseManager<'a> {
                         return Ok(values);
                     }
                 }
-                Event::Signal(signal) => {
-                    let number = u8::try_from(signal.as_raw()).unwrap_or(0);
+                Event::Signal(arrival) => {
+                    let number = u8::try_from(arrival.signal.as_raw()).unwrap_or(0);
                     return Err(CommandEnded(128 + number).into());
                 }
                 Event::SupervisorExited => {

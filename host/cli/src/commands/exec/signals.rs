@@ -1,5 +1,6 @@
 //! Handles the signals that are forwarded to the command.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::{CStr, OsStr, OsString};
 use std::io::{self, Read, Write};
 use std::os::unix::ffi::OsStrExt;
@@ -17,7 +18,7 @@ use super::Event;
 use crate::background;
 use crate::signals::{FATAL, intercept};
 
-/// How long to wait for a sender that signals keyhost before the rest of its group.
+/// How far apart a signal to keyhost and one to its group can be, and still count as one.
 const DELIVERY_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// Makes this program the [`SignalProbe`]. The value is the agent's socket, or empty.
@@ -26,12 +27,23 @@ pub(crate) const PROBE_VARIABLE: &str = "KEYHOST_RUN_PROBE";
 /// The probe's name in the process table. A search for `keyhost` or `tofu` must not match it.
 const PROBE_NAME: &CStr = c"signal-probe";
 
+/// A signal that this process received.
+#[derive(Clone, Copy)]
+pub(super) struct Arrival {
+    pub(super) signal: Signal,
+    time: Instant,
+}
+
 /// Sends each intercepted signal to `events`.
 pub(super) fn listen(events: Sender<Event>) -> anyhow::Result<()> {
     let mut signals = intercept()?;
     background::start(move || {
         for signal in signals.forever().filter_map(Signal::from_named_raw) {
-            if events.send(Event::Signal(signal)).is_err() {
+            let time = Instant::now();
+            if events
+                .send(Event::Signal(Arrival { signal, time }))
+                .is_err()
+            {
                 break;
             }
         }
@@ -61,6 +73,12 @@ pub(super) struct SignalProbe {
     process: Option<Child>,
     socket: Option<PathBuf>,
     words: Vec<OsString>,
+    /// When the probe first answered. It may not have received earlier signals.
+    ready: Instant,
+    /// The signals that reached the group while the command started, until they are forwarded.
+    missed: BTreeSet<i32>,
+    /// When each signal was last found to have reached the group.
+    last_seen: BTreeMap<i32, Instant>,
 }
 
 impl SignalProbe {
@@ -80,8 +98,8 @@ impl SignalProbe {
             })
             .ok();
 
-        // Wait for an answer, because the probe has then renamed itself. KILL is never pending, so
-        // this request clears no signal.
+        // Wait for an answer, because on Linux the probe has then renamed itself. KILL is never
+        // pending, so this request clears no signal.
         if let Some(probe) = &mut process {
             ask(probe, Signal::KILL);
         }
@@ -90,23 +108,38 @@ impl SignalProbe {
             process,
             socket,
             words: words.to_vec(),
+            ready: Instant::now(),
+            missed: BTreeSet::new(),
+            last_seen: BTreeMap::new(),
         }
     }
 
-    /// Forgets the signals so far, so that they are forwarded. Call this once the command has
-    /// started, because it missed those that came earlier. A signal between its start and this call
-    /// arrives twice, but the command has no work to lose yet.
-    pub(super) fn clear(&mut self) {
-        if let Some(probe) = &mut self.process {
-            for signal in FATAL.into_iter().filter_map(Signal::from_named_raw) {
-                ask(probe, signal);
+    /// Marks the signals so far for forwarding. Call this once the command has started, because it
+    /// missed those that came earlier. One that comes between its start and the end of this call
+    /// can arrive twice, which is safer than losing it.
+    pub(super) fn collect_missed(&mut self) {
+        let Some(probe) = &mut self.process else {
+            return;
+        };
+
+        for signal in FATAL.into_iter().filter_map(Signal::from_named_raw) {
+            if ask(probe, signal) == Some(true) {
+                self.missed.insert(signal.as_raw());
             }
         }
     }
 
     /// Sends a signal that this process received to those `processes` that it has not reached.
-    pub(super) fn forward(&mut self, signal: Signal, processes: impl IntoIterator<Item = Pid>) {
-        let has_reached_group = self.has_reached_group(signal);
+    pub(super) fn forward(&mut self, arrival: Arrival, processes: impl IntoIterator<Item = Pid>) {
+        let signal = arrival.signal;
+        let was_missed = self.missed.remove(&signal.as_raw()) || arrival.time < self.ready;
+        let has_reached_group = !was_missed && self.has_reached_group(signal);
+        if has_reached_group {
+            self.last_seen.insert(signal.as_raw(), Instant::now());
+        } else if self.is_repeat(arrival) {
+            return;
+        }
+
         for process in processes {
             // A process may have left the group, as an interactive shell does.
             if !has_reached_group || process_group::of(process) != process_group::current() {
@@ -114,6 +147,14 @@ impl SignalProbe {
                 let _ = kill_process(process, signal);
             }
         }
+    }
+
+    /// `timeout` signals keyhost and then its group, so keyhost can receive twice what the probe
+    /// receives once.
+    fn is_repeat(&self, arrival: Arrival) -> bool {
+        self.last_seen
+            .get(&arrival.signal.as_raw())
+            .is_some_and(|seen| arrival.time < *seen + DELIVERY_TIMEOUT)
     }
 
     fn has_reached_group(&mut self, signal: Signal) -> bool {
