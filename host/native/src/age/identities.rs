@@ -2,6 +2,7 @@
 
 mod key_file;
 mod prompt;
+mod prompt_lock;
 mod sops;
 mod ssh_directory;
 mod ssh_key;

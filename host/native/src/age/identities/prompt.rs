@@ -16,6 +16,7 @@ use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::terminal;
 use pinentry::{ConfirmationDialog, PassphraseInput};
 
+use super::prompt_lock::PromptLock;
 use super::unusable::Unusable;
 use crate::prompter::{Prompter, Reply};
 
@@ -137,11 +138,21 @@ fn ask<T>(
 
 /// Asks through pinentry if it is installed, and on the terminal if pinentry fails or times out.
 fn passphrase(description: &str) -> Result<SecretString, Unusable> {
-    let _terminal = TERMINAL.lock().unwrap_or_else(PoisonError::into_inner);
-    if terminal::is_interrupted() {
-        return Err(Unusable::Cancelled);
-    }
-    terminal::interact(|| read_passphrase(description))
+    in_turn(|| {
+        if terminal::is_interrupted() {
+            return Err(Unusable::Cancelled);
+        }
+        read_passphrase(description)
+    })
+}
+
+/// Calls `prompt` once no other thread, and no other process of the pipeline, is prompting.
+fn in_turn<T>(prompt: impl FnOnce() -> T) -> T {
+    let _threads = TERMINAL.lock().unwrap_or_else(PoisonError::into_inner);
+    terminal::interact(|| {
+        let _processes = PromptLock::acquire();
+        prompt()
+    })
 }
 
 fn read_passphrase(description: &str) -> Result<SecretString, Unusable> {
@@ -253,7 +264,7 @@ impl Callbacks for PluginPrompts {
 
     fn confirm(&self, message: &str, yes: &str, no: Option<&str>) -> Option<bool> {
         if !terminal::is_released() {
-            return terminal::interact(|| UiCallbacks.confirm(message, yes, no));
+            return in_turn(|| UiCallbacks.confirm(message, yes, no));
         }
         self.explain(confirm_in_window(message, yes, no))
     }
@@ -262,7 +273,7 @@ impl Callbacks for PluginPrompts {
         if terminal::is_released() {
             self.explain(None)
         } else {
-            terminal::interact(|| UiCallbacks.request_public_string(description))
+            in_turn(|| UiCallbacks.request_public_string(description))
         }
     }
 
