@@ -353,7 +353,7 @@ fn a_signal_is_delivered_only_once() {
         }
         send(Pid::from_child(&child), Signal::TERM).expect("sent");
         fixture.wait_until(|| received.exists());
-        // keyhost forwards signals in order, so a duplicate would arrive before this one.
+        // A duplicate would normally arrive before this signal.
         signal(&child, Signal::USR1);
         child.wait().expect("ends");
         assert_eq!(fs::read_to_string(&received).expect("read"), "TERM\n");
