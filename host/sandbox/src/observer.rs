@@ -1,6 +1,10 @@
 //! A hook for test harnesses, which run components with made-up secrets.
 
 /// Watches how a component uses its grants.
+///
+/// The hidden methods, which the compliance suite uses, can also change random bytes and responses,
+/// or respond in place of a server. No observer can make the host contact a server that is not
+/// granted.
 pub trait Observer: Send + Sync {
     /// Called with the plaintext of each secret that the component gets from `reveal` or passes to
     /// `conceal-key` or `conceal-text`. Runs on the thread that called the component.
@@ -19,6 +23,7 @@ pub trait Observer: Send + Sync {
 
     /// The Unix time of a simulated service. While there is one, the component's clock starts at
     /// that time, its waits take no real time, and its requests go only to [`Observer::simulate`].
+    /// The answer at the start of a call decides where all of that call's requests go.
     #[doc(hidden)]
     fn simulated_time(&self) -> Option<u64> {
         None
@@ -30,7 +35,7 @@ pub trait Observer: Send + Sync {
         http::Response::default()
     }
 
-    /// Called before each HTTP request of an online component, which an outage replaces.
+    /// Called before each HTTP request, which an outage replaces.
     #[doc(hidden)]
     fn outage(&self) -> Option<Outage> {
         None

@@ -33,12 +33,20 @@ pub(crate) struct Sandbox {
     pub(crate) redacts: bool,
     /// If set, makes the guest's random bytes deterministic.
     pub(crate) seed: Option<u64>,
-    /// Whether the component can make HTTP requests. If so, WASI's clocks are real and its
-    /// randomness ignores `seed`.
-    pub(crate) is_online: bool,
-    /// Whether HTTP requests go to the observer and then fail, instead of being sent.
-    pub(crate) withholds_requests: bool,
+    pub(crate) connectivity: Connectivity,
     pub(crate) observer: Option<Arc<dyn Observer>>,
+}
+
+/// How much of the outside world a call can see.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Connectivity {
+    /// HTTP requests are withheld, and the wall clock shows the Unix epoch.
+    Isolated,
+    /// For testing a call that is normally online: requests are withheld, and the wall clock is
+    /// stopped at a plausible date.
+    Offline,
+    /// Requests can get a response. WASI's clocks run, and its randomness ignores the seed.
+    Online,
 }
 
 impl Sandbox {
@@ -48,6 +56,16 @@ impl Sandbox {
             bucket: None,
             seed: Some(0),
             ..self.clone()
+        }
+    }
+
+    /// A copy for the calls in which a component declares its attributes. They see neither a
+    /// server, the date nor an observer, so every command gets the answer that `inspect` showed.
+    pub(crate) fn isolated(&self) -> Self {
+        Self {
+            connectivity: Connectivity::Isolated,
+            observer: None,
+            ..self.deterministic()
         }
     }
 

@@ -15,7 +15,7 @@ use wasmtime_wasi::{HostMonotonicClock as _, WasiCtx, WasiCtxBuilder, WasiCtxVie
 
 use crate::call_state::State;
 use crate::meter::Meter;
-use crate::sandbox::Sandbox;
+use crate::sandbox::{Connectivity, Sandbox};
 use clocks::{MonotonicClock, SkippingClock, StoppedClock};
 use output::Output;
 
@@ -116,7 +116,7 @@ impl RestrictedWasi {
         // WASI's generators are not seeded for a component that makes HTTP requests, because the
         // nonce of a signed request must not repeat, even during decryption.
         if let Some(seed) = sandbox.seed
-            && !sandbox.is_online
+            && sandbox.connectivity != Connectivity::Online
         {
             seed_generators(&mut context, seed);
         }
@@ -141,12 +141,13 @@ fn set_clocks(context: &mut WasiCtxBuilder, sandbox: &Sandbox) -> MonotonicClock
     let skips_waits =
         simulated_time.is_some() || observer.is_some_and(|observer| observer.is_down());
 
-    let clock = MonotonicClock::new(sandbox.is_online && !skips_waits);
+    let is_online = sandbox.connectivity == Connectivity::Online;
+    let clock = MonotonicClock::new(is_online && !skips_waits);
     context.monotonic_clock(clock.clone());
 
-    if sandbox.withholds_requests {
+    if sandbox.connectivity == Connectivity::Offline {
         context.wall_clock(StoppedClock::PLAUSIBLE);
-    } else if !sandbox.is_online {
+    } else if !is_online {
         context.wall_clock(StoppedClock::EPOCH);
     } else if skips_waits {
         context.wall_clock(SkippingClock {
@@ -176,7 +177,7 @@ mod tests {
     use keyhost_policy::log::NoLog;
     use wasmtime_wasi::p2::bindings::random::{insecure, insecure_seed, random};
 
-    use super::{Meter, RestrictedWasi, Sandbox};
+    use super::{Connectivity, Meter, RestrictedWasi, Sandbox};
     use crate::engine::Engine;
 
     /// The first number from each of WASI's generators in a new call.
@@ -202,8 +203,7 @@ mod tests {
             log: Arc::new(NoLog),
             redacts: true,
             seed: None,
-            is_online: false,
-            withholds_requests: false,
+            connectivity: Connectivity::Isolated,
             observer: None,
         };
         assert_ne!(first_numbers(&sandbox), first_numbers(&sandbox));

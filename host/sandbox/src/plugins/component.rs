@@ -21,7 +21,7 @@ use crate::engine::{Engine, outside_tokio};
 use crate::fault::Fault;
 use crate::observer::Observer;
 use crate::recipe::{Operation, RevealKey};
-use crate::sandbox::Sandbox;
+use crate::sandbox::{Connectivity, Sandbox};
 
 /// A loaded component.
 #[derive(Clone)]
@@ -108,7 +108,11 @@ impl Component {
     ) -> Result<Self, Refused> {
         let (pre, contents) = component::load(engine, cache, name, request)?;
         // Importing `wasi:http` implies the `network` grant, because loading fails without it.
-        let is_online = contents.interface.imports_network();
+        let connectivity = if contents.interface.imports_network() {
+            Connectivity::Online
+        } else {
+            Connectivity::Isolated
+        };
 
         Ok(Self {
             pre,
@@ -122,8 +126,7 @@ impl Component {
                 log,
                 redacts: true,
                 seed: None,
-                is_online,
-                withholds_requests: false,
+                connectivity,
                 observer: None,
             },
         })
@@ -169,7 +172,8 @@ impl Component {
         self
     }
 
-    /// Reports the component's secrets and HTTP responses to `observer`.
+    /// Reports the component's secrets and HTTP responses to `observer`, in every call except
+    /// those that declare its attributes, such as [`Component::describe`].
     #[must_use]
     pub fn with_observer(mut self, observer: Arc<dyn Observer>) -> Self {
         self.sandbox.observer = Some(observer);
@@ -181,8 +185,9 @@ impl Component {
     #[doc(hidden)]
     #[must_use]
     pub fn offline(mut self) -> Self {
-        self.sandbox.withholds_requests = self.contents.interface.imports_network();
-        self.sandbox.is_online = false;
+        if self.sandbox.connectivity == Connectivity::Online {
+            self.sandbox.connectivity = Connectivity::Offline;
+        }
         self
     }
 

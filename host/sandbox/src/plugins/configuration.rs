@@ -21,12 +21,7 @@ impl Component {
     /// Returns the component's descriptor. It is refused only if a [`Descriptor`] cannot represent
     /// it.
     pub fn describe_unchecked(&self) -> Result<Descriptor, CallError> {
-        let mut sandbox = self.sandbox.deterministic();
-        // Withhold the real clock, because the descriptor that `inspect` shows must not depend on
-        // the date.
-        sandbox.is_online = false;
-
-        let described = self.call(&sandbox, |instance, store| {
+        let described = self.call(&self.sandbox.isolated(), |instance, store| {
             let plugin = AnyPlugin::new(&mut *store, instance)?;
             let described = plugin
                 .keyhost_plugin_configuration()

@@ -28,8 +28,11 @@ impl Component {
 
     /// Returns the name of a KMS component's authentication scheme.
     pub fn authentication_scheme(&self) -> Result<String, CallError> {
-        let result = self.call_kms(ErrorKind::Failure, |guest, store| {
-            guest.call_authentication_scheme(store).map(Ok)
+        // The scheme adds attributes to those of the descriptor.
+        let result = self.call(&self.sandbox.isolated(), |instance, store| {
+            let plugin = KmsProvider::new(&mut *store, instance)?;
+            let guest = plugin.keyhost_plugin_kms_provider();
+            guest.call_authentication_scheme(store)
         })?;
         Ok(result.answer)
     }

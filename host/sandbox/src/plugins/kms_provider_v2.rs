@@ -12,8 +12,11 @@ use crate::call_state::State;
 impl Component {
     /// Returns the names of the authentication schemes that the component may choose from.
     pub fn authentication_schemes(&self) -> Result<Vec<String>, CallError> {
-        let result = self.call_kms_v2(ErrorKind::Failure, |guest, store| {
-            guest.call_authentication_schemes(store).map(Ok)
+        // The schemes add attributes to those of the descriptor.
+        let result = self.call(&self.sandbox.isolated(), |instance, store| {
+            let plugin = KmsProviderV2::new(&mut *store, instance)?;
+            let guest = plugin.keyhost_plugin_kms_provider_v2();
+            guest.call_authentication_schemes(store)
         })?;
         Ok(result.answer)
     }

@@ -1,16 +1,16 @@
 //! The `openbao-kv` helper with a real server, and with servers that it must not reach.
 
-use std::io::{Read, Write};
-use std::net::{Ipv4Addr, TcpListener, TcpStream};
+use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 use std::process::Command;
-use std::thread::{self, JoinHandle};
+use std::thread;
 
 use keyhost_test_support::{Server, eventually, tool};
 
 use super::{
     Fixture, TOKEN, assert_failure, assert_success, base_config, leaks, object, token_output,
 };
+use crate::listener::Listener;
 use crate::support::{Run, component, guest, run};
 
 /// The token with which the helper authenticates to the server.
@@ -59,46 +59,6 @@ fn fixture(address: &str, host: &str) -> Fixture {
 fn get_trusting(fixture: &Fixture, certificates: &Path) -> Run {
     let mut get = fixture.command(&["get", "example.com"]);
     run(get.env("SSL_CERT_FILE", certificates), b"")
-}
-
-/// A server that records each request, and always sends the same response.
-struct Listener {
-    authority: String,
-    requests: JoinHandle<Vec<Vec<u8>>>,
-}
-
-impl Listener {
-    fn start(response: String) -> Self {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
-        let authority = listener.local_addr().expect("address").to_string();
-        let requests = thread::spawn(move || {
-            let mut requests = Vec::new();
-            loop {
-                let (mut connection, _) = listener.accept().expect("connection");
-                let mut request = vec![0; 4096];
-                let length = connection.read(&mut request).expect("read a request");
-                request.truncate(length);
-                if request == b"end" {
-                    return requests;
-                }
-                requests.push(request);
-                connection
-                    .write_all(response.as_bytes())
-                    .expect("write the response");
-            }
-        });
-        Self {
-            authority,
-            requests,
-        }
-    }
-
-    /// Stops the server, and returns the first bytes of each connection.
-    fn finish(self) -> Vec<Vec<u8>> {
-        let mut connection = TcpStream::connect(self.authority).expect("connect");
-        connection.write_all(b"end").expect("write");
-        self.requests.join().expect("the listener thread")
-    }
 }
 
 /// Listens on an address that the server's certificate does not name, and forwards connections to

@@ -1,0 +1,51 @@
+//! Why a request got no response. The operator gets the cause, and the component only a code.
+
+use keyhost_http::ErrorKind;
+use keyhost_secrets::message::{Explain, Message};
+use wasmtime_wasi_http::Error;
+
+use super::{MAXIMUM_BODY, MAXIMUM_REQUESTS};
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum RequestError {
+    #[error("the request was withheld")]
+    Withheld,
+    #[error(
+        "access to {0} is not granted; to allow it, add \"{0}\" to `network` in the component's `grants` block"
+    )]
+    NotGranted(String),
+    #[error("refused an unencrypted request to {0}; use https")]
+    Unencrypted(String),
+    #[error("more than {MAXIMUM_REQUESTS} requests in one call")]
+    TooMany,
+    #[error("the request body for {host} timed out, or is larger than {MAXIMUM_BODY} bytes")]
+    Incomplete { host: String },
+    #[error(transparent)]
+    Failed(#[from] keyhost_http::Error),
+}
+
+impl Explain for RequestError {
+    fn explain(&self) -> Message {
+        match self {
+            Self::Failed(error) => error.explain(),
+            other => Message::new(other),
+        }
+    }
+}
+
+impl From<RequestError> for Error {
+    fn from(error: RequestError) -> Self {
+        match error {
+            RequestError::NotGranted(_) | RequestError::Unencrypted(_) => Self::HttpRequestDenied,
+            RequestError::Withheld => Self::DestinationUnavailable,
+            RequestError::TooMany => Self::ConnectionLimitReached,
+            RequestError::Incomplete { .. } => Self::HttpRequestBodySize(None),
+            RequestError::Failed(error) => match error.kind() {
+                ErrorKind::Timeout => Self::ConnectionTimeout,
+                ErrorKind::Certificate => Self::TlsCertificateError,
+                ErrorKind::Tls => Self::TlsProtocolError,
+                _ => Self::DestinationUnavailable,
+            },
+        }
+    }
+}

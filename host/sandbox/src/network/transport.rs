@@ -1,0 +1,178 @@
+//! Where a component's requests go. Only this file opens sockets for a component, and only to the
+//! hosts that the operator granted.
+//!
+//! TLS authenticates the server, so a DNS change cannot divert a request. Following redirects is
+//! left to the component, so each one is checked like any other request.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Instant;
+
+use http::uri::{Scheme, Uri};
+use http::{Request, Response};
+use keyhost_http::{Client, Proxies};
+use keyhost_policy::host_name::HostName;
+use keyhost_secrets::shown_text;
+
+use super::MAXIMUM_BODY;
+use super::error::RequestError;
+use crate::observer::Observer;
+use crate::sandbox::{Connectivity, Sandbox};
+
+/// The destination of all requests of one call.
+pub(super) enum Transport {
+    /// Requests fail as if the server were unreachable. Only the observer sees them.
+    Withheld(Option<Arc<dyn Observer>>),
+    /// The observer responds in place of a server.
+    Simulated(Arc<dyn Observer>),
+    /// Requests are sent, if their host is granted.
+    Real { granted: Vec<String> },
+}
+
+impl Transport {
+    /// Chooses the transport before a call starts.
+    pub(super) fn choose(sandbox: &Sandbox) -> Self {
+        if sandbox.connectivity != Connectivity::Online {
+            return Self::Withheld(sandbox.observer.clone());
+        }
+
+        match &sandbox.observer {
+            Some(observer) if observer.simulated_time().is_some() => {
+                Self::Simulated(Arc::clone(observer))
+            }
+            _ => Self::Real {
+                granted: sandbox.grants.network.clone(),
+            },
+        }
+    }
+
+    /// Returns the response to a request. This is the only caller of [`connect`].
+    pub(super) async fn send(
+        &self,
+        request: Request<Vec<u8>>,
+        deadline: Instant,
+    ) -> Result<Response<Vec<u8>>, RequestError> {
+        match self {
+            Self::Withheld(observer) => Err(withhold(&request, observer.as_deref())),
+            Self::Simulated(observer) => {
+                let host = host_of(request.uri())?;
+                require_tls(request.uri(), &host)?;
+                Ok(observer.simulate(&request))
+            }
+            Self::Real { granted } => {
+                let host = host_of(request.uri())?;
+                if !granted.contains(&host) {
+                    return Err(RequestError::NotGranted(host));
+                }
+                require_tls(request.uri(), &host)?;
+
+                tokio::task::spawn_blocking(move || connect(request, deadline))
+                    .await
+                    .map_err(|_| RequestError::Incomplete { host })?
+            }
+        }
+    }
+}
+
+/// Shows a request to the observer, and returns the error that it fails with.
+fn withhold(request: &Request<Vec<u8>>, observer: Option<&dyn Observer>) -> RequestError {
+    if let Some(observer) = observer {
+        let headers: Vec<_> = request
+            .headers()
+            .iter()
+            .map(|(name, value)| {
+                let value = String::from_utf8_lossy(value.as_bytes());
+                (name.to_string(), value.into_owned())
+            })
+            .collect();
+        let method = request.method().as_str();
+        let url = request.uri().to_string();
+        observer.unsent_request(method, &url, &headers, request.body());
+    }
+
+    RequestError::Withheld
+}
+
+/// The host and port of an address, normalized as in a grant.
+fn host_of(address: &Uri) -> Result<String, RequestError> {
+    let name = address.host().unwrap_or_default();
+    let default_port = if is_https(address) { 443 } else { 80 };
+    let port = address.port_u16().unwrap_or(default_port);
+
+    let requested = format!("{name}:{port}");
+    let Ok(host) = requested.parse::<HostName>() else {
+        return Err(RequestError::NotGranted(shown_text::sanitize(&requested)));
+    };
+
+    // User information (`user@host`) would be sent in the `Host` header.
+    let authority = address.authority();
+    if authority.is_some_and(|authority| authority.as_str().contains('@')) {
+        return Err(RequestError::NotGranted(host.to_string()));
+    }
+    Ok(host.to_string())
+}
+
+/// Refuses plain HTTP, except to a loopback address.
+fn require_tls(address: &Uri, host: &str) -> Result<(), RequestError> {
+    let name = address.host().unwrap_or_default();
+    let is_loopback = name.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback());
+    if !is_https(address) && !is_loopback {
+        return Err(RequestError::Unencrypted(host.to_owned()));
+    }
+    Ok(())
+}
+
+fn is_https(address: &Uri) -> bool {
+    address.scheme() == Some(&Scheme::HTTPS)
+}
+
+/// Sends one request without a proxy, and reads the whole response. Each request gets a new client,
+/// so that components never share a connection.
+fn connect(
+    request: Request<Vec<u8>>,
+    deadline: Instant,
+) -> Result<Response<Vec<u8>>, RequestError> {
+    let client = Client::builder()
+        .proxies(Proxies::default())
+        .max_response_size(MAXIMUM_BODY)
+        .timeout(deadline.saturating_duration_since(Instant::now()))
+        .build()?;
+    Ok(client.send_once(&request.try_into()?)?.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{RequestError, host_of, require_tls};
+
+    #[test]
+    fn an_address_needs_the_grant_of_its_normalized_host_and_port() {
+        for (address, expected) in [
+            ("https://a.example/x", Some("a.example")),
+            ("https://A.example:443/", Some("a.example")),
+            ("https://a.example:8200/", Some("a.example:8200")),
+            ("https://a.example./", Some("a.example.")),
+            ("http://127.0.0.1/", Some("127.0.0.1:80")),
+            ("https://other.example:x@a.example/", None),
+            ("https://a.example@other.example/", None),
+            ("https://[::1]/", None),
+        ] {
+            let host = host_of(&address.parse().expect(address));
+            assert_eq!(host.ok().as_deref(), expected, "{address}");
+        }
+    }
+
+    #[test]
+    fn only_a_loopback_address_may_be_reached_without_tls() {
+        for (address, is_allowed) in [
+            ("https://a.example/", true),
+            ("http://127.0.0.1/", true),
+            ("http://a.example/", false),
+            ("http://localhost/", false),
+            ("http://127.0.0.1.example/", false),
+        ] {
+            let result = require_tls(&address.parse().expect(address), "host");
+            let is_refused = matches!(result, Err(RequestError::Unencrypted(_)));
+            assert_eq!(is_refused, !is_allowed, "{address}");
+        }
+    }
+}
