@@ -140,6 +140,8 @@ seed("oci", json.dumps(bundle))
 seed("oci", json.dumps({"schemaVersion": 2, "config": blob, "layers": [blob]}))
 seed("oci", '{"auths":{"registry.example/a":{"auth":"YTpi"}},"credHelpers":{"https://registry.example":"a"}}')
 seed("oci", f"oci://registry.example:5000/a/b:1@{blob['digest']}")
+seed("authorization", "Bearer 0123456789abcdef")
+seed("authorization", 'Token nonce="a", token="0123456789abcdef"')
 seed("http", "socks5://a:b@proxy:1\n*.a.example:443, 192.0.2.0/24,[::2]:1")
 service = {"wrap_url": "https://a.test/encrypt?v=1", "unwrap_url": "https://a.test/decrypt?v=1", "authentication": "body-token"}
 for options in [

@@ -64,6 +64,17 @@ pub fn cases(data: &[u8]) {
     }
 }
 
+/// Finds the credential in an `Authorization` header. It must be a long part of the header.
+pub fn authorization(data: &[u8]) {
+    if let Some(credential) = keyhost_secrets::authorization::credential(data) {
+        assert!(credential.len() >= 16);
+        assert!(
+            data.windows(credential.len())
+                .any(|part| part == credential)
+        );
+    }
+}
+
 /// Parses a proxy URL and a `NO_PROXY` list, one per line. Also checks that the input, once
 /// registered as a secret, is detected in a response that echoes it.
 pub fn http(data: &[u8]) {

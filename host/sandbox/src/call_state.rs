@@ -1,5 +1,6 @@
 //! The host's state for one call to a guest.
 
+use std::borrow::Cow;
 use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
 
@@ -38,12 +39,13 @@ pub(crate) struct State {
     pub(crate) random_outputs: HashSet<Vec<u8>>,
     /// Computes keys during the call, for a component with the `secrets` grant.
     pub(crate) reveal: Option<RevealKey>,
-    /// The secrets to redact from the component's messages: those that it got from `reveal` or
-    /// passed to `conceal-key` or `conceal-text`.
-    pub(crate) redactions: Redactions,
+    /// The secrets that the component got from `reveal` or passed to `conceal-key` or
+    /// `conceal-text`. A lease carries them to its later calls.
+    pub(crate) visible_secrets: Redactions,
     /// Created when the guest first uses WASI.
     pub(crate) wasi: Option<RestrictedWasi>,
     pub(crate) network: Network,
+    /// Not yet redacted, because a later request can show that one of them has a credential.
     recent_messages: VecDeque<String>,
 }
 
@@ -57,7 +59,7 @@ impl State {
             random: Random::new(sandbox.seed),
             random_outputs: HashSet::new(),
             reveal: None,
-            redactions: Redactions::default(),
+            visible_secrets: Redactions::default(),
             wasi: None,
             network: Network::new(sandbox),
             recent_messages: VecDeque::new(),
@@ -65,11 +67,21 @@ impl State {
         }
     }
 
+    /// What to redact from the component's messages: its visible secrets, and the credentials that
+    /// it has sent.
+    pub(crate) fn redactions(&self) -> Cow<'_, Redactions> {
+        let mut redactions = Cow::Borrowed(&self.visible_secrets);
+        for credential in self.network.credentials() {
+            redactions.to_mut().remember(credential);
+        }
+        redactions
+    }
+
     /// Sanitizes a guest's string for display and redacts secrets. If redaction is off, returns the
     /// string unchanged.
     pub(crate) fn sanitize(&self, text: &str) -> String {
         if self.sandbox.redacts {
-            self.redactions.sanitize(text)
+            self.redactions().sanitize(text)
         } else {
             text.to_owned()
         }
@@ -90,7 +102,7 @@ impl State {
 
         let log = &self.sandbox.log;
         let component = &self.sandbox.component;
-        let redacted = self.redactions.sanitize(message);
+        let redacted = self.redactions().sanitize(message);
         if self.sandbox.redacts {
             log.record(component, level, &redacted);
         } else {
@@ -100,17 +112,23 @@ impl State {
         if self.recent_messages.len() == RECENT_MESSAGES {
             self.recent_messages.pop_front();
         }
-        self.recent_messages.push_back(redacted);
+        self.recent_messages.push_back(message.to_owned());
         Ok(())
     }
 
     /// Describes the end of a call, with the messages that led up to it.
     pub(crate) fn crash(&mut self, reason: &str, backtrace: Vec<String>) -> Crash {
         self.record_output();
+
+        let messages = std::mem::take(&mut self.recent_messages);
+        let redactions = self.redactions();
         Crash {
-            reason: self.redactions.sanitize(reason),
+            reason: redactions.sanitize(reason),
             backtrace,
-            log: self.recent_messages.drain(..).collect(),
+            log: messages
+                .iter()
+                .map(|text| redactions.sanitize(text))
+                .collect(),
         }
     }
 

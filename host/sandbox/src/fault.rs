@@ -127,7 +127,7 @@ impl Fault {
 fn crash(reason: &str, error: &wasmtime::Error, state: &mut State) -> Crash {
     let frames = error.downcast_ref().map_or(&[][..], WasmBacktrace::frames);
     let names = frames.iter().filter_map(FrameInfo::func_name);
-    let backtrace = backtrace(names, &state.redactions);
+    let backtrace = backtrace(names, &state.redactions());
     state.crash(reason, backtrace)
 }
 

@@ -10,12 +10,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use http::header::CONTENT_LENGTH;
-use http::{Request, Response};
+use http::header::{AUTHORIZATION, CONTENT_LENGTH};
+use http::{HeaderMap, Request, Response};
 use http_body_util::{BodyExt, Full};
 use keyhost_policy::log::{Level, LogSink};
 use keyhost_secrets::message::Explain;
-use keyhost_secrets::shown_text;
+use keyhost_secrets::secret::Secret;
+use keyhost_secrets::{authorization, shown_text};
 use wasmtime::component::ResourceTable;
 use wasmtime_wasi_http::{
     Error, RequestOptions, WasiBody, WasiHttpCtx, WasiHttpCtxView, WasiHttpHooks,
@@ -35,6 +36,9 @@ pub(crate) const MAXIMUM_BODY: usize = 1 << 20;
 /// The maximum number of requests in one call.
 const MAXIMUM_REQUESTS: u32 = 32;
 
+/// How many credentials are kept for redaction: one for each request.
+const MAXIMUM_CREDENTIALS: usize = MAXIMUM_REQUESTS as usize;
+
 /// The HTTP state of one call.
 pub(crate) struct Network {
     context: WasiHttpCtx,
@@ -44,6 +48,7 @@ pub(crate) struct Network {
 struct Hooks {
     client: Arc<Client>,
     sent: u32,
+    credentials: Vec<Secret>,
     /// The time until the call's deadline.
     remaining_time: Duration,
 }
@@ -62,9 +67,15 @@ impl Network {
         let hooks = Hooks {
             client: Arc::new(client),
             sent: 0,
+            credentials: Vec::new(),
             remaining_time: Duration::ZERO,
         };
         Self { context, hooks }
+    }
+
+    /// The credentials in the `Authorization` headers of the requests so far.
+    pub(crate) fn credentials(&self) -> &[Secret] {
+        &self.hooks.credentials
     }
 
     /// Returns the `wasi:http` view. Requests made through it time out after `remaining_time`.
@@ -97,6 +108,7 @@ impl WasiHttpHooks for Hooks {
         _: Box<dyn Future<Output = Result<(), Error>> + Send>,
     ) -> Box<dyn Future<Output = Result<Delivered, Error>> + Send> {
         self.sent = self.sent.saturating_add(1);
+        self.remember_credentials(request.headers());
         let client = Arc::clone(&self.client);
 
         if let Some(outage) = client.observer.as_deref().and_then(Observer::outage) {
@@ -112,6 +124,25 @@ impl WasiHttpHooks for Hooks {
 
         let deadline = Instant::now() + self.remaining_time;
         Box::new(async move { client.respond(request, deadline).await.map(deliver) })
+    }
+}
+
+impl Hooks {
+    fn remember_credentials(&mut self, headers: &HeaderMap) {
+        for header in headers.get_all(AUTHORIZATION) {
+            let Some(credential) = authorization::credential(header.as_bytes()) else {
+                continue;
+            };
+            let secret = Secret::from(credential);
+            if self.credentials.len() == MAXIMUM_CREDENTIALS || self.credentials.contains(&secret) {
+                continue;
+            }
+
+            if let Some(observer) = &self.client.observer {
+                observer.credential(credential);
+            }
+            self.credentials.push(secret);
+        }
     }
 }
 

@@ -17,6 +17,11 @@ pub trait Observer: Send + Sync {
     #[doc(hidden)]
     fn random_bytes(&self, _bytes: &mut [u8]) {}
 
+    /// Called with the credential of a request's `Authorization` header, which is redacted from
+    /// then on. Runs on the thread that called the component, even if the request is never sent.
+    #[doc(hidden)]
+    fn credential(&self, _credential: &[u8]) {}
+
     /// The host ends the call, because an argument of a host function is out of range.
     #[doc(hidden)]
     fn invalid_argument(&self) {}

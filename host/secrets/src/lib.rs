@@ -3,6 +3,8 @@
 //! **This crate is internal to keyhost.** Use `keyhost` to embed the host, `keyhost-compliance` to
 //! test a component, and `keyhost-guest` to write one. Items that were released keep working.
 
+#[doc(hidden)]
+pub mod authorization;
 pub mod crypto;
 #[doc(hidden)]
 pub mod env_path;

@@ -12,9 +12,10 @@ use crate::fuzz;
 
 type Target = fn(&[u8]);
 
-const TARGETS: [(&str, Target); 26] = [
+const TARGETS: [(&str, Target); 27] = [
     ("age_keys", fuzz::age_keys),
     ("agent_message", fuzz::agent_message),
+    ("authorization", fuzz::authorization),
     ("backend", fuzz::backend),
     ("cases", fuzz::cases),
     ("command_line", fuzz::command_line),

@@ -1,4 +1,4 @@
-//! Where the requests of a component with the `network` grant go.
+//! Where the requests of a component with the `network` grant go, and what is redacted afterwards.
 
 use std::fs;
 use std::path::PathBuf;
@@ -6,18 +6,21 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
 use keyhost::component::{Component, Engine, Given, Limits, Observer, Request};
+use keyhost_policy::log::{Crash, Level, LogSink};
 use tempfile::TempDir;
 
 use crate::listener::Listener;
-use crate::support::{Recorded, cache, component, program, run};
+use crate::support::{cache, component, program, run};
 
 const RESPONSE: &str = "HTTP/1.1 204 No Content\r\n\r\n";
+
+const TOKEN: &str = "session-Jd4Kq9Vx2Lp7Wn5R";
 
 /// A build of `network/client.wat`, and the server to which it sends its requests.
 struct Fixture {
     directory: TempDir,
     server: Listener,
-    log: Arc<Recorded>,
+    log: Arc<Log>,
 }
 
 impl Fixture {
@@ -28,7 +31,9 @@ impl Fixture {
             log: Arc::default(),
         };
 
-        let text = include_str!("network/client.wat").replace("@AUTHORITY@", fixture.host());
+        let text = include_str!("network/client.wat")
+            .replace("@AUTHORITY@", fixture.host())
+            .replace("@TOKEN@", TOKEN);
         let module = fixture.directory.path().join("module.wasm");
         fs::write(&module, wat::parse_str(text).expect("WAT")).expect("write");
 
@@ -57,10 +62,39 @@ impl Fixture {
         Component::load(&engine, &cache(), "client", &request, log).expect("component")
     }
 
+    fn log(&self) -> Vec<String> {
+        self.log.messages.lock().expect("log").clone()
+    }
+
     /// Stops the server, and returns how many connections it accepted.
     fn connections(self) -> usize {
         self.server.finish().len()
     }
+}
+
+#[derive(Default)]
+struct Log {
+    messages: Mutex<Vec<String>>,
+    /// The messages that the report of a crash repeats.
+    before_crash: Mutex<Vec<String>>,
+}
+
+impl LogSink for Log {
+    fn record(&self, _: &str, _: Level, message: &str) {
+        self.messages.lock().expect("log").push(message.to_owned());
+    }
+
+    fn crash(&self, _: &str, crash: &Crash) {
+        self.before_crash
+            .lock()
+            .expect("log")
+            .clone_from(&crash.log);
+    }
+}
+
+fn error_of_provide(component: &Component, metadata: Option<&str>) -> String {
+    let result = component.provide_recipe(&Given::default(), None, true, metadata);
+    result.expect_err("no key").to_string()
 }
 
 /// Whether the request that `check` sends gets a response.
@@ -73,6 +107,7 @@ struct Watcher {
     /// How many more times it claims to simulate the service.
     claims: AtomicUsize,
     events: Mutex<Vec<String>>,
+    credentials: Mutex<Vec<u8>>,
 }
 
 impl Watcher {
@@ -95,6 +130,10 @@ impl Watcher {
 impl Observer for Watcher {
     fn secret(&self, _: &[u8]) {
         self.record("secret".to_owned());
+    }
+
+    fn credential(&self, credential: &[u8]) {
+        self.credentials.lock().expect("list").extend(credential);
     }
 
     fn response(&self, status: u16) {
@@ -131,7 +170,7 @@ fn another_port_of_a_granted_host_is_not_contacted() {
     let component = fixture.load("127.0.0.1");
 
     assert!(!is_answered(&component));
-    let log = fixture.log.0.lock().expect("log").concat();
+    let log = fixture.log().concat();
     assert!(log.contains("is not granted"), "{log}");
     assert_eq!(fixture.connections(), 0);
 }
@@ -193,4 +232,56 @@ fn no_command_lets_describe_use_the_grant() {
         run(&mut command, b"").expect_success();
     }
     assert_eq!(fixture.connections(), 0);
+}
+
+#[test]
+fn a_credential_is_redacted_once_it_has_been_sent() {
+    let fixture = Fixture::new();
+    let component = fixture.load(fixture.host());
+
+    let error = error_of_provide(&component, None);
+
+    assert_eq!(error, "the token is [redacted]");
+    assert_eq!(fixture.log(), [format!("the token is {TOKEN}"), error]);
+    assert_eq!(fixture.connections(), 1);
+}
+
+#[test]
+fn the_credential_of_a_refused_request_is_redacted() {
+    let fixture = Fixture::new();
+    let component = fixture.load("127.0.0.1");
+
+    let error = error_of_provide(&component, None);
+
+    assert_eq!(error, "the token is [redacted]");
+    assert_eq!(fixture.connections(), 0);
+}
+
+#[test]
+fn a_crash_does_not_repeat_a_credential_that_was_logged_before_its_use() {
+    let fixture = Fixture::new();
+    let component = fixture.load(fixture.host());
+
+    let error = error_of_provide(&component, Some("{}"));
+
+    assert!(error.contains("trapped"), "{error}");
+    let repeated = fixture.log.before_crash.lock().expect("log").clone();
+    assert_eq!(repeated, ["the token is [redacted]"; 2]);
+    assert_eq!(fixture.connections(), 1);
+}
+
+/// A harness searches for parts of a secret. Parts of a credential can be public, so it is reported
+/// separately.
+#[test]
+fn a_harness_learns_the_credential_and_sees_its_leak() {
+    let fixture = Fixture::new();
+    let watcher = Watcher::claiming(0);
+    let component = fixture.load(fixture.host()).with_observer(watcher.clone());
+
+    let error = error_of_provide(&component.without_redaction(), None);
+
+    assert_eq!(error, format!("the token is {TOKEN}"));
+    assert_eq!(*watcher.credentials.lock().expect("list"), TOKEN.as_bytes());
+    assert_eq!(watcher.events(), ["response 204"]);
+    assert_eq!(fixture.connections(), 1);
 }

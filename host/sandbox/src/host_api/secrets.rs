@@ -47,7 +47,7 @@ impl State {
     /// Records that the component knows a secret, so that the secret is redacted from its messages
     /// and reported to the observer.
     pub(crate) fn note_visible(&mut self, secret: &Secret) {
-        self.redactions.remember(secret);
+        self.visible_secrets.remember(secret);
         if let Some(observer) = &self.sandbox.observer {
             observer.secret(secret.expose());
         }

@@ -163,7 +163,7 @@ fn finish_lease(lease: Lease, store: &mut Store<State>) -> wasmtime::Result<Leas
         .check(Limit::Metadata, lease.private.len() as u64)?;
 
     Ok(Lease {
-        private: join_private(state.redactions.masked(), lease.private),
+        private: join_private(state.visible_secrets.masked(), lease.private),
         ..lease
     })
 }

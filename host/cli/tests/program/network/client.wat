@@ -1,7 +1,10 @@
 ;; A key provider that sends a request in each of its functions. The test fills in the server's
-;; address. Strings end at their first zero byte.
+;; address and the token. Strings end at their first zero byte.
 (module
+  (import "keyhost:plugin/log@0.2.0" "write" (func $log (param i32 i32 i32)))
   (import "wasi:http/types@0.2.0" "[constructor]fields" (func $new_fields (result i32)))
+  (import "wasi:http/types@0.2.0" "[method]fields.append"
+    (func $append (param i32 i32 i32 i32 i32 i32)))
   (import "wasi:http/types@0.2.0" "[constructor]outgoing-request"
     (func $new_request (param i32) (result i32)))
   (import "wasi:http/types@0.2.0" "[method]outgoing-request.set-scheme"
@@ -24,7 +27,10 @@
   (data (i32.const 144) "answered")
   (data (i32.const 160) "unanswered")
   (data (i32.const 240) "/")
+  (data (i32.const 176) "authorization")
+  (data (i32.const 192) "Bearer @TOKEN@")
   (data (i32.const 256) "@AUTHORITY@")
+  (data (i32.const 320) "the token is @TOKEN@")
 
   ;; No function reads its arguments, so they can overwrite each other.
   (func (export "cabi_realloc") (param i32 i32 i32 i32) (result i32)
@@ -48,9 +54,14 @@
 
   ;; Sends a GET request over plain HTTP, and returns whether it got a response.
   (func $send (result i32)
+    (local $headers i32)
     (local $request i32)
     (local $pending i32)
-    (local.set $request (call $new_request (call $new_fields)))
+    (local.set $headers (call $new_fields))
+    (call $append (local.get $headers)
+      (call $string (i32.const 176)) (call $string (i32.const 192)) (i32.const 0))
+
+    (local.set $request (call $new_request (local.get $headers)))
     (drop (call $set_scheme (local.get $request) (i32.const 1) (i32.const 0) (i32.const 0) (i32.const 0)))
     (drop (call $set_authority (local.get $request) (i32.const 1) (call $string (i32.const 256))))
     (drop (call $set_path (local.get $request) (i32.const 1) (call $string (i32.const 240))))
@@ -74,6 +85,16 @@
     (call $store_string (i32.const 68) (call $string (i32.const 160)))
     (i32.const 64))
 
+  ;; Logs its token before and after the request. It then traps if it got metadata, and otherwise
+  ;; fails with the token.
   (func (export "keyhost:plugin/key-provider@0.2.0#provide")
-    (param i32 i32 i32 i32 i32 i32 i32) (result i32)
-    unreachable))
+    (param i32 i32 i32 i32) (param $has_metadata i32) (param i32 i32) (result i32)
+    (call $log (i32.const 0) (call $string (i32.const 320)))
+    (drop (call $send))
+    (call $log (i32.const 0) (call $string (i32.const 320)))
+
+    (if (local.get $has_metadata) (then unreachable))
+    (i32.store8 (i32.const 64) (i32.const 1))
+    (i32.store8 (i32.const 68) (i32.const 1))
+    (call $store_string (i32.const 72) (call $string (i32.const 320)))
+    (i32.const 64)))
