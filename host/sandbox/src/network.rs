@@ -3,6 +3,7 @@
 
 mod error;
 mod outage;
+mod proxy;
 mod transport;
 
 use std::future::ready;

@@ -4,7 +4,7 @@ use keyhost_http::ErrorKind;
 use keyhost_secrets::message::{Explain, Message};
 use wasmtime_wasi_http::Error;
 
-use super::{MAXIMUM_BODY, MAXIMUM_REQUESTS};
+use super::{MAXIMUM_BODY, MAXIMUM_REQUESTS, proxy};
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum RequestError {
@@ -20,6 +20,11 @@ pub(super) enum RequestError {
     TooMany,
     #[error("the request body for {host} timed out, or is larger than {MAXIMUM_BODY} bytes")]
     Incomplete { host: String },
+    #[error("{} must be 1 or 0", proxy::VARIABLE)]
+    InvalidProxySwitch,
+    /// A direct connection failed, and the environment has a proxy for its host.
+    #[error(transparent)]
+    FailedWithoutProxy(keyhost_http::Error),
     #[error(transparent)]
     Failed(#[from] keyhost_http::Error),
 }
@@ -28,6 +33,10 @@ impl Explain for RequestError {
     fn explain(&self) -> Message {
         match self {
             Self::Failed(error) => error.explain(),
+            Self::FailedWithoutProxy(error) => error.explain().help(format!(
+                "to let components use your proxy, set {}=1",
+                proxy::VARIABLE
+            )),
             other => Message::new(other),
         }
     }
@@ -37,15 +46,19 @@ impl From<RequestError> for Error {
     fn from(error: RequestError) -> Self {
         match error {
             RequestError::NotGranted(_) | RequestError::Unencrypted(_) => Self::HttpRequestDenied,
-            RequestError::Withheld => Self::DestinationUnavailable,
+            RequestError::Withheld | RequestError::InvalidProxySwitch => {
+                Self::DestinationUnavailable
+            }
             RequestError::TooMany => Self::ConnectionLimitReached,
             RequestError::Incomplete { .. } => Self::HttpRequestBodySize(None),
-            RequestError::Failed(error) => match error.kind() {
-                ErrorKind::Timeout => Self::ConnectionTimeout,
-                ErrorKind::Certificate => Self::TlsCertificateError,
-                ErrorKind::Tls => Self::TlsProtocolError,
-                _ => Self::DestinationUnavailable,
-            },
+            RequestError::Failed(error) | RequestError::FailedWithoutProxy(error) => {
+                match error.kind() {
+                    ErrorKind::Timeout => Self::ConnectionTimeout,
+                    ErrorKind::Certificate => Self::TlsCertificateError,
+                    ErrorKind::Tls => Self::TlsProtocolError,
+                    _ => Self::DestinationUnavailable,
+                }
+            }
         }
     }
 }

@@ -1,5 +1,5 @@
-//! Where a component's requests go. Only this file opens sockets for a component, and only to the
-//! hosts that the operator granted.
+//! Where a component's requests go. Only this file opens sockets for a component, and only for
+//! requests to the hosts that the operator granted.
 //!
 //! TLS authenticates the server, so a DNS change cannot divert a request. Following redirects is
 //! left to the component, so each one is checked like any other request.
@@ -10,12 +10,12 @@ use std::time::Instant;
 
 use http::uri::{Scheme, Uri};
 use http::{Request, Response};
-use keyhost_http::{Client, Proxies};
+use keyhost_http::Client;
 use keyhost_policy::host_name::HostName;
 use keyhost_secrets::shown_text;
 
-use super::MAXIMUM_BODY;
 use super::error::RequestError;
+use super::{MAXIMUM_BODY, proxy};
 use crate::observer::Observer;
 use crate::sandbox::{Connectivity, Sandbox};
 
@@ -126,18 +126,26 @@ fn is_https(address: &Uri) -> bool {
     address.scheme() == Some(&Scheme::HTTPS)
 }
 
-/// Sends one request without a proxy, and reads the whole response. Each request gets a new client,
-/// so that components never share a connection.
+/// Sends one request, directly or through a proxy, and reads the whole response. Each request gets a
+/// new client, so that components never share a connection.
 fn connect(
     request: Request<Vec<u8>>,
     deadline: Instant,
 ) -> Result<Response<Vec<u8>>, RequestError> {
     let client = Client::builder()
-        .proxies(Proxies::default())
+        .proxies(proxy::proxies()?)
         .max_response_size(MAXIMUM_BODY)
         .timeout(deadline.saturating_duration_since(Instant::now()))
         .build()?;
-    Ok(client.send_once(&request.try_into()?)?.into())
+
+    let address = request.uri().clone();
+    match client.send_once(&request.try_into()?) {
+        Ok(response) => Ok(response.into()),
+        Err(error) if proxy::might_help(&address, &error) => {
+            Err(RequestError::FailedWithoutProxy(error))
+        }
+        Err(error) => Err(RequestError::Failed(error)),
+    }
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 """A key service that derives each master key from its name, so that fixtures stay readable.
 
-Usage: service.py PORT DIRECTORY
+Usage: service.py PORT DIRECTORY [CERTIFICATE KEY]
 
 /issue and /redeem find the master key from the ticket, whatever the client's block names. The KMS
 operations, .../encrypt and .../decrypt, use the key that the request names. A key is disabled while
@@ -14,6 +14,7 @@ import base64
 import hashlib
 import json
 import os
+import ssl
 import sys
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -69,4 +70,9 @@ class Handler(BaseHTTPRequestHandler):
         self.wfile.write(body)
 
 
-ThreadingHTTPServer(("127.0.0.1", int(sys.argv[1])), Handler).serve_forever()
+server = ThreadingHTTPServer(("127.0.0.1", int(sys.argv[1])), Handler)
+if sys.argv[3:]:
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(*sys.argv[3:])
+    server.socket = tls.wrap_socket(server.socket, server_side=True, do_handshake_on_connect=False)
+server.serve_forever()

@@ -1,0 +1,41 @@
+//! Whether components' requests follow keyhost's proxy variables.
+//!
+//! The operator must opt in, because a granted host is often internal, and a proxy that is set for
+//! other programs may be unable to reach it.
+
+use std::env;
+
+use http::Uri;
+use keyhost_http::{ErrorKind, Proxies, Url};
+
+use super::error::RequestError;
+
+/// The environment variable that opts in.
+pub(super) const VARIABLE: &str = "KEYHOST_NETWORK_PROXY";
+
+/// The proxies for components' requests.
+pub(super) fn proxies() -> Result<Proxies, RequestError> {
+    Ok(if is_enabled()? {
+        Proxies::from_env()
+    } else {
+        Proxies::default()
+    })
+}
+
+/// Whether a request failed for lack of a connection, and opting in would send it to a proxy.
+pub(super) fn might_help(address: &Uri, error: &keyhost_http::Error) -> bool {
+    let is_unreachable = matches!(error.kind(), ErrorKind::Connection | ErrorKind::Timeout);
+    let has_proxy = Url::parse(&address.to_string())
+        .is_ok_and(|url| Proxies::from_env().for_url(&url) != Ok(None));
+
+    is_unreachable && has_proxy && matches!(is_enabled(), Ok(false))
+}
+
+/// Refuses an unknown value, which would otherwise bypass the proxy unnoticed.
+fn is_enabled() -> Result<bool, RequestError> {
+    match env::var_os(VARIABLE).unwrap_or_default().to_str() {
+        Some("1") => Ok(true),
+        Some("" | "0") => Ok(false),
+        _ => Err(RequestError::InvalidProxySwitch),
+    }
+}
