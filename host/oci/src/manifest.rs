@@ -13,6 +13,11 @@ pub(crate) const DOCKER_MANIFEST_TYPE: &str =
 pub(crate) const DOCKER_LIST_TYPE: &str =
     "application/vnd.docker.distribution.manifest.list.v2+json";
 pub(crate) const DOCKER_CONFIG_TYPE: &str = "application/vnd.docker.container.image.v1+json";
+/// The start of the media type of every version of the Sigstore bundle.
+pub(crate) const BUNDLE_TYPE: &str = "application/vnd.dev.sigstore.bundle";
+/// The predicate type that `cosign sign` writes. Any other type is an attestation, which does not
+/// count as a signature: it may record a failed test, for example.
+pub(crate) const SIGNATURE_PREDICATE: &str = "https://sigstore.dev/cosign/sign/v1";
 
 pub(crate) const CREATED: &str = "org.opencontainers.image.created";
 pub(crate) const TITLE: &str = "org.opencontainers.image.title";
@@ -35,5 +40,6 @@ pub(crate) struct Descriptor {
     pub(crate) media_type: String,
     pub(crate) digest: String,
     pub(crate) size: i64,
+    pub(crate) artifact_type: Option<String>,
     pub(crate) annotations: Option<BTreeMap<String, String>>,
 }

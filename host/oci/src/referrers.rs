@@ -5,7 +5,7 @@ use reqwest::blocking::Response;
 use url::Url;
 
 use crate::error::{Error, ErrorKind, Result, optional};
-use crate::manifest::{INDEX_TYPE, Index};
+use crate::manifest::{BUNDLE_TYPE, Descriptor, INDEX_TYPE, Index, SIGNATURE_PREDICATE};
 use crate::reference::parse_digest;
 use crate::repository::{MAX_MANIFEST_SIZE, Repository, parse};
 use crate::transport::{Request, bad_response, header, read_body};
@@ -13,6 +13,54 @@ use crate::transport::{Request, bad_response, header, read_body};
 const MAX_PAGES: usize = 20;
 const MAX_REFERRERS: usize = 200;
 const WHAT: &str = "the list of referrers";
+
+/// The annotation in which cosign names a bundle's predicate type.
+const PREDICATE_TYPE: &str = "dev.sigstore.bundle.predicateType";
+
+/// The referrers to examine, with the likely signatures first.
+pub(crate) struct Referrers {
+    pub(crate) digests: Vec<Digest>,
+    /// If some were left out, the error that says so.
+    pub(crate) cut: Option<Error>,
+}
+
+impl Referrers {
+    /// The entries are sorted but never filtered, because some registries list a signature under the
+    /// wrong type.
+    fn new(mut entries: Vec<Descriptor>, has_more_pages: bool, url: &Url) -> Self {
+        entries.sort_by_key(rank);
+        let mut digests: Vec<_> = entries
+            .iter()
+            .filter_map(|entry| parse_digest(&entry.digest).ok())
+            .collect();
+
+        let is_cut = has_more_pages || digests.len() > MAX_REFERRERS;
+        digests.truncate(MAX_REFERRERS);
+        Self {
+            digests,
+            cut: is_cut.then(|| too_long(url)),
+        }
+    }
+}
+
+/// Lower for an entry that is more likely to be a signature. Attestations are bundles too.
+fn rank(entry: &Descriptor) -> u8 {
+    let is_bundle = entry
+        .artifact_type
+        .as_ref()
+        .is_some_and(|kind| kind.starts_with(BUNDLE_TYPE));
+    let predicate = entry
+        .annotations
+        .as_ref()
+        .and_then(|annotations| annotations.get(PREDICATE_TYPE));
+
+    match predicate {
+        Some(predicate) if predicate == SIGNATURE_PREDICATE => 0,
+        None if is_bundle => 1,
+        None => 2,
+        Some(_) => 3,
+    }
+}
 
 /// The tag under which clients list the referrers of `subject` on registries without the referrers
 /// API.
@@ -22,43 +70,39 @@ pub(crate) fn fallback_tag(subject: Digest) -> String {
 
 /// Reads the fallback tag. As the distribution specification advises, anything but an index
 /// counts as an empty list.
-pub(crate) fn from_tag(repository: &mut Repository, subject: Digest) -> Result<Vec<Digest>> {
+pub(crate) fn from_tag(repository: &mut Repository, subject: Digest) -> Result<Referrers> {
     let tag = fallback_tag(subject);
     let content = optional(repository.manifest_by_tag(&tag))?.unwrap_or_default();
-    let referrers = digests(&content).unwrap_or_default();
-    if referrers.len() > MAX_REFERRERS {
-        return Err(too_long(&repository.session.url("")));
-    }
-    Ok(referrers)
+    let entries = entries(&content).unwrap_or_default();
+    Ok(Referrers::new(entries, false, &repository.session.url("")))
 }
 
 /// Queries the referrers API. The list is empty if the registry does not support the API.
-pub(crate) fn from_api(repository: &mut Repository, subject: Digest) -> Result<Vec<Digest>> {
-    let mut referrers = Vec::new();
-    let mut url = repository
+pub(crate) fn from_api(repository: &mut Repository, subject: Digest) -> Result<Referrers> {
+    let first = repository
         .session
         .url(&format!("referrers/sha256:{subject}"));
+
+    let mut listed = Vec::new();
+    let mut next = Some(first.clone());
     for page in 0..MAX_PAGES {
-        let request = Request::get(url.clone(), INDEX_TYPE);
-        let response = match repository.session.send(&request, WHAT) {
-            Err(error) if page == 0 && is_unsupported(&error) => return Ok(referrers),
+        let Some(url) = next.take() else {
+            break;
+        };
+        let response = match repository
+            .session
+            .send(&Request::get(url, INDEX_TYPE), WHAT)
+        {
+            Err(error) if page == 0 && is_unsupported(&error) => break,
             response => response?,
         };
 
-        let next = next_page(&response);
+        next = next_page(&response);
         let index = read_body(response, WHAT, MAX_MANIFEST_SIZE, &|_| {})?;
-        referrers.extend(digests(&index)?);
-        if referrers.len() > MAX_REFERRERS {
-            break;
-        }
-
-        match next {
-            Some(next) => url = next,
-            None => return Ok(referrers),
-        }
+        listed.extend(entries(&index)?);
     }
 
-    Err(too_long(&url))
+    Ok(Referrers::new(listed, next.is_some(), &first))
 }
 
 /// Whether `error` means that the registry has no referrers API. The specification prescribes 404,
@@ -67,12 +111,8 @@ fn is_unsupported(error: &Error) -> bool {
     error.kind() == ErrorKind::NotFound || matches!(error.status, Some(400 | 405 | 406 | 501))
 }
 
-fn digests(index: &[u8]) -> Result<Vec<Digest>> {
-    let entries = parse::<Index>(index, WHAT)?.manifests;
-    Ok(entries
-        .iter()
-        .filter_map(|entry| parse_digest(&entry.digest).ok())
-        .collect())
+fn entries(index: &[u8]) -> Result<Vec<Descriptor>> {
+    Ok(parse::<Index>(index, WHAT)?.manifests)
 }
 
 fn next_page(response: &Response) -> Option<Url> {
@@ -84,6 +124,9 @@ fn next_page(response: &Response) -> Option<Url> {
 }
 
 fn too_long(url: &Url) -> Error {
-    let cause = format!("{WHAT} exceeds {MAX_REFERRERS} entries or {MAX_PAGES} pages");
+    let cause = format!(
+        "{WHAT} exceeds {MAX_REFERRERS} entries or {MAX_PAGES} pages, and those that were read have no acceptable signature"
+    );
     bad_response(url, &cause)
+        .with_help("ask the publisher to delete attachments that are no longer needed")
 }

@@ -8,9 +8,9 @@ use keyhost_secrets::message::Explain;
 use keyhost_secrets::sha256::Digest;
 
 use crate::error::{Error, ErrorKind, Result, optional};
-use crate::manifest::{Descriptor, Manifest};
+use crate::manifest::{BUNDLE_TYPE, Descriptor, Manifest};
 use crate::reference::Reference;
-use crate::referrers;
+use crate::referrers::{self, Referrers};
 use crate::repository::Repository;
 use bundle::Rejection;
 
@@ -33,7 +33,7 @@ pub(crate) fn verify(
     // fallback tag and the API. A failure in one matters only if the other has no valid signature.
     for list in [referrers::from_tag, referrers::from_api] {
         let found = list(repository, subject)
-            .and_then(|list| search(repository, &list, subject, policy, &mut rejections));
+            .and_then(|list| search(repository, list, subject, policy, &mut rejections));
         match found {
             Ok(true) => return Ok(()),
             Ok(false) => {}
@@ -55,15 +55,15 @@ pub(crate) fn verify(
 }
 
 /// Returns whether any referrer satisfies the policy. Adds the reason for each rejected one to
-/// `rejections`.
+/// `rejections`. Fails if the list was cut, because the signature may be in the rest.
 fn search(
     repository: &mut Repository,
-    referrers: &[Digest],
+    referrers: Referrers,
     subject: Digest,
     policy: &Policy,
     rejections: &mut Vec<Rejection>,
 ) -> Result<bool> {
-    for &digest in referrers {
+    for digest in referrers.digests {
         match check_referrer(repository, digest, subject, policy) {
             Ok(Some(Ok(()))) => return Ok(true),
             Ok(Some(Err(rejection))) => rejections.push(rejection),
@@ -80,7 +80,7 @@ fn search(
         }
     }
 
-    Ok(false)
+    referrers.cut.map_or(Ok(false), Err)
 }
 
 /// Returns `None` for a referrer that is not a signature. Signatures are recognized by their
@@ -103,7 +103,7 @@ fn check_referrer(
     Ok(match media_type.as_str() {
         "application/vnd.dev.cosign.simplesigning.v1+json" => unsupported("cosign 2 format"),
         "application/jose+json" | "application/cose" => unsupported("Notation format"),
-        other if other.starts_with("application/vnd.dev.sigstore.bundle") => {
+        other if other.starts_with(BUNDLE_TYPE) => {
             let bundle = repository.blob(layer, "the Sigstore bundle", MAX_BUNDLE_SIZE, &|_| {})?;
             Some(check(&bundle, subject, policy))
         }

@@ -14,10 +14,7 @@ use sigstore_verify::types::{
 };
 
 use super::policy::{Policy, Requirement};
-
-/// The predicate type that `cosign sign` writes. Any other type is an attestation, which does not
-/// count as a signature: it may record a failed test, for example.
-const SIGNATURE_PREDICATE: &str = "https://sigstore.dev/cosign/sign/v1";
+use crate::manifest::SIGNATURE_PREDICATE;
 
 /// Why a bundle does not satisfy a policy, most significant reason first.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]

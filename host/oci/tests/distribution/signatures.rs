@@ -195,6 +195,43 @@ fn pages_through_the_referrers_api() {
 }
 
 #[test]
+fn a_signature_is_found_among_hundreds_of_other_attachments() {
+    let fixture = Fixture::new();
+    let scan = fixture.referrer("application/vnd.example.scan", &json!({}));
+    let scans = vec![scan; 300];
+    let attestation = bundle(&fixture.key, fixture.subject, "https://example.com/scan");
+    let mut attestation = fixture.referrer(BUNDLE, &attestation);
+    attestation["artifactType"] = BUNDLE.into();
+
+    let unlabelled = fixture.signature();
+    let mut labelled = unlabelled.clone();
+    labelled["artifactType"] = BUNDLE.into();
+    let mut annotated = labelled.clone();
+    annotated["annotations"] = json!({ "dev.sigstore.bundle.predicateType": SIGNATURE });
+
+    let first = [vec![unlabelled.clone()], scans.clone()].concat();
+    fixture.verify(&first).expect("first, without a type");
+    let last = [scans.clone(), vec![labelled]].concat();
+    fixture.verify(&last).expect("last, as a bundle");
+    let attested = [vec![attestation; 300], vec![annotated]].concat();
+    fixture.verify(&attested).expect("last, after attestations");
+
+    let hidden = [scans, vec![unlabelled]].concat();
+    assert_fails(fixture.verify(&hidden), ErrorKind::Registry, "200 entries");
+}
+
+#[test]
+fn a_signature_is_found_in_the_first_pages_of_an_endless_list() {
+    let fixture = Fixture::new();
+    let index = json!({ "schemaVersion": 2, "manifests": [fixture.signature()] });
+    let link = r#"Link: </referrers/next>; rel="next""#;
+    let page = response(200, link, &index.to_string());
+    fixture.registry.on("/referrers/", page);
+
+    fixture.verify(&[]).expect("signed");
+}
+
+#[test]
 fn a_failed_lookup_is_not_reported_as_unsigned() {
     for path in ["/referrers/", "/manifests/sha256-", ".sig"] {
         let fixture = Fixture::new();
