@@ -1,5 +1,6 @@
 //! Checks that a new release of a key provider recovers the keys of an old one.
 
+mod new_keys;
 mod outputs;
 mod requests;
 mod rollback;
@@ -91,6 +92,7 @@ fn compare_keys(previous: &Previous<'_>, context: &Context<'_>) -> CheckResult {
         if sample_count + count + own_count == 0 || old_probe.uses_network() && sample_count == 0 {
             return Err(samples.err().unwrap_or_else(|| Skip::blocked(NO_CASE)));
         }
+        new_keys::note_changes(previous, context, &releases);
         rollback::note_if_one_way(previous, context, &releases);
     }
 
