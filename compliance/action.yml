@@ -3,15 +3,16 @@ description: Checks key providers and other components with keyhost's compliance
 inputs:
   components:
     description: >-
-      The components, as paths or Bash patterns, separated by spaces or lines. Each must match a file.
-      `**/` matches directories at any depth, except hidden ones. If empty, the action only installs keyhost
+      The components, as paths or Bash patterns, separated by spaces or lines. Each must have a match.
+      `**/` matches directories at any depth, except hidden ones. A directory, such as `.`, stands for the
+      components that the configurations in it pin. If empty, the action only installs keyhost
     default: "*.wasm"
   cases:
     description: The case file, where it is not NAME.compliance.toml beside NAME.wasm
   against:
     description: An earlier release of the one component, whose data it must still decrypt
   grants:
-    description: Any of the grants secrets, choose_keys and network, separated by commas, spaces or lines
+    description: Any of the grants secrets, choose_keys and network, separated by commas, spaces or lines. A pinned component has those of its block instead
   mock:
     description: The URL of a loopback server for components that make HTTP requests
   strict:

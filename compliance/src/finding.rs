@@ -1,5 +1,6 @@
 //! The problems that checks report.
 
+use keyhost_policy::limits::Limit;
 use serde::Serialize;
 
 use crate::untrusted::{MAXIMUM_TEXT_LENGTH, shown, truncate};
@@ -35,5 +36,18 @@ impl Finding {
             case: truncate(hcl, 4 * MAXIMUM_TEXT_LENGTH),
             ..Self::new("", expected, actual)
         }
+    }
+}
+
+/// How to test with a higher limit. A file that is named by its path has no block in which to raise it.
+pub(crate) fn limit_advice(limit: Limit) -> String {
+    let name = limit.name();
+    match limit {
+        Limit::Fuel | Limit::Memory => format!(
+            "if this is expected, pass `--{name}` to `keyhost compliance`; operators must then set `limits {{ {name} = … }}`"
+        ),
+        _ => format!(
+            "if this is expected, set `limits {{ {name} = … }}` in a `component` block, and pass its type to `keyhost compliance`"
+        ),
     }
 }

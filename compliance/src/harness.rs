@@ -1,6 +1,7 @@
 //! Loads a `.wasm` file into keyhost's sandbox, and runs the suite on it.
 
 mod configured_blocks;
+mod pinned;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -23,12 +24,15 @@ use keyhost_secrets::{file, shown_text};
 use crate::case::{CaseFile, Declared};
 use crate::check::{Check, Judgement, Note, Outcome};
 use crate::context::{Context, Options, Previous};
+use crate::finding::limit_advice;
 use crate::hosted::HostedComponent;
 use crate::mock::{self, Mock};
-use crate::report::{Report, Responses, Verdict};
+use crate::report::{Gaps, Report, Responses, Verdict};
 use crate::runner;
 use crate::suites::properties::attributes_that_select_the_key;
 use crate::suites::upgrade;
+
+pub use pinned::Pinned;
 
 /// The maximum size of a case file, in bytes.
 const MAXIMUM_CASES_SIZE: usize = 1 << 20;
@@ -44,14 +48,16 @@ const MAXIMUM_CASES_SIZE: usize = 1 << 20;
 /// # Ok(())
 /// # }
 /// ```
+#[derive(Clone)]
 pub struct Harness {
     engine: Engine,
-    cache: Cache,
+    cache: Arc<Cache>,
     log: Option<Arc<dyn LogSink>>,
     grants: Vec<Grant>,
     mock: Option<Mock>,
     cases: Option<LoadedCases>,
-    allows_gaps: bool,
+    gaps: Gaps,
+    limits: Limits,
     previous: Option<PathBuf>,
     checks: Vec<Check>,
     options: Options,
@@ -93,12 +99,13 @@ impl Harness {
     pub fn new() -> Result<Self, HarnessError> {
         Ok(Self {
             engine: Engine::pooling().map_err(|error| HarnessError::Engine(error.to_string()))?,
-            cache: Cache::none(),
+            cache: Arc::new(Cache::none()),
             log: None,
             grants: Vec::new(),
             mock: None,
             cases: None,
-            allows_gaps: false,
+            gaps: Gaps::Fail,
+            limits: Limits::default(),
             previous: None,
             checks: runner::checks(),
             options: Options::default(),
@@ -119,7 +126,11 @@ impl Harness {
     #[doc(hidden)]
     #[must_use]
     pub fn allowing_gaps(mut self, allows_gaps: bool) -> Self {
-        self.allows_gaps = allows_gaps;
+        self.gaps = if allows_gaps {
+            Gaps::Warned
+        } else {
+            Gaps::Fail
+        };
         self
     }
 
@@ -162,7 +173,7 @@ impl Harness {
     #[doc(hidden)]
     #[must_use]
     pub fn with_host(mut self, cache: Cache, log: Option<Arc<dyn LogSink>>) -> Self {
-        self.cache = cache;
+        self.cache = Arc::new(cache);
         self.log = log;
         self
     }
@@ -170,13 +181,18 @@ impl Harness {
     /// Runs the checks on a component. One that cannot be loaded does not pass.
     pub fn test(&self, component: impl AsRef<Path>) -> Report {
         let component = component.as_ref();
+        self.test_as(component, shown_text::path(component), None)
+    }
+
+    /// Runs the checks on a file that must match `pin`, and that the report calls `name`.
+    fn test_as(&self, path: &Path, name: String, pin: Option<Digest>) -> Report {
         let mut report = Report::new(Verdict {
-            component: shown_text::path(component),
+            component: name,
             cases: self.cases.as_ref().map(|cases| cases.name.clone()),
             result: Ok(Vec::new()),
         });
 
-        let result = outside_tokio(|| self.run(component, &mut report));
+        let result = outside_tokio(|| self.run(path, pin, &mut report));
         if let Err(reason) = result.map_err(Message::new).flatten() {
             report.verdict.result = Err(reason.sanitized_line());
         }
@@ -185,7 +201,7 @@ impl Harness {
     }
 
     /// Fills in the report step by step, so that it keeps the digests if a later step fails.
-    fn run(&self, path: &Path, report: &mut Report) -> Result<(), Message> {
+    fn run(&self, path: &Path, pin: Option<Digest>, report: &mut Report) -> Result<(), Message> {
         let cases = match &self.cases {
             Some(cases) => Some(cases.clone()),
             None => LoadedCases::beside(path, self.mock.as_ref())?,
@@ -193,7 +209,7 @@ impl Harness {
         report.cases_sha256 = cases.as_ref().map(|cases| cases.digest.to_string());
 
         let cases = self.parse_cases(cases)?;
-        let release = self.load(path, cases, &self.grants, &self.limits())?;
+        let release = self.load(path, pin, cases, &self.grants, &self.limits())?;
         self.describe_component(&release.component, report);
 
         let previous = self.load_previous(&release)?;
@@ -227,7 +243,7 @@ impl Harness {
         });
         let mut context = release.context(self.options);
         context.previous = previous.as_ref();
-        if self.allows_gaps && context.declared == Some(&Declared::default()) {
+        if self.gaps != Gaps::Fail && context.declared == Some(&Declared::default()) {
             context.declared = None;
         }
 
@@ -235,12 +251,10 @@ impl Harness {
 
         report.crash = first_crash(&release.component, &report.verdict.component, &judgements);
         report.verdict.result = Ok(judgements);
-        if self.allows_gaps {
-            let ignores_required = &context.recorded.ignores_required_attribute;
-            report
-                .verdict
-                .allow_gaps(ignores_required.load(Ordering::Relaxed));
-        }
+        let ignores_required = &context.recorded.ignores_required_attribute;
+        report
+            .verdict
+            .allow_gaps(self.gaps, ignores_required.load(Ordering::Relaxed));
         report.notes = [notes, report.verdict.unexplained_skips()].concat();
         report.selects_key = attributes_that_select_the_key(&context);
     }
@@ -285,7 +299,7 @@ impl Harness {
         let cases = self
             .parse_cases(own_cases)?
             .or_else(|| current.cases.clone());
-        let previous = self.load(path, cases, &self.upgrade_grants(), &self.limits())?;
+        let previous = self.load(path, None, cases, &self.upgrade_grants(), &self.limits())?;
         Ok(Some(previous))
     }
 
@@ -301,7 +315,7 @@ impl Harness {
             .map_err(Message::new)?;
         let cases = self.parse_cases(cases)?;
 
-        self.load(path, cases, &self.upgrade_grants(), limits)
+        self.load(path, None, cases, &self.upgrade_grants(), limits)
     }
 
     fn parse_cases(&self, cases: Option<LoadedCases>) -> Result<Option<CaseFile>, Message> {
@@ -320,11 +334,13 @@ impl Harness {
     fn load(
         &self,
         path: &Path,
+        pin: Option<Digest>,
         cases: Option<CaseFile>,
         grants: &[Grant],
         limits: &Limits,
     ) -> Result<LoadedRelease, Message> {
         let request = Request {
+            sha256: pin,
             grants: self.sandbox_grants(grants),
             ..Request::new(path, None, limits)
         };
@@ -339,15 +355,19 @@ impl Harness {
             self.mock.as_ref(),
             examples,
         )
-        .map_err(|refused| explain(&refused, limits))?
+        .map_err(|refused| match pin {
+            // A pin comes from a block, which is also where a missing grant belongs.
+            Some(_) => refused.explain(),
+            None => explain(&refused, path, limits),
+        })?
         .with_exchanges(exchanges);
         Ok(LoadedRelease { component, cases })
     }
 
-    /// The host's default limits, with more fuel or memory if the options ask for it. `limits/fuel`
+    /// The configured limits, with more fuel or memory if the options ask for it. `limits/fuel`
     /// and `limits/memory` report a call that exceeds a smaller budget.
     fn limits(&self) -> Limits {
-        let mut limits = Limits::default();
+        let mut limits = self.limits.clone();
         for (limit, budget) in [
             (Limit::Fuel, self.options.fuel),
             (Limit::Memory, self.options.memory),
@@ -390,13 +410,18 @@ fn first_crash(
     })
 }
 
-/// Explains why a component was not loaded. Missing grants are named as flags, because a test has
-/// no configuration in which to grant them.
-fn explain(refused: &Refused, limits: &Limits) -> Message {
-    if let Refused::Interface(path, InterfaceError::NotGranted { .. }) = refused
+/// Explains why a file was not loaded. It has no block to edit, so missing grants are named as flags.
+fn explain(refused: &Refused, path: &Path, limits: &Limits) -> Message {
+    if let Refused::Interface(_, InterfaceError::NotGranted { .. }) = refused
         && let Some(flags) = required_flags(path, limits)
     {
         return message!("{} needs {flags}", shown_text::path(path));
+    }
+
+    let size = path.metadata().map_or(0, |metadata| metadata.len());
+    if limits.check(Limit::ComponentSize, size).is_err() {
+        let advice = limit_advice(Limit::ComponentSize);
+        return refused.explain().without_help().help(advice);
     }
     refused.explain()
 }

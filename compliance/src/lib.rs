@@ -37,6 +37,6 @@ mod skip;
 mod suites;
 mod untrusted;
 
-pub use harness::{Grant, Harness, HarnessError};
+pub use harness::{Grant, Harness, HarnessError, Pinned};
 pub use report::Report;
 pub use subject::Subject;

@@ -12,6 +12,7 @@ use keyhost_secrets::message::shell_word;
 
 use crate::check::{Gap, Judgement, Note, Outcome};
 use crate::suites;
+use crate::untrusted::shown;
 
 /// The result of [`Harness::test`](crate::Harness::test). It displays as the text report.
 #[derive(Clone, Debug)]
@@ -34,6 +35,26 @@ pub struct Report {
     pub responses: Option<Responses>,
     /// The backtrace and log of the first trap that kept a check from passing, as lines of text.
     pub crash: Option<String>,
+    pub(crate) operand: Option<Operand>,
+}
+
+/// The `component` block that was tested, as the command line names it.
+#[derive(Clone, Debug)]
+pub(crate) struct Operand {
+    pub(crate) name: String,
+    pub(crate) config: String,
+    pub(crate) grants: Vec<&'static str>,
+}
+
+/// What becomes of a finding that may only show a gap in the case file.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Gaps {
+    /// It counts like any other, because the case file is the author's.
+    Fail,
+    /// A missing case is a note, and an attribute that shows no effect is a warning.
+    Warned,
+    /// Both are notes, so that they pass with `--strict` too.
+    Noted,
 }
 
 impl Report {
@@ -47,7 +68,14 @@ impl Report {
             needs_mock: false,
             responses: None,
             crash: None,
+            operand: None,
         }
+    }
+
+    /// The names of the grants that a `component` block gave, or `None` if a file was tested.
+    #[doc(hidden)]
+    pub fn block_grants(&self) -> Option<&[&'static str]> {
+        Some(&self.operand.as_ref()?.grants)
     }
 
     /// Requires what `keyhost compliance --strict` requires.
@@ -149,9 +177,12 @@ impl Verdict {
         }
     }
 
-    /// Skips each check that only asked for another case, and only warns about an attribute whose
-    /// effect another case might show. No case excuses a component that ignores a required attribute.
-    pub(crate) fn allow_gaps(&mut self, ignores_required_attribute: bool) {
+    /// Applies `gaps`. No case excuses a component that ignores a required attribute.
+    pub(crate) fn allow_gaps(&mut self, gaps: Gaps, ignores_required_attribute: bool) {
+        if gaps == Gaps::Fail {
+            return;
+        }
+
         for Judgement { check, outcome, .. } in self.result.iter_mut().flatten() {
             if let Outcome::Failed(findings) | Outcome::Warned(findings) = outcome
                 && let [missing] = &findings[..]
@@ -163,6 +194,17 @@ impl Verdict {
                 && !ignores_required_attribute
             {
                 *outcome = Outcome::Warned(std::mem::take(findings));
+            }
+
+            if let Outcome::Warned(findings) = outcome
+                && check.gap == Some(Gap::UnshownEffect)
+                && gaps == Gaps::Noted
+            {
+                let unshown: Vec<_> = findings
+                    .iter()
+                    .map(|finding| format!("{}: {}", finding.case, finding.actual))
+                    .collect();
+                *outcome = Outcome::Skipped(shown(&unshown.join("; ")));
             }
         }
     }
@@ -183,22 +225,6 @@ impl Verdict {
                 _ => None,
             })
             .collect()
-    }
-
-    /// The command that runs only this check.
-    fn reproduce(&self, judgement: &Judgement, strict: bool, flags: &[String]) -> String {
-        let mut command = format!("keyhost compliance {}", quote_path(&self.component));
-        if let Some(cases) = &self.cases {
-            command += &format!(" --cases {}", quote_path(cases));
-        }
-        for flag in flags {
-            command += &format!(" {}", shell_word(flag));
-        }
-        if strict && matches!(judgement.outcome, Outcome::Warned(_)) {
-            command += " --strict";
-        }
-
-        format!("{command} --suite {}", judgement.check.id)
     }
 
     /// The IDs of the checks that had nothing to test.
@@ -258,6 +284,15 @@ impl Counts {
     }
 }
 
+/// Extends the [`Details::command`] of a component, so that it runs only this check.
+fn reproduce(command: &str, judgement: &Judgement, strict: bool) -> String {
+    let id = judgement.check.id;
+    if strict && matches!(judgement.outcome, Outcome::Warned(_)) {
+        return format!("{command} --strict --suite {id}");
+    }
+    format!("{command} --suite {id}")
+}
+
 /// Quotes a path as one shell word that cannot be mistaken for an option.
 fn quote_path(path: &str) -> String {
     if path.starts_with('-') {
@@ -291,6 +326,7 @@ pub struct Details {
     /// Each component's notes, in the order of the verdicts.
     pub notes: Vec<Vec<Note>>,
     responses: Vec<Option<Responses>>,
+    operands: Vec<Option<Operand>>,
 }
 
 impl Details {
@@ -301,7 +337,30 @@ impl Details {
             digests: reports.iter().map(|report| report.sha256.clone()).collect(),
             notes: reports.iter().map(|report| report.notes.clone()).collect(),
             responses: reports.iter().map(|report| report.responses).collect(),
+            operands: reports
+                .iter()
+                .map(|report| report.operand.clone())
+                .collect(),
         }
+    }
+
+    /// The command that tests only this component.
+    fn command(&self, index: usize, verdict: &Verdict) -> String {
+        let operand = match self.operands.get(index) {
+            Some(Some(Operand { name, config, .. })) => {
+                format!("{} --config {}", shell_word(name), quote_path(config))
+            }
+            _ => quote_path(&verdict.component),
+        };
+
+        let mut command = format!("keyhost compliance {operand}");
+        if let Some(cases) = &verdict.cases {
+            command += &format!(" --cases {}", quote_path(cases));
+        }
+        for flag in &self.flags {
+            command += &format!(" {}", shell_word(flag));
+        }
+        command
     }
 
     /// The notes of one check of a component.

@@ -74,6 +74,7 @@ need argon2 argon2
 need curl curl
 need fish fish
 need gpg gnupg
+need jq jq
 need npm "nodejs npm"
 need openssl openssl
 need pass pass

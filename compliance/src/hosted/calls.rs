@@ -3,7 +3,6 @@
 use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 
-use keyhost_policy::limits::Limit;
 use keyhost_policy::log::{Crash, Level, LogSink};
 use keyhost_sandbox::fault::Fault;
 use keyhost_sandbox::plugins::error::{CallError, ErrorKind};
@@ -11,6 +10,7 @@ use keyhost_secrets::message::Explain;
 use keyhost_secrets::shown_text;
 
 use crate::crashes::Crashes;
+use crate::finding::limit_advice;
 use crate::service::take_visible_secrets;
 use crate::subject::{Failure, FailureKind};
 
@@ -77,12 +77,9 @@ pub(super) fn failure(error: CallError) -> Failure {
 
     match error {
         CallError::Guest { message, .. } => Failure { kind, message },
-        CallError::Fault(Fault::Limit(exceeded))
-            if matches!(exceeded.limit, Limit::Fuel | Limit::Memory) =>
-        {
-            let flag = exceeded.limit.name();
-            let help = format!("to test with that limit, pass `--{flag}` to `keyhost compliance`");
-            failed(kind)(exceeded.explain().help(help))
+        CallError::Fault(Fault::Limit(exceeded)) => {
+            let advice = limit_advice(exceeded.limit);
+            failed(kind)(exceeded.explain().without_help().help(advice))
         }
         other => failed(kind)(other),
     }

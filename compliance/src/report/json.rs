@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{Details, Verdict};
+use super::{Details, Verdict, reproduce};
 use crate::check::{Finding, Judgement, Outcome};
 
 /// The report as JSON: `{"version": 1, "components": […]}`.
@@ -34,10 +34,11 @@ fn component(verdict: &Verdict, strict: bool, details: &Details, index: usize) -
             json!({ "component": verdict.component, "passed": false, "refused": reason })
         }
         Ok(judgements) => {
+            let command = details.command(index, verdict);
             let checks: Vec<_> = judgements
                 .iter()
                 .map(|judgement| {
-                    let mut check = check(verdict, judgement, strict, &details.flags);
+                    let mut check = check(judgement, strict, &command);
                     let notes = details.notes(index, judgement.check.id);
                     if !notes.is_empty() {
                         check["notes"] = notes.into();
@@ -51,7 +52,7 @@ fn component(verdict: &Verdict, strict: bool, details: &Details, index: usize) -
     }
 }
 
-fn check(verdict: &Verdict, judgement: &Judgement, strict: bool, flags: &[String]) -> Value {
+fn check(judgement: &Judgement, strict: bool, command: &str) -> Value {
     let (outcome, detail, findings): (_, _, &[Finding]) = match &judgement.outcome {
         Outcome::Passed(detail) => ("passed", Some(detail), &[]),
         Outcome::Skipped(detail) => ("skipped", Some(detail), &[]),
@@ -67,7 +68,7 @@ fn check(verdict: &Verdict, judgement: &Judgement, strict: bool, flags: &[String
         "detail": detail,
         "findings": findings,
         "milliseconds": judgement.milliseconds,
-        "reproduce": verdict.reproduce(judgement, strict, flags),
+        "reproduce": reproduce(command, judgement, strict),
     });
 
     if judgement.outcome.is_not_applicable() {

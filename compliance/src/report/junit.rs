@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quick_junit::{NonSuccessKind, Report, SerializeError, TestCase, TestCaseStatus, TestSuite};
 
-use super::{Details, Verdict};
+use super::{Details, Verdict, reproduce};
 use crate::check::{Finding, Judgement, Outcome};
 
 /// The report as XML: a test suite for each component.
@@ -36,15 +36,10 @@ pub fn render_with(
                 suite.add_test_case(TestCase::new("load", status));
             }
             Ok(judgements) => {
+                let command = details.command(index, verdict);
                 for judgement in judgements {
                     let notes = details.notes(index, judgement.check.id);
-                    suite.add_test_case(test_case(
-                        verdict,
-                        judgement,
-                        strict,
-                        &details.flags,
-                        &notes,
-                    ));
+                    suite.add_test_case(test_case(judgement, strict, &command, &notes));
                 }
             }
         }
@@ -55,16 +50,10 @@ pub fn render_with(
     report.to_string()
 }
 
-fn test_case(
-    verdict: &Verdict,
-    judgement: &Judgement,
-    strict: bool,
-    flags: &[String],
-    notes: &[&str],
-) -> TestCase {
+fn test_case(judgement: &Judgement, strict: bool, command: &str, notes: &[&str]) -> TestCase {
     let status = match &judgement.outcome {
-        Outcome::Failed(findings) => failure(verdict, judgement, findings, strict, flags),
-        Outcome::Warned(findings) if strict => failure(verdict, judgement, findings, strict, flags),
+        Outcome::Failed(findings) => failure(judgement, findings, strict, command),
+        Outcome::Warned(findings) if strict => failure(judgement, findings, strict, command),
         Outcome::Passed(_) | Outcome::Warned(_) => TestCaseStatus::success(),
         Outcome::Skipped(reason) => {
             let mut status = TestCaseStatus::skipped();
@@ -89,16 +78,15 @@ fn test_case(
 }
 
 fn failure(
-    verdict: &Verdict,
     judgement: &Judgement,
     findings: &[Finding],
     strict: bool,
-    flags: &[String],
+    command: &str,
 ) -> TestCaseStatus {
     let mut status = TestCaseStatus::non_success(NonSuccessKind::Failure);
     status.set_message(judgement.check.demand);
     let found = describe(findings);
-    let command = verdict.reproduce(judgement, strict, flags);
+    let command = reproduce(command, judgement, strict);
     status.set_description(format!("{found}rerun: {command}"));
     status
 }

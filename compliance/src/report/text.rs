@@ -1,6 +1,6 @@
 //! The plain-text report.
 
-use super::{Counts, Details, Verdict, suites};
+use super::{Counts, Details, Verdict, reproduce, suites};
 use crate::check::{Finding, Judgement, Outcome};
 
 const BOLD: &str = "1";
@@ -79,8 +79,9 @@ fn findings(
             text += &format!("{label} {component}: none of the selected checks applies\n\n");
         }
 
+        let command = details.command(index, verdict);
         for judgement in judgements {
-            text += &problem(verdict, judgement, strict, &details.flags, &paint);
+            text += &problem(verdict, judgement, strict, &command, &paint);
         }
 
         for id in judgements.iter().map(|judgement| judgement.check.id) {
@@ -102,7 +103,7 @@ fn problem(
     verdict: &Verdict,
     judgement: &Judgement,
     strict: bool,
-    flags: &[String],
+    command: &str,
     paint: impl Fn(&str, &str) -> String,
 ) -> String {
     let component = &verdict.component;
@@ -128,10 +129,7 @@ fn problem(
         text += &format!("  - {case}\n      expected: {expected}\n      got:      {actual}\n");
     }
 
-    text + &format!(
-        "  rerun: {}\n\n",
-        verdict.reproduce(judgement, strict, flags)
-    )
+    text + &format!("  rerun: {}\n\n", reproduce(command, judgement, strict))
 }
 
 /// A table of components by suites, with the number of checks that passed.

@@ -135,8 +135,8 @@ pub(crate) enum Command {
     External(External),
     /// Show a component's type, imports and attributes
     Inspect(Inspect),
-    /// List the bundled components and native key providers
-    Components,
+    /// List the pinned components, or the built-in ones
+    Components(Components),
     /// Write component digests and KMS grants to the configuration
     Pin(Pin),
     #[cfg(feature = "oci")]
@@ -284,6 +284,22 @@ pub(crate) struct Inspect {
     pub(crate) path: PathBuf,
     /// Output format
     #[arg(long, value_name = "FORMAT", default_value = "text")]
+    pub(crate) format: Format,
+}
+
+#[derive(Args)]
+pub(crate) struct Components {
+    /// A configuration file, or a directory to search for keyhost.hcl and keyhost.json [default:
+    /// list the bundled components and native key providers]
+    #[arg(value_name = "PATH")]
+    pub(crate) paths: Vec<PathBuf>,
+    /// Output format
+    #[arg(
+        long,
+        value_name = "FORMAT",
+        default_value = "text",
+        requires = "paths"
+    )]
     pub(crate) format: Format,
 }
 
@@ -442,7 +458,8 @@ pub(crate) struct Compliance {
     /// Set by `add` for an operator's own case file.
     #[arg(skip)]
     pub(crate) allows_gaps: bool,
-    /// The components to test
+    /// A component file, the type of a configured component, or a directory or configuration file
+    /// whose pinned components to verify and test
     #[arg(value_name = "COMPONENT", required_unless_present = "schema")]
     pub(crate) components: Vec<PathBuf>,
     /// The case file [default: NAME.compliance.toml beside NAME.wasm]
@@ -478,7 +495,7 @@ pub(crate) struct Compliance {
     /// Time limit for all checks of one component, such as 30s, 5m or 1h
     #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = parse_time_limit)]
     pub(crate) time_limit: Duration,
-    /// Run the components with this grant
+    /// Run the component files with this grant; a configured component has those of its block
     #[arg(long, value_name = "GRANT", value_parser = ["secrets", "choose_keys", "network"])]
     pub(crate) grant: Vec<String>,
     /// Alias for --grant secrets

@@ -42,7 +42,7 @@ pub(crate) fn run(cli: Cli) -> anyhow::Result<()> {
         Command::Provide(command) => provide::run(global, command),
         Command::External(command) => external::run(global, command),
         Command::Inspect(command) => inspect::run(global, command),
-        Command::Components => components::run(global),
+        Command::Components(command) => components::run(global, command),
         #[cfg(feature = "oci")]
         Command::Oci(command) => oci::run(global, command),
         Command::Pin(command) => pin::run(global, command),

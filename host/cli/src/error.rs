@@ -110,9 +110,9 @@ Exit codes:
   3  invalid configuration
   4  a component cannot be loaded (file, digest, signature, imports or world)";
 
-const FAILED: u8 = 1;
+pub(crate) const FAILED: u8 = 1;
 const USAGE: u8 = 2;
-const CONFIGURATION: u8 = 3;
+pub(crate) const CONFIGURATION: u8 = 3;
 const REFUSED: u8 = 4;
 
 /// The exit code of an error, as the help documents it.

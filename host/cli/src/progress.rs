@@ -49,10 +49,20 @@ pub(crate) fn map_files<T: Send>(
     jobs: usize,
     work: impl Fn(&Path) -> T + Sync,
 ) -> Vec<T> {
-    let progress = Progress::new(paths.len());
-    threads::map(paths, jobs, |path| {
-        progress.0.set_message(files::name(path));
-        let result = work(path);
+    map(paths, jobs, |path| files::name(path), |path| work(path))
+}
+
+/// Like [`map_files`], for any items that have a name.
+pub(crate) fn map<I: Sync, T: Send>(
+    items: &[I],
+    jobs: usize,
+    name: impl Fn(&I) -> String + Sync,
+    work: impl Fn(&I) -> T + Sync,
+) -> Vec<T> {
+    let progress = Progress::new(items.len());
+    threads::map(items, jobs, |item| {
+        progress.0.set_message(name(item));
+        let result = work(item);
         progress.advance();
         result
     })

@@ -13,7 +13,7 @@ use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::shown_text;
 
 use crate::blocks::assemble;
-use crate::blocks::components::{ComponentConfig, components};
+use crate::blocks::components::{ComponentConfig, components, store_directory};
 use crate::blocks::decode::Decoder;
 use crate::blocks::method::Method;
 use crate::blocks::plugins::{ComponentBlocks, component_blocks, only_plugins};
@@ -176,7 +176,7 @@ impl Config {
         let evaluator = Evaluator::new(&sources, &scope);
         // Validate the `states` blocks, although `Config` does not keep them.
         States::decode(&sources, &body, directory)?;
-        let components = components(evaluator, &body, directory)?;
+        let components = components(evaluator, &body, directory, store_directory)?;
         let storage = body
             .blocks("storage")
             .next()

@@ -38,6 +38,8 @@ pub use {
 
 /// Bundled components and `component` blocks: their files, pins, grants and limits.
 pub mod components {
+    #[doc(hidden)]
+    pub use crate::blocks::components::listing::Listing;
     pub use crate::blocks::components::{
         ComponentConfig, ComponentSource, Signer, run_token_command, store_directory, stored_path,
     };

@@ -7,6 +7,7 @@ pub mod module;
 pub mod paths;
 pub mod program;
 pub(crate) mod read;
+pub(crate) mod search;
 pub(crate) mod secret_source;
 pub(crate) mod source_map;
 pub(crate) mod tf_encryption;

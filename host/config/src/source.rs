@@ -145,6 +145,12 @@ impl Source {
         format!("{}:{line}:{column}", self.name)
     }
 
+    /// The text of a span.
+    pub(crate) fn excerpt(&self, span: &Span) -> &str {
+        let range = span.start - self.start..span.end - self.start;
+        self.text.get(range).unwrap_or_default()
+    }
+
     /// The byte offset at which this source ends. All sources of a configuration share one range of
     /// offsets.
     pub(crate) fn end(&self) -> usize {

@@ -1,6 +1,8 @@
 //! `keyhost compliance`.
 
-use std::path::{Path, PathBuf};
+mod operands;
+
+use std::path::Path;
 use std::slice;
 use std::sync::Arc;
 
@@ -8,14 +10,16 @@ use keyhost_compliance::case::Cases;
 use keyhost_compliance::report::{Details, in_toto, json, junit, markdown, text};
 use keyhost_compliance::runner::{self, Options};
 use keyhost_compliance::{Grant, Harness, Report};
+use keyhost_config::components::ComponentConfig;
 use keyhost_config::source::ConfigError;
 use keyhost_policy::log::LogSink;
 use keyhost_secrets::message::{Message, message};
 use serde_json::{Value, json};
 
 use crate::cli::{Compliance, Global, LogLevel, ReportFormat};
-use crate::error::{NotCompliant, UsageError};
+use crate::error::NotCompliant;
 use crate::{color, files, progress, stderr};
+use operands::{Operands, Subject};
 
 /// Runs the compliance suite on components, and writes the report.
 pub(crate) fn run(global: &Global, command: &Compliance) -> anyhow::Result<()> {
@@ -23,20 +27,16 @@ pub(crate) fn run(global: &Global, command: &Compliance) -> anyhow::Result<()> {
         return files::print_json(&Cases::schema());
     }
 
-    check_output_path(command)?;
-    if command.format == ReportFormat::InToto
-        && shard(&command.components, command.shard).len() != 1
-    {
-        return Err(UsageError::new("--format in-toto takes exactly one component").into());
-    }
-    if command.against.is_some() && command.components.len() != 1 {
-        return Err(UsageError::new("--against takes exactly one new component").into());
-    }
-
     let results = test(global, command)?;
     write_report(command, &results)?;
     for crash in results.iter().filter_map(|tested| tested.crash.as_ref()) {
         stderr::note(&format!("\n{crash}\n"));
+    }
+
+    if results.iter().any(lacks_only_cases) {
+        stderr::help(
+            "an author's case file must be complete; to test someone else's file with fewer cases, pin it in a `component` block and pass its type",
+        );
     }
 
     if results.iter().any(|tested| tested.verdict.result.is_err()) {
@@ -51,22 +51,51 @@ pub(crate) fn run(global: &Global, command: &Compliance) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Whether a file failed only because its case file has gaps.
+fn lacks_only_cases(report: &Report) -> bool {
+    let failed = report.verdict.failed_checks(false);
+    report.block_grants().is_none()
+        && report.cases_sha256.is_some()
+        && !failed.is_empty()
+        && failed.iter().all(|id| id.starts_with("completeness/"))
+}
+
 /// Runs the selected checks on each component.
 pub(super) fn test(global: &Global, command: &Compliance) -> anyhow::Result<Vec<Report>> {
+    let operands = Operands::resolve(global, &command.components)?;
+    operands.check_output_path(command)?;
+    let subjects = operands.into_subjects(command)?;
     let harness = harness(global, command)?;
-    let components = shard(&command.components, command.shard);
 
-    Ok(progress::map_files(&components, command.jobs, |path| {
-        let report = harness.test(path);
-        if report.needs_mock {
+    let reports = progress::map(&subjects, command.jobs, Subject::name, |subject| {
+        let reports = match subject {
+            Subject::File(path) => vec![harness.test(path)],
+            Subject::Pinned(pinned) => harness.test_pinned(pinned, download),
+        };
+
+        for report in reports.iter().filter(|report| report.needs_mock) {
             stderr::warning(&message!(
                 "{} makes HTTP requests, which fail without `--mock http://127.0.0.1:PORT`",
-                files::shown(path),
+                report.verdict.component,
                 help = "a helper or lease needs no mock if its case file has an [[example]] with `http`"
             ));
         }
-        report
-    }))
+        reports
+    });
+    Ok(reports.concat())
+}
+
+#[cfg(feature = "oci")]
+fn download(component: &ComponentConfig, directory: &Path) -> Result<super::oci::Staged, Message> {
+    super::oci::stage(component, directory).map_err(|error| crate::error::explain(&error))
+}
+
+#[cfg(not(feature = "oci"))]
+fn download(_: &ComponentConfig, _: &Path) -> Result<std::path::PathBuf, Message> {
+    Err(message!(
+        "this build of keyhost cannot download components",
+        help = "use a build with the feature `oci`"
+    ))
 }
 
 /// The harness that the flags describe.
@@ -107,42 +136,6 @@ pub(super) fn harness(global: &Global, command: &Compliance) -> anyhow::Result<H
         .with_options(options))
 }
 
-/// Fails if `--output` names a component or case file under test. The report may overwrite any
-/// other file.
-fn check_output_path(command: &Compliance) -> Result<(), UsageError> {
-    let Some(output) = &command.output else {
-        return Ok(());
-    };
-    let Ok(report) = output.canonicalize() else {
-        return Ok(());
-    };
-
-    let is_input = command
-        .components
-        .iter()
-        .chain(&command.against)
-        .flat_map(|path| [path.clone(), path.with_extension("compliance.toml")])
-        .chain(command.cases.clone())
-        .any(|path| path.canonicalize().is_ok_and(|path| path == report));
-    if is_input {
-        return Err(UsageError::new(message!(
-            "the report would overwrite the input file {}",
-            files::shown(output),
-            help = "choose another path for --output"
-        )));
-    }
-    Ok(())
-}
-
-/// Selects shard K of N: every N-th component, starting with the K-th. Sorting makes the shard
-/// independent of the order of the arguments.
-fn shard(components: &[PathBuf], shard: Option<(usize, usize)>) -> Vec<PathBuf> {
-    let (part, parts) = shard.unwrap_or((1, 1));
-    let mut sorted = components.to_vec();
-    sorted.sort();
-    sorted.into_iter().skip(part - 1).step_by(parts).collect()
-}
-
 /// The grants that the flags select.
 fn grants(command: &Compliance) -> Vec<Grant> {
     let has = |grant: &str| command.grant.iter().any(|name| name == grant);
@@ -162,15 +155,21 @@ fn grants(command: &Compliance) -> Vec<Grant> {
 
 /// The flags needed to reproduce the results of this run.
 fn rerun_flags(command: &Compliance) -> Vec<String> {
+    let mut grants: Vec<_> = command.grant.iter().map(String::as_str).collect();
+    if command.reveal {
+        grants.push("secrets");
+    }
+    flags_with(command, &grants)
+}
+
+/// Like [`rerun_flags`], with other grants.
+fn flags_with(command: &Compliance, grants: &[&str]) -> Vec<String> {
     let mut flags = Vec::new();
     let mut add =
         |name: &str, value: &dyn ToString| flags.extend([name.to_owned(), value.to_string()]);
 
-    for grant in &command.grant {
+    for grant in grants {
         add("--grant", grant);
-    }
-    if command.reveal {
-        add("--grant", &"secrets");
     }
     if let Some(mock) = &command.mock {
         add("--mock", mock);
@@ -254,7 +253,11 @@ fn predicate(command: &Compliance, report: &Report) -> Value {
     .filter_map(|(name, digest)| Some((name.to_owned(), digest.clone()?)))
     .collect();
 
-    let mut settings = json!({ "suites": command.suite, "flags": rerun_flags(command) });
+    let flags = match report.block_grants() {
+        Some(grants) => flags_with(command, grants),
+        None => rerun_flags(command),
+    };
+    let mut settings = json!({ "suites": command.suite, "flags": flags });
     if let Some(responses) = report.responses {
         settings["responses"] = responses.name().into();
     }

@@ -8,16 +8,18 @@ use keyhost_components::Official;
 use keyhost_policy::descriptor::{Attribute, AttributeType, Descriptor, Output, is_name};
 use keyhost_policy::grants::Grants;
 use keyhost_policy::kind::PluginKind;
-use keyhost_policy::limits::Limits;
+use keyhost_policy::limits::{Limit, Limits};
 use keyhost_sandbox::component::Request;
 use keyhost_sandbox::component::imports::Interface;
+use keyhost_sandbox::fault::Fault;
+use keyhost_sandbox::plugins::error::CallError;
 use keyhost_secrets::message::{message, shell_word};
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::shown_text;
 use serde_json::{Map, Value, json};
 
 use crate::cli::{Format, Global, Inspect};
-use crate::error::{UsageError, explain};
+use crate::error::{CommandEnded, UsageError, exit_code, explain};
 use crate::{files, stderr};
 
 /// A component's kind, imports and descriptor.
@@ -78,7 +80,8 @@ pub(crate) fn run(global: &Global, command: &Inspect) -> anyhow::Result<()> {
                     "the configuration does not load, so this is the bundled {shown}"
                 ));
             }
-            Inspection::of(global, &command.path, bundled)?
+            Inspection::of(global, &command.path, bundled)
+                .map_err(|error| with_advice_for_file(error, &command.path))?
         }
     };
 
@@ -89,6 +92,24 @@ pub(crate) fn run(global: &Global, command: &Inspect) -> anyhow::Result<()> {
         Format::Text => files::print(inspection.text()),
         Format::Json => files::print_json(&inspection.json()),
     }
+}
+
+/// The usual advice for a limit is to edit the component's block, which has no effect on a file that is
+/// named by its path.
+fn with_advice_for_file(error: anyhow::Error, path: &Path) -> anyhow::Error {
+    let size = path.metadata().map_or(0, |metadata| metadata.len());
+    let limit = match error.downcast_ref() {
+        Some(CallError::Fault(Fault::Limit(exceeded))) => exceeded.limit,
+        _ if Limits::default().check(Limit::ComponentSize, size).is_err() => Limit::ComponentSize,
+        _ => return error,
+    };
+
+    let name = limit.name();
+    let message = explain(&error).without_help().help(format!(
+        "if this is expected, write a `component` block with `limits {{ {name} = … }}`, and pass its type instead of the file"
+    ));
+    stderr::error(&message.into());
+    CommandEnded(exit_code(&error)).into()
 }
 
 /// The argument as the type of a component, unless it is a path.

@@ -10,6 +10,8 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use keyhost::key_provider::kms::KmsComponent;
+use keyhost_config::components::ComponentConfig;
+use keyhost_oci::{Artifact, Credentials};
 use keyhost_policy::descriptor::Descriptor;
 use keyhost_policy::grants::Grants;
 use keyhost_policy::limits::Limits;
@@ -29,7 +31,7 @@ pub(crate) fn run(global: &Global, command: &Oci) -> anyhow::Result<()> {
 }
 
 /// A component in a private temporary directory, where it stays until it has been accepted.
-struct Staged {
+pub(super) struct Staged {
     path: PathBuf,
     _directory: TempDir,
 }
@@ -51,6 +53,33 @@ impl Staged {
         fs::write(&path, cases).context("cannot write a temporary file")?;
         Ok(path)
     }
+}
+
+impl AsRef<Path> for Staged {
+    fn as_ref(&self) -> &Path {
+        &self.path
+    }
+}
+
+/// Downloads and verifies a configured component, with its published case file. The store is not
+/// used, because a file there has the pinned digest whether or not anyone signed it.
+pub(super) fn stage(component: &ComponentConfig, directory: &Path) -> anyhow::Result<Staged> {
+    let credentials = Credentials::from_environment();
+    let bytes = keyhost_oci::pull(component, directory, &credentials, |_, _| {})?;
+
+    let staged = Staged::new(&bytes)?;
+    if let Some(cases) = published_cases(component)? {
+        staged.save_cases(&cases)?;
+    }
+    Ok(staged)
+}
+
+/// The case file that was published with a configured component, if any.
+fn published_cases(component: &ComponentConfig) -> keyhost_oci::Result<Option<Vec<u8>>> {
+    let Some(source) = &component.source else {
+        return Ok(None);
+    };
+    Artifact::resolve(&source.reference.parse()?, &Credentials::from_environment())?.cases()
 }
 
 /// Loads an untrusted component and asks it to describe itself.

@@ -10,8 +10,8 @@
 # A block after the words "Save this as `FILE`" is written to that file. In a `console` block, each
 # `$ ` line is a command, which a trailing backslash continues. The lines below it must appear in
 # its output in that order, and `…` matches any text. A command must fail if the page shows a line
-# that starts with `error:`, and succeed otherwise. The sed script in $EDIT is applied to the page
-# first, for example to replace a server's address.
+# that starts with `error:`, or the output of `diff`, and succeed otherwise. The sed script in $EDIT
+# is applied to the page first, for example to replace a server's address.
 examples() {
     local _steps _step _status
     _steps=$(mktemp -d "$SERVERS/examples.XXXXXX")

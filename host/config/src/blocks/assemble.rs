@@ -104,7 +104,7 @@ fn parse(sources: &mut Sources, path: &Path, layout: &Layout) -> Result<Body, Co
 }
 
 /// Validates a body before merging, which would otherwise hide duplicate blocks.
-fn check(sources: &Sources, body: &Body) -> Result<(), ConfigError> {
+pub(crate) fn check(sources: &Sources, body: &Body) -> Result<(), ConfigError> {
     encryption(sources, body)?;
     component_blocks(sources, body).map(drop)
 }

@@ -1,6 +1,8 @@
 //! Bundled components and `component` blocks: their files, registries, pins, grants and limits.
 //! Nothing here uses the network.
 
+pub(crate) mod listing;
+
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
@@ -23,6 +25,9 @@ use crate::source::{ConfigError, Span};
 /// The default `deadline` of a component with the `network` grant, in milliseconds. The clients of
 /// OpenBao and Vault wait equally long.
 const NETWORK_DEADLINE: u64 = 60_000;
+
+/// Returns the directory of the component store.
+type LocateStore = fn() -> Result<PathBuf, ConfigError>;
 
 /// A component, as the operator configured it.
 #[derive(Clone, Debug)]
@@ -73,11 +78,12 @@ impl ComponentConfig {
 }
 
 /// Reads every `component` block. A block without `path` or `source` configures the bundled
-/// component of that name.
+/// component of that name. `store` is called only for a block with a `source`.
 pub(crate) fn components(
     evaluator: Evaluator<'_>,
     body: &Body,
     directory: &Path,
+    store: LocateStore,
 ) -> Result<BTreeMap<String, ComponentConfig>, ConfigError> {
     let mut components: BTreeMap<_, _> = keyhost_components::BUNDLED
         .iter()
@@ -90,7 +96,7 @@ pub(crate) fn components(
         .collect();
 
     for block in body.blocks("component") {
-        let component = Reader { evaluator }.component(block, directory)?;
+        let component = Reader { evaluator }.component(block, directory, store)?;
         let name = component.name.clone();
         let earlier = components.insert(name.clone(), component);
         if earlier.is_some_and(|earlier| earlier.span.is_some()) {
@@ -108,12 +114,17 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    fn component(&self, block: &Block, directory: &Path) -> Result<ComponentConfig, ConfigError> {
+    fn component(
+        &self,
+        block: &Block,
+        directory: &Path,
+        store: LocateStore,
+    ) -> Result<ComponentConfig, ConfigError> {
         let name = block.labels.concat();
         let official = keyhost_components::named(&name);
         let source = ComponentSource::read(self.evaluator, block)?;
         let mut component = match (block.body.attribute("path"), official) {
-            _ if source.is_some() => ComponentConfig::new(name, store_directory()?),
+            _ if source.is_some() => ComponentConfig::new(name, store()?),
             (Some(path), _) => ComponentConfig::new(name, directory.join(self.string(path)?)),
             (None, Some(official)) => ComponentConfig::official(official),
             (None, None) => {
@@ -137,7 +148,8 @@ impl Reader<'_> {
             component.limits.set(Limit::Deadline, NETWORK_DEADLINE);
         }
         for attribute in nested_attributes(block, "limits") {
-            self.limit(attribute, &mut component.limits)?;
+            let (limit, amount) = self.limit(attribute)?;
+            component.limits.set(limit, amount);
         }
 
         component.span = Some(block.span.clone());
@@ -220,7 +232,7 @@ impl Reader<'_> {
             .collect()
     }
 
-    fn limit(&self, attribute: &Attribute, limits: &mut Limits) -> Result<(), ConfigError> {
+    fn limit(&self, attribute: &Attribute) -> Result<(Limit, u64), ConfigError> {
         let name = &attribute.name;
         let Some(limit) = Limit::ALL.into_iter().find(|limit| limit.name() == name) else {
             let known = Limit::ALL.map(Limit::name).join(", ");
@@ -249,8 +261,7 @@ impl Reader<'_> {
                 )
             })?;
 
-        limits.set(limit, amount);
-        Ok(())
+        Ok((limit, amount))
     }
 
     /// An error that quotes the attribute unmasked, because nothing in a `component` block is

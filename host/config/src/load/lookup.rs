@@ -17,7 +17,7 @@ pub const FILE_NAME: &str = "keyhost.hcl";
 /// Directories that hold copied or downloaded modules. For a path inside one, the search
 /// for a configuration starts at that directory's parent, so that the enclosing project
 /// chooses the key.
-const CACHES: [&str; 2] = [".terragrunt-cache", ".terraform"];
+pub(super) const CACHES: [&str; 2] = [".terragrunt-cache", ".terraform"];
 
 /// The configuration that applies to `directory`.
 ///

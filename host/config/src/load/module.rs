@@ -15,7 +15,7 @@ pub use crate::parse::layout::is_module_file;
 pub const GUARD_FILE: &str = "keyhost_override.tofu";
 
 /// The names of the keyhost configuration file, in HCL and in JSON.
-const OWN_FILES: [&str; 2] = ["keyhost.hcl", "keyhost.json"];
+pub(super) const OWN_FILES: [&str; 2] = ["keyhost.hcl", "keyhost.json"];
 
 /// The variables files that are read first.
 const FIRST_VARIABLES_FILES: [&str; 2] = ["terraform.tfvars", "terraform.tfvars.json"];

@@ -43,6 +43,9 @@ pub(super) fn run(global: &Global, command: &Add) -> anyhow::Result<()> {
     if !command.allow_unsigned {
         verify_signer(&mut artifact, &policy)?;
     }
+    if command.dry_run {
+        check_recorded_pin(&artifact, previous)?;
+    }
     let source = ComponentSource::new(artifact.reference().to_string(), policy.signer().cloned());
 
     let bytes = artifact.component(
@@ -119,6 +122,23 @@ pub(super) fn run(global: &Global, command: &Add) -> anyhow::Result<()> {
         files::shown(&target.path)
     ))?;
     suggest_pin(name, &target, previous, &component, kms.as_ref());
+    Ok(())
+}
+
+/// Fails if the block names this manifest, but pins another file. That file would run, although
+/// nobody has verified it. Without `--dry-run`, `add` repairs the block instead.
+fn check_recorded_pin(
+    artifact: &Artifact,
+    previous: Option<&ComponentConfig>,
+) -> keyhost_oci::Result<()> {
+    if let Some(previous) = previous
+        && let Some(sha256) = previous.sha256
+        && let Some(source) = &previous.source
+        && let Ok(recorded) = source.reference.parse::<Reference>()
+        && recorded.digest() == artifact.reference().digest()
+    {
+        artifact.check_pin(sha256)?;
+    }
     Ok(())
 }
 

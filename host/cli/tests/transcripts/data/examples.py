@@ -51,7 +51,9 @@ def check(step, status):
     step = Path(step)
     shown = step.with_suffix(".shown").read_text().splitlines()
     output = step.with_suffix(".output").read_text(errors="replace")
-    if (status != "0") != any(line.startswith("error:") for line in shown):
+    shows_difference = step.read_text().startswith("diff ") and bool(shown)
+    must_fail = shows_difference or any(line.startswith("error:") for line in shown)
+    if (status != "0") != must_fail:
         sys.exit(f"exit code {status}: {step.read_text()}{output}")
     remaining = iter(output.splitlines())
     for line in shown:

@@ -21,7 +21,7 @@ use super::target::Target;
 use crate::cli::oci::Add;
 use crate::cli::{Compliance, Global};
 use crate::commands::compliance;
-use crate::commands::oci::{Described, Staged, download_bar};
+use crate::commands::oci::{Described, Staged, download_bar, published_cases};
 use crate::{files, stderr};
 
 /// Runs the suite, and fails unless the component passes. The suite uses test secrets and no real
@@ -235,15 +235,13 @@ impl Installed {
     /// The case file that was published with the release or, for a local component, the case file
     /// next to the component's file.
     fn cases(&self, previous: &ComponentConfig) -> Option<PathBuf> {
-        let Some(source) = &previous.source else {
+        if previous.source.is_none() {
             let beside = previous.path.with_extension("compliance.toml");
             return (previous.official.is_none() && beside.is_file() && !beside.is_symlink())
                 .then_some(beside);
-        };
+        }
 
-        let reference = source.reference.parse().ok()?;
-        let mut artifact = Artifact::resolve(&reference, &Credentials::from_environment()).ok()?;
-        let cases = artifact.cases().ok().flatten()?;
+        let cases = published_cases(previous).ok().flatten()?;
         self.staged.save_cases(&cases).ok()
     }
 }
