@@ -110,6 +110,12 @@ pub(super) const KINDS: &[Kind] = &[
         [(local.set ^ (i32.add (local.get ^) (i32.const 1)))] {local.get 0 br_if 0 end }))"),
     kind("jump tables, with locals", 600, "(core module (func (param i32) (local [i64 ])
         (loop [(local.set ^ (i64.add (local.get ^) (i64.const 1)))] (br_table {0 } (local.get 0)))))"),
+    kind("jump tables, with only a default", 200, "(core module (func (param i32) (local [i32 ])
+        (block (br_if 0 (local.get 0)) [(local.set ^ (local.get 0))] {(if (local.get 0) (then (br_table 1 (local.get 0))))})
+        [(drop (local.get ^))]))"),
+    kind("branches on null, with locals", 450, "(core module (func (param funcref) (local [i32 ])
+        (block (drop (br_on_null 0 (local.get 0))) [(local.set ^ (i32.const %))] {(drop (br_on_null 0 (local.get 0)))})
+        [(drop (local.get ^))]))"),
     kind("jump tables", 20, "(core module (func (param i32) {block local.get 0 br_table [0 1 ] end }))"),
     kind("calls", 10_000, "(core module (func $f) (func {call $f }))"),
     kind("calls, indirect", 3_000, "(core module (type $t (func)) (table 9 funcref)
@@ -127,6 +133,14 @@ pub(super) const KINDS: &[Kind] = &[
     kind("functions, with values", 20, "(core module {(func (param i32) (result i32)
         local.get 0 [local.get 0 i32.eqz ] [i32.add ])})"),
     kind("memory growth", 3_000, "(core module (memory 0) (func (result i32) i32.const 0 {memory.grow }))"),
+    kind("memory growth, with locals", 550, "(core module (memory 0) (func (param i32) (result i32) (local [i32 ])
+        [(local.set ^ (i32.eqz (local.get %)))] {(drop (memory.grow (local.get 0)))}
+        [(local.set 0 (i32.add (local.get 0) (local.get ^)))] local.get 0))"),
+    kind("table copies", 850, "(core module (table 9 funcref) (func (param i32)
+        {(table.copy (local.get 0) (local.get 0) (local.get 0))}))"),
+    kind("table copies, with locals", 120, "(core module (table 9 funcref) (func (param i32) (result i32) (local [i32 ])
+        [(local.set ^ (i32.eqz (local.get %)))] {(table.copy (local.get 0) (local.get 0) (local.get 0))}
+        [(local.set 0 (i32.add (local.get 0) (local.get ^)))] local.get 0))"),
 
     // Allocations that every instance repeats.
     kind("per instance: data segments", 3_500, r#"(core module $m {(data "a")}) [(core instance (instantiate $m))]"#),

@@ -31,7 +31,10 @@ const BRANCH: u64 = 4 << 10;
 /// The cost of an operator that calls into the runtime, or checks the fuel and the deadline.
 const SLOW: u64 = 24 << 10;
 
-/// The cost of each operand and result of a `BRANCH` or `SLOW` operator.
+/// The cost of a slow operator that loops over the elements of a table.
+const TABLE_LOOP: u64 = 64 << 10;
+
+/// The cost of each operand and result of a branch or a slow operator.
 const PASSED: u64 = 2 << 10;
 
 /// The cost of each value that is live while another is computed. It counts only against the time
@@ -111,6 +114,11 @@ fn estimate_operator(
     let height = u64::from(validator.operand_stack_height());
     let blocks = validator.control_stack_height();
 
+    if let Some(expansion) = expansion(operator) {
+        locals.blocks += expansion.blocks;
+        return Ok(expansion.cost + PASSED * values + CARRIED * height * expansion.blocks);
+    }
+
     Ok(match *operator {
         Operator::LocalGet { local_index }
         | Operator::LocalSet { local_index }
@@ -126,7 +134,9 @@ fn estimate_operator(
             locals.blocks += 1;
             BRANCH + PASSED * values + CARRIED * height
         }
-        Operator::BrIf { relative_depth } => {
+        Operator::BrIf { relative_depth }
+        | Operator::BrOnNull { relative_depth }
+        | Operator::BrOnNonNull { relative_depth } => {
             locals.blocks += 1;
             locals.branch(blocks.saturating_sub(relative_depth));
             BRANCH + PASSED * values + CARRIED * height
@@ -138,17 +148,16 @@ fn estimate_operator(
         }
         Operator::Return | Operator::Call { .. } => BRANCH + PASSED * values,
         Operator::BrTable { ref targets } => {
-            for relative_depth in targets.targets() {
+            for relative_depth in targets.targets().chain([Ok(targets.default())]) {
                 locals.branch(blocks.saturating_sub(relative_depth?));
             }
-            BRANCH + PASSED / 2 * values * u64::from(targets.len())
+            BRANCH + PASSED / 2 * values * (u64::from(targets.len()) + 1)
         }
         Operator::I32Const { .. }
         | Operator::I64Const { .. }
         | Operator::F32Const { .. }
         | Operator::F64Const { .. }
         | Operator::V128Const { .. } => PLAIN,
-        _ if is_slow(operator) => SLOW + PASSED * values,
         _ if is_heavy(operator) => {
             *live_values += height;
             HEAVY
@@ -160,28 +169,37 @@ fn estimate_operator(
     })
 }
 
-fn is_slow(operator: &Operator<'_>) -> bool {
-    matches!(
-        operator,
+/// The code that the compiler generates for a slow operator.
+struct Expansion {
+    cost: u64,
+    /// Its branches and loops carry every live value, at the cost of this many basic blocks.
+    blocks: u64,
+}
+
+/// Returns `None` unless the operator is slow.
+fn expansion(operator: &Operator<'_>) -> Option<Expansion> {
+    let (cost, blocks) = match operator {
+        Operator::CallRef { .. }
+        | Operator::ReturnCall { .. }
+        | Operator::ReturnCallRef { .. }
+        | Operator::RefFunc { .. }
+        | Operator::DataDrop { .. }
+        | Operator::TableSet { .. }
+        | Operator::ElemDrop { .. } => (SLOW, 0),
         Operator::CallIndirect { .. }
-            | Operator::CallRef { .. }
-            | Operator::ReturnCall { .. }
-            | Operator::ReturnCallIndirect { .. }
-            | Operator::ReturnCallRef { .. }
-            | Operator::RefFunc { .. }
-            | Operator::MemoryGrow { .. }
-            | Operator::MemoryCopy { .. }
-            | Operator::MemoryFill { .. }
-            | Operator::MemoryInit { .. }
-            | Operator::DataDrop { .. }
-            | Operator::TableGet { .. }
-            | Operator::TableSet { .. }
-            | Operator::TableGrow { .. }
-            | Operator::TableFill { .. }
-            | Operator::TableCopy { .. }
-            | Operator::TableInit { .. }
-            | Operator::ElemDrop { .. }
-    )
+        | Operator::ReturnCallIndirect { .. }
+        | Operator::TableGet { .. } => (SLOW, 1),
+        Operator::MemoryGrow { .. }
+        | Operator::MemoryCopy { .. }
+        | Operator::MemoryFill { .. }
+        | Operator::MemoryInit { .. } => (SLOW, 2),
+        Operator::TableGrow { .. } | Operator::TableFill { .. } | Operator::TableInit { .. } => {
+            (TABLE_LOOP, 4)
+        }
+        Operator::TableCopy { .. } => (2 * TABLE_LOOP, 10),
+        _ => return None,
+    };
+    Some(Expansion { cost, blocks })
 }
 
 macro_rules! define_is_vector {

@@ -1,4 +1,6 @@
-use super::{MEMORY, check};
+use wasmparser::WasmFeatures;
+
+use super::{FEATURES, MEMORY, check};
 
 fn estimate(text: &str) -> wasmtime::Result<usize> {
     check(&wat::parse_str(format!("(component {text})")).expect("WAT"))
@@ -66,6 +68,94 @@ fn functions_that_each_fit_in_memory_can_together_take_too_long() {
         &format!("(core module {})", function.repeat(20)),
         "more time",
     );
+}
+
+/// Each operator that names a label, with code that uses it to leave the enclosing block. That
+/// block returns a reference.
+const BRANCHES: [(&str, &str); 5] = [
+    ("Br", "(block local.get 0 br 1)"),
+    ("BrIf", "local.get 0 local.get 1 br_if 0 drop"),
+    ("BrTable", "(block local.get 0 local.get 1 br_table 1)"),
+    ("BrOnNull", "local.get 0 local.get 0 br_on_null 0 drop drop"),
+    ("BrOnNonNull", "local.get 0 br_on_non_null 0"),
+];
+
+/// A function with a thousand locals that are live during `count` repetitions of `code`.
+fn with_live_locals(code: &str, count: usize) -> String {
+    let each = |operator: fn(usize) -> String| (2..1_002).map(operator).collect::<String>();
+    let types = each(|_| "i32 ".to_owned());
+    let sets = each(|local| format!("local.get 1 local.set {local} "));
+    let gets = each(|local| format!("local.get {local} drop "));
+    let code = format!("{code} ").repeat(count);
+
+    format!(
+        "(core module (memory 1) (table 1 funcref) (data \"\") (elem func)
+            (func (param funcref i32) (local {types})
+                (block (result funcref) {sets} {code} local.get 0) drop {gets}))"
+    )
+}
+
+macro_rules! define_operators {
+    ($(@$proposal:ident $operator:ident $({ $($field:ident: $type:ty),* })? => $visit:ident ($($arity:tt)*))*) => {
+        /// The proposal, name and fields of each operator that wasmparser knows.
+        const OPERATORS: &[(&str, &str, &[&str])] = &[
+            $((stringify!($proposal), stringify!($operator), &[$($(stringify!($field)),*)?])),*
+        ];
+    };
+}
+wasmparser::for_each_operator!(define_operators);
+
+#[test]
+fn every_enabled_operator_with_a_label_is_listed() {
+    let is_enabled = |proposal: &str| {
+        proposal == "mvp"
+            || FEATURES.contains(WasmFeatures::from_name(&proposal.to_uppercase()).expect(proposal))
+    };
+    let labels = ["relative_depth", "targets", "try_table", "resume_table"];
+
+    let enabled: Vec<_> = OPERATORS
+        .iter()
+        .filter(|(_, _, fields)| fields.iter().any(|field| labels.contains(field)))
+        .filter(|(proposal, _, _)| is_enabled(proposal))
+        .map(|(_, name, _)| *name)
+        .collect();
+
+    assert_eq!(enabled, BRANCHES.map(|(name, _)| name));
+}
+
+#[test]
+fn every_branch_is_charged_for_the_locals_that_it_merges() {
+    // Some of the branches are in a block, which alone stays within the budget.
+    assert!(estimate(&with_live_locals("(block)", 600)).is_ok());
+
+    for (name, code) in BRANCHES {
+        assert!(estimate(&with_live_locals(code, 100)).is_ok(), "{name}");
+        let error = estimate(&with_live_locals(code, 600)).expect_err(name);
+        assert!(error.to_string().contains("more memory"), "{name}: {error}");
+    }
+}
+
+#[test]
+fn an_operator_that_expands_to_branches_is_charged_for_the_live_locals() {
+    let three = "(i32.const 0) (i32.const 0) (i32.const 0)";
+    assert!(estimate(&with_live_locals("data.drop 0", 2_000)).is_ok());
+
+    for code in [
+        "(call_indirect (i32.const 0))",
+        "(return_call_indirect (i32.const 0))",
+        "(drop (table.get (i32.const 0)))",
+        "(drop (memory.grow (i32.const 0)))",
+        &format!("(memory.copy {three})"),
+        &format!("(memory.fill {three})"),
+        &format!("(memory.init 0 {three})"),
+        "(drop (table.grow (ref.null func) (i32.const 0)))",
+        "(table.fill (i32.const 0) (ref.null func) (i32.const 0))",
+        &format!("(table.init 0 {three})"),
+        &format!("(table.copy {three})"),
+    ] {
+        assert!(estimate(&with_live_locals(code, 100)).is_ok(), "{code}");
+        assert_refused(&with_live_locals(code, 2_000), "more memory");
+    }
 }
 
 #[test]
