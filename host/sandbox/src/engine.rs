@@ -6,6 +6,7 @@ mod clock;
 use std::io;
 use std::sync::Arc;
 
+use rustix::process::{Resource, getrlimit};
 use wasmtime::{Config, Enabled, PoolingAllocationConfig, WasmBacktraceDetails, WasmFeatures};
 
 use clock::Clock;
@@ -62,18 +63,21 @@ impl Engine {
     }
 
     /// Creates an engine for thousands of calls, including parallel ones. Memories are reserved
-    /// once and reused, which takes hundreds of gigabytes of address space.
+    /// once and reused, which takes hundreds of gigabytes of address space. If the process has a
+    /// limit on that or on its data, or the reservation fails, this is the same as [`Engine::new`].
     ///
     /// # Errors
-    /// [`EngineError`] if the address space cannot be reserved.
+    /// As for [`Engine::new`].
     pub fn pooling() -> Result<Self, EngineError> {
-        if is_address_space_small() {
+        // Even a pool that fits within a limit could leave too little for everything else.
+        let is_limited = |resource| getrlimit(resource).current.is_some();
+        if is_limited(Resource::As) || is_limited(Resource::Data) {
             return Self::new();
         }
 
         let mut config = config();
         config.allocation_strategy(pool());
-        Self::with(&mut config)
+        Self::with(&mut config).or_else(|_| Self::new())
     }
 
     fn with(native: &mut Config) -> Result<Self, EngineError> {
@@ -197,7 +201,7 @@ const USUAL_ADDRESS_SPACE: u64 = 64 << 30;
 /// Whether `ulimit -v` is too low for wasmtime's usual reservations. Guests then need a bounds
 /// check on each memory access, so they compile to different code.
 pub(crate) fn is_address_space_small() -> bool {
-    let limit = rustix::process::getrlimit(rustix::process::Resource::As);
+    let limit = getrlimit(Resource::As);
     limit
         .current
         .is_some_and(|limit| limit < USUAL_ADDRESS_SPACE)
