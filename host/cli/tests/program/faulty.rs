@@ -486,6 +486,29 @@ fn an_unsupported_wasi_version_is_reported() {
 }
 
 #[test]
+fn a_canonical_interface_name_is_not_mistaken_for_another_version_or_a_missing_grant() {
+    let export = r#"(export "keyhost:plugin/key-provider@0.2.0" (instance $i))"#;
+    for items in [
+        r#"(export "keyhost:plugin/key-provider@0.2" (versionsuffix ".0") (instance $i))"#,
+        r#"(export "keyhost:plugin/key-provider@0.2" (instance $i))"#,
+        &format!(r#"(import "keyhost:plugin/log@0.2" (versionsuffix ".0") (instance)) {export}"#),
+        &format!(r#"(import "wasi:io/poll@0.2" (versionsuffix ".6") (instance)) {export}"#),
+    ] {
+        let path = wat(
+            "canonical.wasm",
+            &format!("(component (instance $i) {items})"),
+        );
+        let refusal = run(program().arg("inspect").arg(path), b"");
+
+        assert_eq!(refusal.code, Some(4), "{refusal:?}");
+        assert!(
+            refusal.stderr.contains("has canonical interface names"),
+            "{refusal:?}"
+        );
+    }
+}
+
+#[test]
 fn every_missing_export_is_named() {
     let path = wat(
         "empty.wasm",

@@ -4,7 +4,7 @@ use keyhost_policy::grants::Grants;
 use keyhost_policy::kind::{CONTRACT, PluginKind};
 use keyhost_policy::kms;
 use keyhost_secrets::message::{Explain, Message, message};
-use wasmparser::{BinaryReaderError, Encoding, Parser, Payload};
+use wasmparser::{BinaryReaderError, ComponentExternName, Encoding, Parser, Payload};
 
 use crate::wasi;
 
@@ -42,7 +42,8 @@ impl Interface {
     /// Reads the interface of a component.
     ///
     /// # Errors
-    /// [`InterfaceError::Malformed`] and [`InterfaceError::CoreModule`].
+    /// [`InterfaceError::Malformed`], [`InterfaceError::CoreModule`] and
+    /// [`InterfaceError::CanonicalName`].
     pub fn of(bytes: &[u8]) -> Result<Self, InterfaceError> {
         if !bytes.starts_with(MAGIC) {
             let reason = "missing WebAssembly header".to_owned();
@@ -63,12 +64,12 @@ impl Interface {
                 Payload::End(_) => depth -= 1,
                 Payload::ComponentImportSection(section) if depth == 1 => {
                     for import in section {
-                        add(&mut interface.imports, import?.name.name)?;
+                        add(&mut interface.imports, import?.name)?;
                     }
                 }
                 Payload::ComponentExportSection(section) if depth == 1 => {
                     for export in section {
-                        add(&mut interface.exports, export?.name.name)?;
+                        add(&mut interface.exports, export?.name)?;
                     }
                 }
                 _ => {}
@@ -277,14 +278,29 @@ impl Interface {
     }
 }
 
-fn add(names: &mut Vec<String>, name: &str) -> Result<(), InterfaceError> {
+fn add(names: &mut Vec<String>, name: ComponentExternName<'_>) -> Result<(), InterfaceError> {
     if names.len() == MAXIMUM_NAMES {
         let reason = format!("it imports or exports more than {MAXIMUM_NAMES} names");
         return Err(InterfaceError::Malformed(reason));
     }
 
-    names.push(keyhost_secrets::shown_text::sanitize(name));
+    let shown = keyhost_secrets::shown_text::sanitize(name.name);
+    if is_canonical(name) {
+        return Err(InterfaceError::CanonicalName(shown));
+    }
+
+    names.push(shown);
     Ok(())
+}
+
+/// Whether a name has a shortened version, as in `wasi:io/poll@0.2`. Wasmtime cannot link it.
+fn is_canonical(name: ComponentExternName<'_>) -> bool {
+    let is_short = |version: &str| {
+        let is_number = |part: &str| part.parse::<u64>().is_ok();
+        version.splitn(2, '.').all(is_number)
+    };
+    let version = name.name.rsplit_once('@').map(|(_, version)| version);
+    name.version_suffix.is_some() || version.is_some_and(is_short)
 }
 
 /// Whether any grant would allow the import.
@@ -365,6 +381,8 @@ pub enum InterfaceError {
         /// How to grant it.
         hint: String,
     },
+    /// An import or export has a canonical name, whose version is shortened.
+    CanonicalName(String),
 }
 
 impl Explain for InterfaceError {
@@ -392,6 +410,10 @@ impl Explain for InterfaceError {
                 "does not export {}",
                 names.join(", "),
                 help = "rebuild it with this keyhost's `wit`"
+            ),
+            Self::CanonicalName(name) => message!(
+                "has canonical interface names, such as {name}, which keyhost does not support",
+                help = "build it with full versions in its names; with wasm-tools, omit --emit-canonical-names"
             ),
             Self::NotGranted { import, hint } => {
                 // `hint` has the text of all help lines, without the first label.
