@@ -12,6 +12,7 @@ use wasmtime::{FrameInfo, Store, Trap, WasmBacktrace};
 use wasmtime_wasi::I32Exit;
 
 use super::call_state::State;
+use super::transfer;
 
 /// The maximum number of frames in a backtrace.
 const MAXIMUM_FRAMES: usize = 20;
@@ -95,6 +96,7 @@ impl Fault {
             (Some(trap), _) => describe(*trap),
             (None, Some(I32Exit(status))) => format!("exit was called with status {status}"),
             (None, None) if error.root_cause().is::<io::Error>() => return Self::internal(error),
+            (None, None) if transfer::is_exceeded(error) => transfer::reason(&store.data().sandbox),
             (None, None) => store.data().sanitize(&error.root_cause().to_string()),
         };
 

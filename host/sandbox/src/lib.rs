@@ -17,4 +17,5 @@ pub mod observer;
 pub mod plugins;
 pub mod recipe;
 mod sandbox;
+mod transfer;
 mod wasi;

@@ -29,7 +29,7 @@ use error::RequestError;
 use transport::Transport;
 
 /// The maximum size of the headers of a request or response, in bytes.
-const MAXIMUM_HEADERS: usize = 16 << 10;
+pub(crate) const MAXIMUM_HEADERS: usize = 16 << 10;
 
 /// The maximum size of a request or response body, in bytes.
 pub(crate) const MAXIMUM_BODY: usize = 1 << 20;

@@ -11,8 +11,8 @@ use wasmtime::{Store, UpdateDeadline};
 use crate::call_state::State;
 use crate::engine::{Engine, TICK};
 use crate::fault::Fault;
-use crate::network::MAXIMUM_BODY;
 use crate::observer::Observer;
+use crate::transfer;
 
 /// How many resources, such as requests, responses and their parts, a component with the `network`
 /// grant may hold at once. Each is at most as large as an HTTP body, and no other limit counts
@@ -102,11 +102,7 @@ impl Sandbox {
             .set_fuel(self.limits.get(Limit::Fuel))
             .map_err(|error| Fault::internal(&error))?;
         set_deadline(&mut store);
-
-        // Limit the size of a host call's arguments, because wasmtime copies them before any other
-        // limit applies.
-        let metadata = usize::try_from(self.limits.get(Limit::Metadata)).unwrap_or(usize::MAX);
-        store.set_hostcall_fuel(MAXIMUM_BODY.max(metadata.saturating_mul(2)));
+        store.set_hostcall_fuel(usize::try_from(transfer::maximum(self)).unwrap_or(usize::MAX));
 
         if !self.grants.network.is_empty() {
             store.data_mut().table.set_max_capacity(MAXIMUM_RESOURCES);

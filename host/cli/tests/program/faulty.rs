@@ -17,6 +17,7 @@ use keyhost_sandbox::plugins::error::CallError;
 
 use crate::support::{Recorded, cache, component, guest, parse, program, run};
 
+mod transfers;
 mod wasi;
 
 const ENCRYPTION: &str =
@@ -634,7 +635,10 @@ fn a_derivation_with_a_huge_salt_is_refused_before_it_starts() {
         .result
         .expect_err("refused")
         .to_string();
-    assert!(error.contains("too much data is being copied"), "{error}");
+    assert!(
+        error.contains("exceeded the limit of 1,048,576 bytes"),
+        "{error}"
+    );
 }
 
 #[test]
@@ -644,7 +648,10 @@ fn a_huge_descriptor_is_refused() {
         .result
         .expect_err("refused")
         .to_string();
-    assert!(error.contains("too much data is being copied"), "{error}");
+    assert!(
+        error.contains("exceeded the limit of 1,048,576 bytes"),
+        "{error}"
+    );
 }
 
 #[test]

@@ -10,7 +10,7 @@ use keyhost_policy::log::{Crash, Level, LogSink};
 use tempfile::TempDir;
 
 use crate::listener::Listener;
-use crate::support::{cache, component, program, run};
+use crate::support::{cache, component, componentize, program, run};
 
 const RESPONSE: &str = "HTTP/1.1 204 No Content\r\n\r\n";
 
@@ -34,12 +34,7 @@ impl Fixture {
         let text = include_str!("network/client.wat")
             .replace("@AUTHORITY@", fixture.host())
             .replace("@TOKEN@", TOKEN);
-        let module = fixture.directory.path().join("module.wasm");
-        fs::write(&module, wat::parse_str(text).expect("WAT")).expect("write");
-
-        let mut command = program();
-        command.arg("componentize").arg(module);
-        run(command.arg("--output").arg(fixture.path()), b"").expect_success();
+        componentize(&text, &fixture.path());
         fixture
     }
 

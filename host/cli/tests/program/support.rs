@@ -100,6 +100,16 @@ pub(crate) fn program() -> Command {
     command
 }
 
+/// Assembles a core module, and writes its component to `output`.
+pub(crate) fn componentize(wat: &str, output: &Path) {
+    let module = output.with_extension("core");
+    fs::write(&module, wat::parse_str(wat).expect("WAT")).expect("write");
+
+    let mut command = program();
+    command.arg("componentize").arg(module);
+    run(command.arg("--output").arg(output), b"").expect_success();
+}
+
 /// The program's peak resident set size, in bytes. Returns `None` after the child has exited, and
 /// before its `execve` call, when it still has its parent's memory.
 pub(crate) fn peak_memory(child: &Child) -> Option<usize> {

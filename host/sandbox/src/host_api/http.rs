@@ -2,17 +2,17 @@
 
 use http_body_util::{BodyExt, Channel, Limited};
 use keyhost_policy::limits::Limit;
-use wasmtime::component::{Linker, Resource};
+use wasmtime::component::{Linker, LinkerInstance, Resource};
 use wasmtime_wasi::runtime::with_ambient_tokio_runtime;
-use wasmtime_wasi_http::p2::bindings::http::types::HostOutgoingRequest as _;
+use wasmtime_wasi_http::p2::bindings::http::types::{HostOutgoingRequest as _, Method};
 use wasmtime_wasi_http::p2::body::{HostOutgoingBody, HyperOutgoingBody};
 use wasmtime_wasi_http::p2::types::{HostOutgoingRequest, HostOutgoingResponse};
 use wasmtime_wasi_http::{Error, WasiHttpCtxView, WasiHttpView};
 
 use crate::call_state::State;
-use crate::network::MAXIMUM_BODY;
+use crate::network::{MAXIMUM_BODY, MAXIMUM_HEADERS};
 
-/// The interface whose `body` methods are replaced, as wasmtime-wasi-http names it.
+/// The interface whose methods are replaced, as wasmtime-wasi-http names it.
 const TYPES: &str = "wasi:http/types@0.2.12";
 
 impl WasiHttpView for State {
@@ -42,9 +42,36 @@ pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> 
             Ok((Err::<Resource<HostOutgoingBody>, ()>(()),))
         },
     )?;
+    limit_request_line(&mut types)?;
     linker.allow_shadowing(false);
 
     Ok(())
+}
+
+/// Refuses a method or an authority that is longer than all headers may be. Each request keeps its
+/// own, and no limit counts that memory.
+fn limit_request_line(types: &mut LinkerInstance<'_, State>) -> wasmtime::Result<()> {
+    types.func_wrap(
+        "[method]outgoing-request.set-method",
+        |mut store, (request, method): (Resource<HostOutgoingRequest>, Method)| {
+            if matches!(&method, Method::Other(name) if name.len() > MAXIMUM_HEADERS) {
+                return Ok((Err(()),));
+            }
+            Ok((store.data_mut().http().set_method(request, method)?,))
+        },
+    )?;
+    types.func_wrap(
+        "[method]outgoing-request.set-authority",
+        |mut store, (request, authority): (Resource<HostOutgoingRequest>, Option<String>)| {
+            if authority
+                .as_ref()
+                .is_some_and(|text| text.len() > MAXIMUM_HEADERS)
+            {
+                return Ok((Err(()),));
+            }
+            Ok((store.data_mut().http().set_authority(request, authority)?,))
+        },
+    )
 }
 
 /// Opens a request body, and buffers it while the guest writes. Otherwise, a guest that writes
