@@ -226,3 +226,55 @@ async fn collect(
     };
     Ok(Request::from_parts(head, body.to_bytes().to_vec()))
 }
+
+#[cfg(test)]
+mod tests {
+    use std::io::{Read, Write};
+    use std::net::TcpListener;
+    use std::thread;
+
+    use keyhost_policy::log::NoLog;
+    use wasmtime_wasi::runtime::in_tokio;
+
+    use super::{
+        Arc, Client, Duration, Hooks, Request, RequestOptions, Transport, WasiBody, WasiHttpHooks,
+        ready,
+    };
+
+    #[test]
+    fn the_timeouts_of_a_request_are_ignored() {
+        let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
+        let host = listener.local_addr().expect("address").to_string();
+        thread::spawn(move || {
+            let (mut connection, _) = listener.accept()?;
+            let _ = connection.read(&mut [0; 4096])?;
+            connection.write_all(b"HTTP/1.1 204 No Content\r\n\r\n")
+        });
+
+        let request = Request::get(format!("http://{host}/")).body(WasiBody::default());
+        let options = RequestOptions {
+            connect_timeout: Some(Duration::ZERO),
+            first_byte_timeout: Some(Duration::ZERO),
+            between_bytes_timeout: Some(Duration::ZERO),
+        };
+        let client = Client {
+            transport: Transport::Real {
+                granted: vec![host],
+            },
+            component: "it".to_owned(),
+            log: Arc::new(NoLog),
+            observer: None,
+        };
+        let mut hooks = Hooks {
+            client: Arc::new(client),
+            sent: 0,
+            credentials: Vec::new(),
+            remaining_time: Duration::from_secs(600),
+        };
+
+        let written = Box::new(ready(Ok(())));
+        let pending = hooks.send_request(request.expect("request"), Some(options), written);
+        let (response, _) = in_tokio(Box::into_pin(pending)).expect("a response");
+        assert_eq!(response.status(), 204);
+    }
+}

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
-use keyhost::component::{Component, Engine, Given, Limits, Observer, Request};
+use keyhost::component::{Component, Engine, Given, Limit, Limits, Observer, Request};
 use keyhost_policy::log::{Crash, Level, LogSink};
 use tempfile::TempDir;
 
@@ -25,15 +25,21 @@ struct Fixture {
 
 impl Fixture {
     fn new() -> Self {
+        Self::with(RESPONSE, 1)
+    }
+
+    /// `check` sends this many `requests`, and the server gives each the same `response`.
+    fn with(response: &str, requests: u32) -> Self {
         let fixture = Self {
             directory: tempfile::tempdir().expect("directory"),
-            server: Listener::start(RESPONSE.to_owned()),
+            server: Listener::start(response.to_owned()),
             log: Arc::default(),
         };
 
         let text = include_str!("network/client.wat")
             .replace("@AUTHORITY@", fixture.host())
-            .replace("@TOKEN@", TOKEN);
+            .replace("@TOKEN@", TOKEN)
+            .replace("@REQUESTS@", &requests.to_string());
         componentize(&text, &fixture.path());
         fixture
     }
@@ -48,7 +54,8 @@ impl Fixture {
 
     fn load(&self, granted: &str) -> Component {
         let path = self.path();
-        let limits = Limits::default();
+        let mut limits = Limits::default();
+        limits.set(Limit::Deadline, 600_000);
         let mut request = Request::new(&path, None, &limits);
         request.grants.network = vec![granted.to_owned()];
 
@@ -168,6 +175,33 @@ fn another_port_of_a_granted_host_is_not_contacted() {
     let log = fixture.log().concat();
     assert!(log.contains("is not granted"), "{log}");
     assert_eq!(fixture.connections(), 0);
+}
+
+#[test]
+fn a_response_can_have_one_mebibyte() {
+    for (size, is_allowed) in [(1 << 20, true), ((1 << 20) + 1, false)] {
+        let body = "a".repeat(size);
+        let response = format!("HTTP/1.1 200 OK\r\nContent-Length: {size}\r\n\r\n{body}");
+        let fixture = Fixture::with(&response, 1);
+
+        assert_eq!(is_answered(&fixture.load(fixture.host())), is_allowed);
+        let log = fixture.log().concat();
+        assert_eq!(
+            log.contains("larger than 1048576 bytes"),
+            !is_allowed,
+            "{log}"
+        );
+        assert_eq!(fixture.connections(), 1);
+    }
+}
+
+#[test]
+fn requests_after_the_32nd_fail_with_one_warning() {
+    let fixture = Fixture::with(RESPONSE, 40);
+
+    assert!(!is_answered(&fixture.load(fixture.host())));
+    assert_eq!(fixture.log(), ["more than 32 requests in one call"]);
+    assert_eq!(fixture.connections(), 32);
 }
 
 #[test]

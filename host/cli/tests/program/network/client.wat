@@ -1,5 +1,5 @@
 ;; A key provider that sends a request in each of its functions. The test fills in the server's
-;; address and the token. Strings end at their first zero byte.
+;; address, the token and a number of requests. Strings end at their first zero byte.
 (module
   (import "keyhost:plugin/log@0.2.0" "write" (func $log (param i32 i32 i32)))
   (import "wasi:http/types@0.2.0" "[constructor]fields" (func $new_fields (result i32)))
@@ -79,9 +79,13 @@
       (call $string (select (i32.const 144) (i32.const 160) (call $send))))
     (i32.const 64))
 
-  ;; Fails unless the request is answered.
+  ;; Sends several requests, and fails unless the last is answered.
   (func (export "keyhost:plugin/configuration@0.2.0#check") (param i32 i32) (result i32)
-    (i32.store8 (i32.const 64) (i32.eqz (call $send)))
+    (local $sent i32)
+    (loop $next
+      (i32.store8 (i32.const 64) (i32.eqz (call $send)))
+      (local.set $sent (i32.add (local.get $sent) (i32.const 1)))
+      (br_if $next (i32.lt_u (local.get $sent) (i32.const @REQUESTS@))))
     (call $store_string (i32.const 68) (call $string (i32.const 160)))
     (i32.const 64))
 
