@@ -120,7 +120,13 @@ impl ComponentSource {
         sha256: Digest,
         previous: Option<&Self>,
     ) -> Result<(), ConfigError> {
-        editor.remove("path")?;
+        // In HCL, `source` takes over the line of `path`, so that a comment there keeps its subject.
+        match editor.syntax {
+            Syntax::Hcl => {
+                editor.update(hcl::rename(&editor.text, &editor.name, "path", "source"))?
+            }
+            Syntax::Json => editor.remove("path")?,
+        }
         editor.set(None, "source", &self.reference.as_str().into())?;
         editor.set(None, "sha256", &sha256.to_string().into())?;
         if previous.is_some_and(|previous| previous.signer == self.signer) {

@@ -6,13 +6,11 @@ use std::ops::Range;
 use hcl_edit::Span as _;
 use hcl_edit::structure::Block;
 
-/// Deletes a span, and its lines if nothing else is on them but a comment at the end.
+/// Deletes a span, and its lines if nothing else is on them.
 pub(super) fn delete(text: &str, mut span: Range<usize>) -> Option<String> {
     let before = line_before(text, span.start);
     let after = text[span.end..].split_inclusive('\n').next()?;
-    let rest = after.trim();
-    let is_comment = rest.starts_with('#') || rest.starts_with("//");
-    if before.trim().is_empty() && (rest.is_empty() || is_comment) {
+    if before.trim().is_empty() && after.trim().is_empty() {
         span = span.start - before.len()..span.end + after.len();
     }
     Some(replace(text, span, ""))

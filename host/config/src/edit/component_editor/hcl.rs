@@ -76,6 +76,15 @@ fn next_line(text: &str, end: usize) -> Option<usize> {
     Some(text.len() - rest.len())
 }
 
+/// Renames an attribute, if the block has it.
+pub(super) fn rename(text: &str, name: &str, old: &str, new: &str) -> Option<String> {
+    let body = native::structure(text)?;
+    match component(&body, name).and_then(|block| block.body.get_attribute(old)) {
+        Some(attribute) => Some(replace(text, attribute.key.span()?, new)),
+        None => Some(text.to_owned()),
+    }
+}
+
 pub(super) fn remove(text: &str, name: &str, item: &str) -> Option<String> {
     let body = native::structure(text)?;
     let span = component(&body, name).and_then(|block| match block.body.get_attribute(item) {
