@@ -27,7 +27,7 @@ use crate::context::{Context, Options, Previous};
 use crate::finding::limit_advice;
 use crate::hosted::HostedComponent;
 use crate::mock::{self, Mock};
-use crate::report::{Gaps, Report, Responses, Verdict};
+use crate::report::{Report, Responses, Verdict};
 use crate::runner;
 use crate::suites::properties::attributes_that_select_the_key;
 use crate::suites::upgrade;
@@ -56,7 +56,8 @@ pub struct Harness {
     grants: Vec<Grant>,
     mock: Option<Mock>,
     cases: Option<LoadedCases>,
-    gaps: Gaps,
+    allows_gaps: bool,
+    has_storage: bool,
     limits: Limits,
     previous: Option<PathBuf>,
     checks: Vec<Check>,
@@ -104,7 +105,8 @@ impl Harness {
             grants: Vec::new(),
             mock: None,
             cases: None,
-            gaps: Gaps::Fail,
+            allows_gaps: false,
+            has_storage: true,
             limits: Limits::default(),
             previous: None,
             checks: runner::checks(),
@@ -126,11 +128,7 @@ impl Harness {
     #[doc(hidden)]
     #[must_use]
     pub fn allowing_gaps(mut self, allows_gaps: bool) -> Self {
-        self.gaps = if allows_gaps {
-            Gaps::Warned
-        } else {
-            Gaps::Fail
-        };
+        self.allows_gaps = allows_gaps;
         self
     }
 
@@ -243,7 +241,7 @@ impl Harness {
         });
         let mut context = release.context(self.options);
         context.previous = previous.as_ref();
-        if self.gaps != Gaps::Fail && context.declared == Some(&Declared::default()) {
+        if self.allows_gaps && context.declared == Some(&Declared::default()) {
             context.declared = None;
         }
 
@@ -251,10 +249,12 @@ impl Harness {
 
         report.crash = first_crash(&release.component, &report.verdict.component, &judgements);
         report.verdict.result = Ok(judgements);
-        let ignores_required = &context.recorded.ignores_required_attribute;
-        report
-            .verdict
-            .allow_gaps(self.gaps, ignores_required.load(Ordering::Relaxed));
+        if self.allows_gaps {
+            let ignores_required = &context.recorded.ignores_required_attribute;
+            report
+                .verdict
+                .allow_gaps(ignores_required.load(Ordering::Relaxed));
+        }
         report.notes = [notes, report.verdict.unexplained_skips()].concat();
         report.selects_key = attributes_that_select_the_key(&context);
     }
@@ -382,7 +382,7 @@ impl Harness {
         Grants {
             secrets: grants.contains(&Grant::Secrets),
             choose_keys: grants.contains(&Grant::ChooseKeys),
-            storage: true,
+            storage: self.has_storage,
             network: match &self.mock {
                 Some(mock) => vec![mock.host()],
                 None if grants.contains(&Grant::Network) => Grants::to_look_at().network,

@@ -12,7 +12,6 @@ use keyhost_secrets::message::shell_word;
 
 use crate::check::{Gap, Judgement, Note, Outcome};
 use crate::suites;
-use crate::untrusted::shown;
 
 /// The result of [`Harness::test`](crate::Harness::test). It displays as the text report.
 #[derive(Clone, Debug)]
@@ -44,17 +43,6 @@ pub(crate) struct Operand {
     pub(crate) name: String,
     pub(crate) config: String,
     pub(crate) grants: Vec<&'static str>,
-}
-
-/// What becomes of a finding that may only show a gap in the case file.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Gaps {
-    /// It counts like any other, because the case file is the author's.
-    Fail,
-    /// A missing case is a note, and an attribute that shows no effect is a warning.
-    Warned,
-    /// Both are notes, so that they pass with `--strict` too.
-    Noted,
 }
 
 impl Report {
@@ -177,12 +165,9 @@ impl Verdict {
         }
     }
 
-    /// Applies `gaps`. No case excuses a component that ignores a required attribute.
-    pub(crate) fn allow_gaps(&mut self, gaps: Gaps, ignores_required_attribute: bool) {
-        if gaps == Gaps::Fail {
-            return;
-        }
-
+    /// Skips each check that only asked for another case, and only warns about an attribute whose
+    /// effect another case might show. No case excuses a component that ignores a required attribute.
+    pub(crate) fn allow_gaps(&mut self, ignores_required_attribute: bool) {
         for Judgement { check, outcome, .. } in self.result.iter_mut().flatten() {
             if let Outcome::Failed(findings) | Outcome::Warned(findings) = outcome
                 && let [missing] = &findings[..]
@@ -194,17 +179,6 @@ impl Verdict {
                 && !ignores_required_attribute
             {
                 *outcome = Outcome::Warned(std::mem::take(findings));
-            }
-
-            if let Outcome::Warned(findings) = outcome
-                && check.gap == Some(Gap::UnshownEffect)
-                && gaps == Gaps::Noted
-            {
-                let unshown: Vec<_> = findings
-                    .iter()
-                    .map(|finding| format!("{}: {}", finding.case, finding.actual))
-                    .collect();
-                *outcome = Outcome::Skipped(shown(&unshown.join("; ")));
             }
         }
     }

@@ -13,7 +13,7 @@ use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::{file, shown_text};
 
 use super::{Grant, Harness, LoadedCases};
-use crate::report::{Gaps, Operand, Report, Verdict};
+use crate::report::{Operand, Report, Verdict};
 
 /// The blocks that pin one digest with the same grants.
 #[doc(hidden)]
@@ -23,6 +23,8 @@ pub struct Pinned {
     limits: Limits,
     /// The first block of each origin.
     blocks: Vec<Block>,
+    /// Whether the same blocks pin other components too.
+    has_others: bool,
 }
 
 struct Block {
@@ -59,7 +61,7 @@ impl Pinned {
         let mut positions = BTreeMap::new();
         for (file, config) in blocks {
             let position = *positions
-                .entry((config.sha256, grant_names(&config)))
+                .entry((config.sha256, grant_names(&config), config.grants.storage))
                 .or_insert(groups.len());
 
             if position == groups.len() {
@@ -67,9 +69,15 @@ impl Pinned {
                     grants: grants(&config),
                     limits: Limits::default(),
                     blocks: Vec::new(),
+                    has_others: false,
                 });
             }
             groups[position].add(Block::new(file, config));
+        }
+
+        let has_others = groups.len() > 1;
+        for group in &mut groups {
+            group.has_others = has_others;
         }
         groups
     }
@@ -135,10 +143,7 @@ impl Harness {
     /// that loading it reports why.
     fn without_repeats<'a>(&self, mut all: Vec<Located<'a>>, limits: &Limits) -> Vec<Located<'a>> {
         // The first copy decides whether gaps are allowed, and a copy without cases adds nothing.
-        all.sort_by_cached_key(|copy| {
-            let has_cases = copy.path.with_extension("compliance.toml").exists();
-            (!has_cases, !copy.is_published())
-        });
+        all.sort_by_cached_key(|copy| (!copy.has_cases(), !copy.is_published()));
 
         let mut tested = Vec::new();
         all.retain(|copy| {
@@ -160,20 +165,41 @@ impl Harness {
         all
     }
 
-    fn test_located(&self, pinned: &Pinned, component: &Located<'_>) -> Report {
+    /// This harness, with the grants and limits of the blocks.
+    fn for_blocks(&self, pinned: &Pinned, component: &Located<'_>) -> Self {
         let mut harness = self.clone();
         harness.grants.clone_from(&pinned.grants);
+        harness.has_storage = component.block.config.grants.storage;
         harness.limits.clone_from(&pinned.limits);
         harness.options.fuel = self.options.fuel.max(pinned.limits.get(Limit::Fuel));
         harness.options.memory = self.options.memory.max(pinned.limits.get(Limit::Memory));
-        if !pinned.grants.contains(&Grant::Network) {
-            harness.mock = None;
+        harness.allows_gaps = self.cases.is_some() || !component.is_published();
+
+        // One mock cannot be the service of every component, and would replace their examples.
+        let mock = harness.mock.take();
+        if mock.is_some()
+            && pinned.grants.contains(&Grant::Network)
+            && (!pinned.has_others || harness.needs_mock(&component.path))
+        {
+            harness.mock = mock;
         }
-        if self.cases.is_some() || !component.is_published() {
-            harness.gaps = Gaps::Noted;
+        harness
+    }
+
+    fn needs_mock(&self, path: &Path) -> bool {
+        self.clone().with_checks(Vec::new()).test(path).needs_mock
+    }
+
+    fn test_located(&self, pinned: &Pinned, component: &Located<'_>) -> Report {
+        let block = component.block;
+        if component.is_published() && !component.has_cases() && self.cases.is_none() {
+            return block.refused(&message!(
+                "the component was published without a case file",
+                help = "ask the publisher for one; meanwhile, test it by its type with --cases, or pin a copy of its file with your own case file"
+            ));
         }
 
-        let block = component.block;
+        let harness = self.for_blocks(pinned, component);
         let mut report = harness.test_as(&component.path, block.name(), block.config.sha256);
         report.operand = Some(block.operand());
 
@@ -258,6 +284,10 @@ impl Block {
 impl Located<'_> {
     fn is_published(&self) -> bool {
         self.block.config.source.is_some()
+    }
+
+    fn has_cases(&self) -> bool {
+        self.path.with_extension("compliance.toml").exists()
     }
 
     fn matches_pin(&self, limits: &Limits) -> bool {

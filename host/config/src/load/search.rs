@@ -5,9 +5,10 @@ use std::collections::{BTreeSet, VecDeque};
 use std::path::{Component, Path, PathBuf};
 use std::{env, fs, io};
 
+use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text;
 
-use super::lookup::{CACHES, relative_to};
+use super::lookup::{self, CACHES, relative_to};
 use super::module::OWN_FILES;
 use super::paths::{canonical, identity};
 use crate::source::ConfigError;
@@ -19,18 +20,38 @@ const GENERATED: [&str; 2] = [".git", ".terragrunt-stack"];
 /// them. The paths are sorted, and relative to the working directory.
 pub(crate) fn configurations(operands: &[PathBuf]) -> Result<Vec<PathBuf>, ConfigError> {
     let mut files = Vec::new();
+    let mut empty = Vec::new();
     for operand in operands {
         let path = relative(operand);
-        if Path::new(".").join(&path).is_dir() {
-            files.extend(search(path)?);
-        } else {
+        if !Path::new(".").join(&path).is_dir() {
             files.push(path);
+            continue;
         }
+
+        let found = search(path)?;
+        if found.is_empty() {
+            empty.push(operand);
+        }
+        files.extend(found);
     }
 
     files.sort();
     let mut seen = BTreeSet::new();
     files.retain(|file| seen.insert(identity(file)));
+
+    // An empty list would pass a check, although keyhost runs a parent's components there.
+    for directory in empty {
+        if let Some(parent) = lookup::find(directory)?
+            && !seen.contains(&identity(&parent))
+        {
+            return Err(ConfigError::from(message!(
+                "{} has no configuration of its own, but uses {}",
+                shown_text::path(directory),
+                shown_text::path(&parent),
+                help = "pass that file, or the root of the repository"
+            )));
+        }
+    }
     Ok(files)
 }
 

@@ -1,6 +1,7 @@
 //! Works out which components the operands of `keyhost compliance` name.
 
 use std::path::{Path, PathBuf};
+use std::slice;
 
 use anyhow::ensure;
 use keyhost_compliance::Pinned;
@@ -44,7 +45,7 @@ impl Operands {
         let mut resolved = Self::default();
         let mut types = Vec::new();
         for operand in operands {
-            match type_name(global, operand) {
+            match type_name(global, operand)? {
                 Some(name) => types.push(name),
                 None => resolved.add_path(operand),
             }
@@ -174,15 +175,28 @@ impl Operands {
     }
 }
 
-/// The operand as a possible type. An existing file wins. So does a directory, except with `--config`,
-/// because a component's project often has the name of its type.
-fn type_name<'a>(global: &Global, operand: &'a Path) -> Option<&'a str> {
-    let is_path = if operand.is_dir() {
-        global.config.is_none()
-    } else {
-        operand.exists()
+/// The operand as a possible type. An existing file wins. A component's project often has the name of
+/// its type, and the choice between those two must be explicit, because either would pass for the other.
+fn type_name<'a>(global: &Global, operand: &'a Path) -> Result<Option<&'a str>, UsageError> {
+    let Some(name) = operand.to_str().filter(|name| is_name(name)) else {
+        return Ok(None);
     };
-    operand.to_str().filter(|name| !is_path && is_name(name))
+    if !operand.is_dir() {
+        return Ok((!operand.exists()).then_some(name));
+    }
+    if global.config.is_some() {
+        return Ok(Some(name));
+    }
+
+    let config = global.config_path();
+    if Listing::read(slice::from_ref(&config)).is_ok_and(|listing| listing.has_type(name)) {
+        return Err(UsageError::new(message!(
+            "{name} is both a directory and a configured type",
+            help = "write ./{name} for the directory, or add `--config {}` for the type",
+            files::in_shell(&config)
+        )));
+    }
+    Ok(None)
 }
 
 fn needs_one(summary: &str, pinned: &[Pinned]) -> UsageError {

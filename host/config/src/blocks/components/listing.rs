@@ -77,6 +77,11 @@ impl Listing {
         Ok(listing)
     }
 
+    /// Whether a block has this type.
+    pub fn has_type(&self, name: &str) -> bool {
+        self.blocks.iter().any(|block| block.name == name)
+    }
+
     /// An error for each block with a value that is not a literal. The list is incomplete unless
     /// this is empty.
     pub fn unknown(&self) -> &[ConfigError] {
@@ -198,7 +203,7 @@ impl Lister<'_> {
             .find(|(_, attribute)| !is_literal(&attribute.value.expression))?;
 
         let message = message!(
-            "`{}` of the component \"{}\" is not a literal, so it can change without a change to the block",
+            "`{}` of the component \"{}\" is not a literal, so its value cannot be reviewed here",
             attribute.name,
             block.labels.concat(),
             help = "write the value itself in the block"
