@@ -66,6 +66,16 @@ function crash(error) {
 }
 
 /**
+ * Lets `provide` throw a message, as `fetch` and every other function do.
+ * @type {(error: any) => {tag: string, val: string}}
+ */
+function providerError(error) {
+  if (typeof error === "string") return { tag: "key-provider-failure", val: error };
+  if (!error?.tag) crash(new TypeError(`provide must throw a string or { tag, val }, not ${format(error)}`));
+  return error;
+}
+
+/**
  * Wraps the functions of an exported interface.
  * @type {(app: Record<string, any>, name: string) => object}
  */
@@ -80,8 +90,7 @@ export function logged(app, name) {
       return app[name][method](...values);
     } catch (error) {
       if (error instanceof Error) crash(error);
-      if (method === "provide" && !error?.tag) crash(new TypeError(`provide must throw { tag, val }, not ${format(error)}`));
-      throw error;
+      throw method === "provide" ? providerError(error) : error;
     }
   }
   return new Proxy({}, { get: (_, method) => (...values) => call(String(method), values) });

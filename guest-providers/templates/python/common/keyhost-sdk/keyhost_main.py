@@ -75,10 +75,25 @@ class Interface:
         return lambda *arguments: call(method, *arguments)
 
 
+class KeyProviderInterface(Interface):
+    """Lets `provide` raise `Err` with a message, as `fetch` and every other method do."""
+
+    def provide(self, *arguments: Any) -> Any:
+        try:
+            return super().__getattr__("provide")(*arguments)
+        except Err as error:
+            if not isinstance(error.value, str):
+                raise
+            # Only a key provider has these bindings.
+            bindings = importlib.import_module("wit_world.exports.key_provider")
+            raise Err(bindings.Error_KeyProviderFailure(error.value)) from None
+
+
 def __getattr__(name: str) -> Callable[[], Interface]:
     """componentize-py looks up each exported interface's class in this module."""
     implementation = getattr(app, name)
-    return lambda: Interface(implementation())
+    interface = KeyProviderInterface if name == "KeyProvider" else Interface
+    return lambda: interface(implementation())
 
 
 OUTPUTS = Output(log.Level.DEBUG, sys.stdout), Output(log.Level.INFO, sys.stderr)
