@@ -8,7 +8,7 @@
  * Usage: node build.js COMPONENTIZE_QJS OUTPUT ARGUMENT...
  */
 
-import { execFileSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
@@ -55,6 +55,18 @@ function integerType(program) {
   return major === 0 && minor < 5 ? "Number" : "BigInt";
 }
 
+/**
+ * componentize-qjs takes an interface that the world lacks for a missing file.
+ * @type {(errors: string) => string}
+ */
+function explain(errors) {
+  const [, name, file] = /Error resolving module '((?:keyhost|wasi):[^']*)' from '\/?([^']*)'/.exec(errors) ?? [];
+  if (!name) return errors;
+  return `error: ${file} imports ${name}, but wit/project.wit does not
+help: uncomment the imports of that grant in wit/project.wit, or correct the module's name
+`;
+}
+
 const [program, output, ...options] = process.argv.slice(2);
 
 rmSync(WIT, { recursive: true, force: true });
@@ -71,15 +83,14 @@ export const toU64 = ${integerType(program)};
 `,
 );
 
-try {
-  execFileSync(program, ["--wit", WIT, "--output", output, ...options], {
-    stdio: "inherit",
-  });
-} catch (error) {
-  // With a status, componentize-qjs has printed its own message.
-  if (!error.status) throw error;
-  process.exit(error.status);
-}
+const build = spawnSync(program, ["--wit", WIT, "--output", output, ...options], {
+  stdio: ["inherit", "inherit", "pipe"],
+  encoding: "utf8",
+});
+if (build.error) throw build.error;
+process.stderr.write(explain(build.stderr));
+if (build.signal) throw new Error(`componentize-qjs was killed by ${build.signal}`);
+if (build.status !== 0) process.exit(build.status);
 
 const component = readFileSync(output);
 restoreImports(component);
