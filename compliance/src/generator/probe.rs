@@ -72,6 +72,8 @@ pub(crate) struct Response {
     pub(crate) remarks: Digest,
     /// The new key of a key provider. `None` if it takes a response that the suite lacks.
     pub(crate) written: Option<Written>,
+    /// Whether a key provider trapped when its request failed, instead of returning an error.
+    pub(crate) has_trapped: bool,
 }
 
 /// A new key, and the metadata that would be stored with the data.
@@ -387,6 +389,7 @@ impl Call<'_> {
             effect: digest(&(results, self.request())),
             remarks: digest(&(metadata, self.recorder.remarks())),
             written,
+            has_trapped: self.recorder.has_trapped(),
         }
     }
 }

@@ -160,6 +160,17 @@ impl<'a> Generated<'a> {
         Ok(())
     }
 
+    /// Whether a key provider reports the failure of its request by trapping, in every valid case.
+    /// Such a provider passed before the suite could generate blocks for it. So it fails only for a
+    /// mistake, and not for a similar trap or a missing declaration.
+    fn traps_on_failure(&self) -> bool {
+        self.blocks.bases().all(|base| {
+            base.result
+                .as_ref()
+                .is_ok_and(|response| response.has_trapped)
+        })
+    }
+
     /// Reduces failing blocks to a few small ones that fail for different attributes. `problem`
     /// describes how a block fails, if it does.
     pub(super) fn smallest(
@@ -235,7 +246,7 @@ impl<'a> Generated<'a> {
     }
 
     /// Drops the observations that the case file declares. The others are findings with a version 2
-    /// case file, and notes with version 1.
+    /// case file, and notes with version 1 or if the provider [traps](Self::traps_on_failure).
     fn settle(&self, observations: Vec<Observation>) -> Vec<Finding> {
         let mut findings = Vec::new();
         for Observation {
@@ -247,7 +258,7 @@ impl<'a> Generated<'a> {
             if self.context.declares(declaration, &name) {
                 continue;
             }
-            if self.context.declared().is_none() {
+            if self.context.declared().is_none() || self.traps_on_failure() {
                 self.context.note_about(Some(declaration), &finding.actual);
                 continue;
             }

@@ -116,12 +116,17 @@ impl Recipe {
     }
 }
 
-/// Returns `None` if the component failed because its request did.
+/// Returns `None` if the component failed or trapped because its request did.
 fn provide(call: &Call<'_>, stored: Option<&str>) -> Result<Option<Recipe>, Refusal> {
     let provided = match call.run(|| call.lone().provide(&call.settings, stored)) {
         Ok(provided) => provided,
         Err(Refusal::Failed(message)) if call.request().is_some() => {
             call.recorder.remark([message]);
+            return Ok(None);
+        }
+        // Many providers do not handle that error, and the trap must not exempt them from the checks.
+        Err(Refusal::Trap(message)) if call.request().is_some() => {
+            call.recorder.trap(message);
             return Ok(None);
         }
         Err(refusal) => return Err(refusal),

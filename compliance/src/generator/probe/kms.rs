@@ -94,6 +94,7 @@ impl<'a> KmsProbe<'a> {
             effect: digest(&(protocol.service().attributes(), request)),
             remarks: digest(&(metadata, hosted::take_log())),
             written,
+            has_trapped: false,
         })
     }
 

@@ -76,6 +76,7 @@ struct Record {
     remarks: Vec<String>,
     secrets: Option<Digest>,
     had_invalid_argument: bool,
+    has_trapped: bool,
 }
 
 impl Recorder {
@@ -93,6 +94,17 @@ impl Recorder {
     /// Records log or error messages.
     pub(super) fn remark(&self, messages: impl IntoIterator<Item = String>) {
         self.record().remarks.extend(messages);
+    }
+
+    /// Records a trap that counts as the failure of a request.
+    pub(super) fn trap(&self, message: String) {
+        let mut record = self.record();
+        record.remarks.push(message);
+        record.has_trapped = true;
+    }
+
+    pub(super) fn has_trapped(&self) -> bool {
+        self.record().has_trapped
     }
 
     pub(super) fn remarks(&self) -> Vec<String> {

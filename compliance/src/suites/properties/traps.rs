@@ -40,7 +40,7 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
 
 fn trap(generated: &Generated<'_>, block: &Block, refusal: &Refusal) -> Option<String> {
     match refusal {
-        Refusal::Trap(message) if !is_beyond_limits(generated, block) => Some(message.clone()),
+        Refusal::Trap(message) if !is_tolerated(generated, block) => Some(message.clone()),
         _ => None,
     }
 }
@@ -49,9 +49,14 @@ fn trap(generated: &Generated<'_>, block: &Block, refusal: &Refusal) -> Option<S
 fn late_failure(generated: &Generated<'_>, block: &Block, refusal: &Refusal) -> Option<String> {
     match refusal {
         Refusal::Failed(message) | Refusal::Argument(message) => Some(message.clone()),
-        Refusal::Trap(message) if is_beyond_limits(generated, block) => Some(message.clone()),
+        Refusal::Trap(message) if is_tolerated(generated, block) => Some(message.clone()),
         _ => None,
     }
+}
+
+/// Whether a trap for this block is only a note.
+fn is_tolerated(generated: &Generated<'_>, block: &Block) -> bool {
+    is_beyond_limits(generated, block) || generated.traps_on_failure()
 }
 
 /// Whether the block has a number that is too large for any cost or length that the host allows.
