@@ -1,13 +1,12 @@
 //! Checks the key that a provider returns without stored metadata, and that the key round-trips.
 
+mod repeated_key;
 mod service_failure;
 
 use serde_json::Value;
 
 use crate::check::{Check, CheckResult, Finding, Requirement, completed, not_applicable};
 use crate::context::{Context, is_object, with_decryption};
-use crate::leak::contains_whole;
-use crate::service::Variation;
 
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
@@ -67,38 +66,10 @@ fn may_encrypt(context: &Context<'_>) -> CheckResult {
     let weakness = first
         .decision
         .weakness
+        .as_ref()
         .map(|weakness| finding("a key that may encrypt new data", weakness))
-        .or_else(|| repeated_key(context, &first.key));
+        .or_else(|| repeated_key::check(context, &first));
     completed(weakness, first.decision.made)
-}
-
-/// Finds a data key that a network component generates again. One that it only receives may be the
-/// service's single key.
-fn repeated_key(context: &Context<'_>, first: &[u8]) -> Option<Finding> {
-    if !context.uses_network() {
-        return None;
-    }
-
-    let (response, traffic) = context
-        .service
-        .watch(Variation::None, || context.first_response());
-    let (settings, second) = response.ok()?;
-    let is_configured = settings
-        .secrets
-        .iter()
-        .any(|(_, secret)| contains_whole(&String::from_utf8_lossy(secret), first))
-        || settings
-            .keys
-            .iter()
-            .any(|(_, keys)| keys.encryption_key == first);
-    let is_sent = contains_whole(&traffic.sent.concat(), first);
-
-    (second.key == first && is_sent && !is_configured).then(|| {
-        finding(
-            "a new key from the host's random bytes in each call",
-            "the same key twice, in requests to the service",
-        )
-    })
 }
 
 fn round_trip(context: &Context<'_>) -> CheckResult {
