@@ -57,10 +57,12 @@ pub(crate) struct Changes {
     pub(crate) lost: BTreeMap<String, Finding>,
     /// The other attributes that make data unreadable, with an example.
     pub(crate) selecting: BTreeMap<String, Finding>,
-    /// The attributes that change only the server's address or a KMS's header, with an example.
+    /// The attributes that change a request, but perhaps not its key, with an example.
     pub(crate) rerouting: BTreeMap<String, Finding>,
     /// The other attributes that make data unreadable with the mock's responses, with an example.
     pub(crate) selecting_with_mock: BTreeMap<String, Finding>,
+    /// The attributes of which the mock accepts other values, and whether they all read the same key.
+    pub(crate) accepted_by_mock: BTreeMap<String, bool>,
     /// The attributes that change a new key with the mock's responses.
     pub(crate) effective_with_mock: BTreeSet<String>,
     /// The attributes that were changed in every planned way.
@@ -76,6 +78,11 @@ impl Changes {
             || self.selecting.contains_key(name)
             || self.rerouting.contains_key(name)
             || self.selecting_with_mock.contains_key(name)
+    }
+
+    /// Whether the mock accepts another value of the attribute, and each such value reads the same key.
+    pub(crate) fn keeps_key_with_mock(&self, name: &str) -> bool {
+        self.accepted_by_mock.get(name) == Some(&true) && !self.unfinished.contains(name)
     }
 
     /// The attributes whose change was seen to make existing data unreadable.

@@ -90,14 +90,14 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     let observations = changes.selecting.iter().map(|(name, finding)| Observation {
         declaration: Declaration::SelectsKey,
         name: name.clone(),
-        finding: finding.clone(),
+        finding: with_advice(generated, changes, name, finding),
     });
     let mut findings: Vec<_> = changes.lost.values().cloned().collect();
     findings.extend(generated.settle(observations.collect()));
 
     for (name, finding) in changes.rerouting.iter().chain(&changes.selecting_with_mock) {
-        if !context.declares(Declaration::SelectsKey, name) && !changes.selecting.contains_key(name)
-        {
+        let is_reported = changes.selecting.contains_key(name) || changes.lost.contains_key(name);
+        if !is_reported && !context.declares(Declaration::SelectsKey, name) {
             context.note(&finding.actual);
         }
     }
@@ -116,6 +116,35 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     }
 
     completed(findings, format!("{} changes", changes.count))
+}
+
+/// Offline, an attribute that names a user looks like one that names a secret.
+fn with_advice(
+    generated: &Generated<'_>,
+    changes: &Changes,
+    name: &str,
+    finding: &Finding,
+) -> Finding {
+    let mut finding = finding.clone();
+    if generated.probe.is_network_key_provider()
+        && !changes.accepted_by_mock.contains_key(name)
+        && !names_mock(generated, name)
+    {
+        finding.expected +=
+            &format!(", or a valid case with a second identity if `{name}` only says who logs in");
+    }
+    finding
+}
+
+/// Whether the attribute has the mock's address in the main block.
+fn names_mock(generated: &Generated<'_>, name: &str) -> bool {
+    let url = &generated.context.service.url;
+    generated
+        .blocks
+        .bases()
+        .next()
+        .and_then(|main| main.block.get(name))
+        .is_some_and(|value| value.to_string().contains(url))
 }
 
 /// Reads data after each attribute has changed. The result is computed once.
@@ -157,6 +186,9 @@ fn run(generated: &Generated<'_>) -> Changes {
     let probe = generated.probe;
     let budget = Budget::new(probe, BUDGET);
     let mut changes = Changes::default();
+    // This comes first, because it shows which differences between requests are harmless.
+    with_mock::try_edits(generated, &mut changes);
+
     let stored = other_formats(generated);
     let attributes: Vec<_> = probe
         .attributes
@@ -180,8 +212,6 @@ fn run(generated: &Generated<'_>) -> Changes {
 
     let edits = edits_between_bases(generated, &changes);
     try_edits(generated, &budget, edits, &mut changes);
-
-    with_mock::try_edits(generated, &mut changes);
     changes
 }
 
@@ -320,7 +350,8 @@ fn try_edits(
 enum Cause {
     /// A cost, hash or length is not taken from the metadata.
     Parameters,
-    /// Only the server's address or a header of a KMS's request changes, so the service decides.
+    /// Only the server's address, a header of a KMS's request or a value that the mock treats alike
+    /// changes, so the service decides.
     Route,
     OtherKey,
 }
@@ -341,7 +372,7 @@ fn record(
     let mut blamed: Vec<_> = changed.iter().map(|attribute| &attribute.name).collect();
     let is_declared = |name: &&String| context.declares(Declaration::SelectsKey, name);
     let is_explained = blamed.len() > 1 && blamed.iter().any(is_declared);
-    let cause = cause(generated, edit, read, is_explained);
+    let cause = cause(generated, changes, edit, read, is_explained);
     if is_explained && cause != Cause::Parameters {
         blamed.retain(is_declared);
     }
@@ -389,6 +420,7 @@ fn problem(edit: &Edit<'_>, read: &Result<KeySource, Refusal>) -> Option<String>
 /// `is_explained` says that the edit also changes an attribute that is declared to select the key.
 fn cause(
     generated: &Generated<'_>,
+    changes: &Changes,
     edit: &Edit<'_>,
     read: &Result<KeySource, Refusal>,
     is_explained: bool,
@@ -397,7 +429,13 @@ fn cause(
         let is_rerouted = if generated.probe.is_kms() {
             key.has_path_and_body_of(read)
         } else {
-            changes_only_address(generated, edit)
+            let changed = edit
+                .before
+                .differences(&edit.after, &generated.probe.attributes);
+            changed.iter().all(|attribute| {
+                is_address(generated, &attribute.name)
+                    || changes.keeps_key_with_mock(&attribute.name)
+            })
         };
         if is_rerouted {
             return Cause::Route;
@@ -419,18 +457,12 @@ fn cause(
     }
 }
 
-/// Whether each attribute that the edit changes is exactly `{{mock}}` in the main block. A longer
-/// URL may name a key too.
-fn changes_only_address(generated: &Generated<'_>, edit: &Edit<'_>) -> bool {
-    let Generated { context, probe, .. } = generated;
-    let Ok(main) = context.main_block() else {
-        return false;
-    };
-
-    let changed = edit.before.differences(&edit.after, &probe.attributes);
-    changed.iter().all(|attribute| {
+/// Whether the attribute is exactly `{{mock}}` in the main block. A longer URL may name a key too.
+fn is_address(generated: &Generated<'_>, name: &str) -> bool {
+    let context = generated.context;
+    context.main_block().is_ok_and(|main| {
         main.attributes
-            .get(&attribute.name)
+            .get(name)
             .is_some_and(|value| *value == context.service.url)
     })
 }

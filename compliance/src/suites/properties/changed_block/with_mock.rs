@@ -6,8 +6,8 @@ use std::iter;
 use keyhost_policy::descriptor::Attribute;
 use serde_json::Value;
 
-use super::{EXPECTED, Edit, Generated, UNREADABLE, differs_in_parameters, problem};
-use crate::generator::{Block, KeySource, Probe, Recipe, Written};
+use super::{EXPECTED, Edit, Generated, UNREADABLE, differs_in_parameters, names_mock, problem};
+use crate::generator::{Block, KeySource, Probe, Recipe, Refusal, Written};
 use crate::recorded::Changes;
 
 /// The maximum number of values that are tried for an attribute.
@@ -21,11 +21,7 @@ pub(super) fn try_edits(generated: &Generated<'_>, changes: &mut Changes) {
 
     for (index, attribute) in generated.probe.attributes.iter().enumerate() {
         // Another address would not be the mock's.
-        let is_address = main
-            .block
-            .value(attribute)
-            .is_some_and(|value| value.to_string().contains(&generated.context.service.url));
-        if attribute.kind.is_hidden() || is_address {
+        if attribute.kind.is_hidden() || names_mock(generated, &attribute.name) {
             continue;
         }
 
@@ -44,6 +40,13 @@ pub(super) fn try_edits(generated: &Generated<'_>, changes: &mut Changes) {
             }
 
             main.try_edit(attribute, &other.block, changes);
+        }
+
+        for block in main.other_identities(attribute).take(MAXIMUM_VALUES) {
+            if !main.probe.is_late() && new_key(&main.probe, block).is_some() {
+                let read = main.probe.read(block, main.written.metadata.as_deref());
+                main.record_reading(attribute, &read, changes);
+            }
         }
     }
 }
@@ -81,6 +84,33 @@ impl<'a> MainData<'a> {
         })
     }
 
+    /// The valid cases that change the attribute together with a secret, as another user's login does.
+    fn other_identities(&self, attribute: &Attribute) -> impl Iterator<Item = &'a Block> {
+        let blocks = self.generated.blocks.bases().map(|base| &base.block);
+        blocks.filter(move |block| {
+            let (secrets, plain): (Vec<_>, Vec<_>) = self
+                .block
+                .differences(block, &self.probe.attributes)
+                .into_iter()
+                .partition(|changed| changed.kind.is_hidden());
+            plain == [attribute] && !secrets.is_empty()
+        })
+    }
+
+    /// Records whether a block that the mock accepts has read the main block's key.
+    fn record_reading(
+        &self,
+        attribute: &Attribute,
+        read: &Result<KeySource, Refusal>,
+        changes: &mut Changes,
+    ) {
+        let are_all_same = changes
+            .accepted_by_mock
+            .entry(attribute.name.clone())
+            .or_insert(true);
+        *are_all_same &= read.as_ref() == Ok(&self.recovered);
+    }
+
     fn try_edit(&self, attribute: &Attribute, after: &Block, changes: &mut Changes) {
         // A generated value may name something that the mock does not have.
         let Some(next) = new_key(&self.probe, after) else {
@@ -103,6 +133,8 @@ impl<'a> MainData<'a> {
             next_key: Some(&next.key),
         };
         let read = self.probe.read(after, edit.metadata);
+        self.record_reading(attribute, &read, changes);
+
         let is_lost = read
             .as_ref()
             .is_ok_and(|read| takes_parameter_from_block(attribute, &edit, read));
@@ -121,7 +153,6 @@ impl<'a> MainData<'a> {
         let actual = format!("{} {UNREADABLE}: {problem}", edit.describe(attribute));
         let finding = self.generated.finding(after, EXPECTED, actual);
         if is_lost {
-            changes.selecting.remove(name);
             changes.selecting_with_mock.remove(name);
             changes.lost.insert(name.clone(), finding);
         } else {
