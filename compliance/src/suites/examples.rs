@@ -99,12 +99,7 @@ fn attributes(context: &Context<'_>) -> CheckResult {
     let names: Vec<_> = names.filter(|name| !is_excused(name)).collect();
 
     if context.uses_network() && context.subject.kind() == Kind::KeyProvider {
-        if !names.is_empty() {
-            context.note(&format!(
-                "not covered: the right effect of `{}`, because no example can state a network key provider's requests",
-                names.join("`, `")
-            ));
-        }
+        note_unvaried(context, &main, names);
         return not_applicable("no example can run");
     }
 
@@ -132,6 +127,29 @@ fn attributes(context: &Context<'_>) -> CheckResult {
         .iter()
         .map(|name| Finding::new(format!("the attribute {name}"), expected, "none"));
     completed_cases(findings, count, "attributes")
+}
+
+/// No example can state a network key provider's requests, so only its metadata cases show that the
+/// service understands an attribute.
+fn note_unvaried(context: &Context<'_>, main: &Settings, mut names: Vec<&str>) {
+    let cases = context
+        .cases()
+        .into_iter()
+        .flat_map(|cases| &cases.metadata);
+    let blocks = context
+        .until_timeout(cases)
+        .filter(|case| case.valid || case.metadata.is_none())
+        .filter_map(|case| context.settings(&case.attributes).ok());
+    for block in blocks {
+        names.retain(|name| block.attributes.get(*name) == main.attributes.get(*name));
+    }
+
+    if !names.is_empty() {
+        context.note(&format!(
+            "not covered: the right effect of `{}`; add a valid [[metadata]] case with another value",
+            names.join("`, `")
+        ));
+    }
 }
 
 /// What the examples that override an attribute say about it.

@@ -1,6 +1,7 @@
 //! Checks the key that a provider returns without stored metadata, and that the key round-trips.
 
 mod repeated_key;
+mod rotation;
 mod service_failure;
 
 use serde_json::Value;
@@ -74,11 +75,7 @@ fn may_encrypt(context: &Context<'_>) -> CheckResult {
 
 fn round_trip(context: &Context<'_>) -> CheckResult {
     let (settings, first) = context.first_response()?;
-    if context.uses_network() {
-        context.note(
-            "not covered: a rotation of the service's key, which the suite cannot cause; see docs/guide/secret-store-provider.md#test-a-rotation",
-        );
-    }
+    rotation::note_if_untested(context, &settings, first.decision.metadata.as_deref());
 
     // Reformat the JSON, because the key must not depend on its whitespace.
     let metadata = first.decision.metadata.map(|text| {

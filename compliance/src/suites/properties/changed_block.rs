@@ -97,7 +97,10 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
 
     for (name, finding) in changes.rerouting.iter().chain(&changes.selecting_with_mock) {
         let is_reported = changes.selecting.contains_key(name) || changes.lost.contains_key(name);
-        if !is_reported && !context.declares(Declaration::SelectsKey, name) {
+        // Every such provider has an address, and its author can do nothing about that.
+        let is_inevitable =
+            generated.probe.is_network_key_provider() && is_address(generated, name);
+        if !is_reported && !is_inevitable && !context.declares(Declaration::SelectsKey, name) {
             context.note(&finding.actual);
         }
     }

@@ -73,9 +73,9 @@ fn note_gaps(generated: &Generated<'_>) {
     if blocks.omits_pairs {
         context.note("not covered: the run is bounded, and left out some pairs of attributes");
     }
-    if generated.probe.is_network_key_provider() && context.service.has_mock() {
-        context.note("not covered: the responses to blocks that change a secret, or several attributes at once");
-    } else if generated.probe.uses_network() {
+
+    let reaches_mock = generated.probe.is_network_key_provider() && context.service.has_mock();
+    if generated.probe.uses_network() && !reaches_mock {
         context
             .note("not covered: the responses to generated blocks, because those reach no server");
     }
