@@ -18,6 +18,9 @@ pub(crate) const MINIMUM_LENGTH: usize = 8;
 /// takes.
 const MAXIMUM_FRAGMENTS: usize = 256;
 
+/// How findings name a credential that the component sent.
+pub(crate) const CREDENTIAL: &str = "the credential of an `Authorization` header";
+
 /// The text that a component may show, even if a secret overlaps with it.
 #[derive(Default)]
 pub(crate) struct Public {
@@ -60,13 +63,24 @@ impl Public {
             return false;
         }
 
-        let is_shown = |needle: &String| text.contains(needle) && !self.attributes.contains(needle);
-        encodings(secret).iter().any(is_shown)
+        self.is_whole_leak(text, secret)
             || secret
                 .windows(FRAGMENT)
                 .take(MAXIMUM_FRAGMENTS)
                 .flat_map(encodings)
-                .any(|needle| is_shown(&needle) && !self.stated.contains(&needle))
+                .any(|needle| self.is_shown(text, &needle) && !self.stated.contains(&needle))
+    }
+
+    /// Whether `text` shows all of `secret`, unless that is public. A credential that the component
+    /// only sent needs this test, because it may contain an ID or other public text.
+    pub(crate) fn is_whole_leak(&self, text: &str, secret: &[u8]) -> bool {
+        encodings(secret)
+            .iter()
+            .any(|needle| self.is_shown(text, needle))
+    }
+
+    fn is_shown(&self, text: &str, needle: &str) -> bool {
+        text.contains(needle) && !self.attributes.contains(needle)
     }
 }
 

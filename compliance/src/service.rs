@@ -21,10 +21,17 @@ pub(crate) const START: u64 = 1_800_000_000;
 thread_local! {
     /// The secrets that the component saw in this thread's last call.
     static SECRETS: RefCell<Vec<Vec<u8>>> = const { RefCell::new(Vec::new()) };
+
+    /// The credentials in the `Authorization` headers of this thread's last call.
+    static CREDENTIALS: RefCell<Vec<Vec<u8>>> = const { RefCell::new(Vec::new()) };
 }
 
 pub(crate) fn take_visible_secrets() -> Vec<Vec<u8>> {
     SECRETS.take()
+}
+
+pub(crate) fn take_credentials() -> Vec<Vec<u8>> {
+    CREDENTIALS.take()
 }
 
 /// How many fields of a call's responses are recorded.
@@ -197,6 +204,10 @@ impl Service {
 impl Observer for Service {
     fn secret(&self, secret: &[u8]) {
         SECRETS.with_borrow_mut(|secrets| secrets.push(secret.to_vec()));
+    }
+
+    fn credential(&self, credential: &[u8]) {
+        CREDENTIALS.with_borrow_mut(|credentials| credentials.push(credential.to_vec()));
     }
 
     fn simulated_time(&self) -> Option<u64> {

@@ -11,7 +11,7 @@ use keyhost_secrets::shown_text;
 
 use crate::crashes::Crashes;
 use crate::finding::limit_advice;
-use crate::service::take_visible_secrets;
+use crate::service::{take_credentials, take_visible_secrets};
 use crate::subject::{Failure, FailureKind};
 
 thread_local! {
@@ -58,6 +58,7 @@ pub(crate) fn take_log() -> Vec<String> {
 pub(super) fn call<T>(call: impl FnOnce() -> Result<T, CallError>) -> Result<T, Failure> {
     LOG.take();
     take_visible_secrets();
+    take_credentials();
     WAS_REJECTED.set(false);
     call().map_err(failure)
 }

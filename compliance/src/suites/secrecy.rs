@@ -3,7 +3,8 @@
 //! Each call runs several times with different secrets, and must have the same output each time.
 //! This comparison is not enough for a component that uses the network: its service may accept only
 //! the case file's credentials, and returns secrets of its own. The output of such a component is
-//! therefore also searched for the secrets that it saw.
+//! therefore also searched for the secrets that it saw, and its errors and log for the credentials
+//! that it sent.
 
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
@@ -16,7 +17,7 @@ use crate::context::{Context, with_decryption};
 use crate::interruption::{Interruption, OUTAGES, REJECTIONS};
 use crate::leak::{self, Public};
 use crate::mutate::Mutator;
-use crate::service::Variation;
+use crate::service::{Variation, take_credentials};
 use crate::skip::Skip;
 use crate::subject::{Ephemeral, Failure, Kind, Lease, Settings};
 
@@ -254,6 +255,10 @@ struct Observation {
     metadata: Option<String>,
     /// The secrets that the component saw in plaintext.
     secrets: Vec<Vec<u8>>,
+    /// The credentials in the component's `Authorization` headers.
+    credentials: BTreeSet<Vec<u8>>,
+    /// The errors or log messages in `output`.
+    messages: String,
     succeeded: bool,
     /// How many requests the call sent. For a lease, these are only the ones of `open`.
     requests: u64,
@@ -272,10 +277,17 @@ impl Observation {
     ) -> bool {
         let succeeded = result.is_ok();
         self.secrets.extend(context.subject.visible_secrets());
-        self.output.extend(match channel {
+        self.credentials.extend(take_credentials());
+
+        let output = match channel {
             Channel::Results => vec![result.unwrap_or_else(|failure| failure.to_string())],
             Channel::Log => context.subject.log(),
-        });
+        };
+        if channel == Channel::Log || !succeeded {
+            self.messages += &output.concat();
+        }
+        self.output.extend(output);
+
         succeeded
     }
 
@@ -325,8 +337,22 @@ impl Observation {
         is_open
     }
 
-    /// Describes the output that contains a secret which the component saw.
+    /// Describes the output that contains a secret or a credential.
     fn leak(&self, context: &Context<'_>, public: &Public, channel: Channel) -> Option<String> {
+        self.leaked_secret(context, public, channel).or_else(|| {
+            context
+                .until_timeout(&self.credentials)
+                .any(|credential| public.is_whole_leak(&self.messages, credential))
+                .then(|| format!("output that contains {}", leak::CREDENTIAL))
+        })
+    }
+
+    fn leaked_secret(
+        &self,
+        context: &Context<'_>,
+        public: &Public,
+        channel: Channel,
+    ) -> Option<String> {
         let text = self.output.concat();
         let secret = context
             .until_timeout(&self.secrets)

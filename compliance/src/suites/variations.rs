@@ -205,6 +205,41 @@ impl<'a> Original<'a> {
             let leak = leak::in_output(name);
             search(&value.to_string(), leak, &mut results.in_results);
         }
+
+        self.search_for_credentials(run, case, results);
+    }
+
+    /// Searches the errors and log of a run for the credentials that only its requests identify.
+    fn search_for_credentials(&self, run: &Run, case: &str, results: &mut Variations) {
+        let calls = &run.calls;
+        let credentials: Vec<_> = calls
+            .credentials
+            .union(&self.run.calls.credentials)
+            .filter(|credential| !self.secrets.contains(*credential))
+            .filter(|credential| !calls.secrets.contains(*credential))
+            .filter(|credential| !self.is_repeated_by_service(credential))
+            .collect();
+        let search = |text: &str, place: String, leaks: &mut Leaks| {
+            let is_shown = self
+                .context
+                .until_timeout(&credentials)
+                .any(|credential| self.public.is_whole_leak(text, credential));
+            if is_shown {
+                let leak = format!("{} in {place}", leak::CREDENTIAL);
+                let finding = Finding::new(case, "no secret", &leak);
+                leaks.findings.entry(leak).or_insert(finding);
+            }
+        };
+
+        for call in &calls.all {
+            if let Some(failure) = &call.failure {
+                let place = format!("the error of `{}`", call.name);
+                search(&failure.message, place, &mut results.in_results);
+            }
+
+            let place = format!("the log of `{}`", call.name);
+            search(&call.log, place, &mut results.in_log);
+        }
     }
 
     /// Only the author knows whether a stated output is the public part of a secret, such as its

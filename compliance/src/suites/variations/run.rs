@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 use crate::case::example::Example;
 use crate::check::is_refusal;
 use crate::context::Context;
-use crate::service::{Traffic, Variation};
+use crate::service::{Traffic, Variation, take_credentials};
 use crate::subject::{Ephemeral, Failure, Kind, Settings};
 
 /// One run of an example.
@@ -48,6 +48,8 @@ pub(super) struct Calls {
     pub(super) answer: Option<String>,
     /// The secrets that the component saw in plaintext.
     pub(super) secrets: BTreeSet<Vec<u8>>,
+    /// The credentials in its `Authorization` headers.
+    pub(super) credentials: BTreeSet<Vec<u8>>,
     pub(super) plain_outputs: Map<String, Value>,
     pub(super) secret_outputs: Vec<(String, Vec<u8>)>,
     /// Whether `open` returned an error.
@@ -121,6 +123,7 @@ impl Calls {
 
         let start = self.all.last().map_or(0, |last| last.requests.end);
         self.secrets.extend(context.subject.visible_secrets());
+        self.credentials.extend(take_credentials());
         self.all.push(Call {
             name,
             failure: result.as_ref().err().cloned(),
