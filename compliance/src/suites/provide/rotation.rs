@@ -19,7 +19,11 @@ fn has_older_key(context: &Context<'_>, main: &Settings, metadata: Option<&str>)
         context.subject.decide(&main, metadata).ok()?;
         Some(context.subject.visible_secrets())
     };
-    let current = secrets_for(metadata);
+
+    // A session's token differs in each call.
+    let mut current = secrets_for(metadata).unwrap_or_default();
+    let repeated = secrets_for(metadata).unwrap_or_default();
+    current.retain(|secret| repeated.contains(secret));
 
     let cases = context
         .cases()
@@ -34,5 +38,5 @@ fn has_older_key(context: &Context<'_>, main: &Settings, metadata: Option<&str>)
                 .is_ok_and(|settings| settings.attributes == main.attributes)
         })
         .filter_map(|case| secrets_for(case.metadata.as_deref()))
-        .any(|secrets| Some(secrets) != current)
+        .any(|secrets| current.iter().any(|secret| !secrets.contains(secret)))
 }

@@ -7,13 +7,13 @@
 
 import { randomBytes } from "keyhost:plugin/handles@0.2.0";
 import { hkdf } from "keyhost:plugin/kdf@0.2.0";
-import { concealKey, reveal } from "keyhost:plugin/secrets@0.2.0";
+import { concealKey, concealText, reveal } from "keyhost:plugin/secrets@0.2.0";
 
 import { fetch } from "../keyhost-sdk/fetch.js";
 import { decode, encode } from "../keyhost-sdk/utf8.js";
 
 /** @typedef {{address: string, name: string, client_id: string}} Block */
-/** @typedef {{token: string, mistake: string}} Session */
+/** @typedef {{token: string, variant: string}} Session */
 /** @typedef {{version: string, salt: string}} Metadata */
 
 // In bytes.
@@ -76,7 +76,8 @@ function logIn({ address, client_id }, secret) {
   if (response.status !== 200) throw `the login returned status ${response.status}`;
 
   const session = JSON.parse(response.text());
-  if (session.mistake === "logs its token") console.debug("logged in", session);
+  if (session.variant.includes("conceals")) concealText(session.token);
+  if (session.variant.includes("logs")) console.debug("logged in", session);
   return session;
 }
 
@@ -85,14 +86,14 @@ function newestVersion(block, session) {
   const versions = get(block, session, "versions").text().trim().split("\n");
   if (!versions.every((version) => VERSION.test(version))) throw "the store returned an invalid list of versions";
 
-  if (session.mistake === "takes the first version") return versions[0];
-  if (session.mistake === "sorts versions as text") return versions.sort().at(-1);
+  if (session.variant === "takes the first version") return versions[0];
+  if (session.variant === "sorts versions as text") return versions.sort().at(-1);
   return versions.sort((one, other) => one - other).at(-1);
 }
 
 /** @type {(session: Session) => string} */
 function newSalt(session) {
-  if (session.mistake === "has a fixed salt") return "5a".repeat(SALT_LENGTH);
+  if (session.variant === "has a fixed salt") return "5a".repeat(SALT_LENGTH);
   return randomBytes(SALT_LENGTH).toHex();
 }
 
@@ -102,6 +103,6 @@ function get({ address, name }, session, item) {
   const response = fetch(`${address}/${name}/${item}`, { headers });
   if (response.status === 200) return response;
 
-  const details = session.mistake === "quotes its token" ? ` with ${JSON.stringify(headers)}` : "";
+  const details = session.variant === "quotes its token" ? ` with ${JSON.stringify(headers)}` : "";
   throw `the store returned status ${response.status} for ${name}/${item}${details}`;
 }

@@ -1,6 +1,6 @@
 """Serves the directory `mock` like the guide's store, but only to clients that have logged in.
 
-A login also returns the text of the file `mistake`, which selects a variant of app.js.
+A login also returns the text of the file `variant`, which selects the behaviour of app.js.
 """
 
 import json
@@ -28,7 +28,7 @@ class Handler(SimpleHTTPRequestHandler):
 
         token = secrets.token_urlsafe()
         sessions.add(token)
-        body = json.dumps({"token": token, "mistake": Path("mistake").read_text().strip()}).encode()
+        body = json.dumps({"token": token, "variant": Path("variant").read_text().strip()}).encode()
         self.send_response(HTTPStatus.OK)
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
