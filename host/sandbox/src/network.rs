@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use http::header::{AUTHORIZATION, CONTENT_LENGTH};
+use http::uri::Scheme;
 use http::{HeaderMap, Request, Response};
 use http_body_util::{BodyExt, Full};
 use keyhost_policy::log::{Level, LogSink};
@@ -24,7 +25,7 @@ use wasmtime_wasi_http::{
 };
 
 use crate::observer::Observer;
-use crate::sandbox::Sandbox;
+use crate::sandbox::{Connectivity, Sandbox};
 use error::RequestError;
 use transport::Transport;
 
@@ -48,6 +49,9 @@ pub(crate) struct Network {
 
 struct Hooks {
     client: Arc<Client>,
+    /// Whether requests fail before they start. One that fails in a background task would let the
+    /// guest count its polls, and so answer differently each time.
+    is_isolated: bool,
     sent: u32,
     credentials: Vec<Secret>,
     /// The time until the call's deadline.
@@ -67,6 +71,7 @@ impl Network {
         };
         let hooks = Hooks {
             client: Arc::new(client),
+            is_isolated: sandbox.connectivity == Connectivity::Isolated,
             sent: 0,
             credentials: Vec::new(),
             remaining_time: Duration::ZERO,
@@ -101,6 +106,15 @@ type Delivered = (
 );
 
 impl WasiHttpHooks for Hooks {
+    /// Wasmtime calls this or [`Self::default_scheme`] before it starts the task of a request.
+    fn is_supported_scheme(&mut self, scheme: &Scheme) -> bool {
+        !self.is_isolated && [Scheme::HTTP, Scheme::HTTPS].contains(scheme)
+    }
+
+    fn default_scheme(&mut self) -> Option<Scheme> {
+        (!self.is_isolated).then_some(Scheme::HTTPS)
+    }
+
     /// Ignores the timeouts in the request's options. The call's deadline applies instead.
     fn send_request(
         &mut self,
@@ -267,6 +281,7 @@ mod tests {
         };
         let mut hooks = Hooks {
             client: Arc::new(client),
+            is_isolated: false,
             sent: 0,
             credentials: Vec::new(),
             remaining_time: Duration::from_secs(600),

@@ -40,7 +40,7 @@ pub(crate) struct Sandbox {
 /// How much of the outside world a call can see.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Connectivity {
-    /// HTTP requests are withheld, and the wall clock shows the Unix epoch.
+    /// HTTP requests fail at once, and the wall clock shows the Unix epoch.
     Isolated,
     /// For testing a call that is normally online: requests are withheld, and the wall clock is
     /// stopped at a plausible date.

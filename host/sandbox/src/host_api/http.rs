@@ -11,6 +11,7 @@ use wasmtime_wasi_http::{Error, WasiHttpCtxView, WasiHttpView};
 
 use crate::call_state::State;
 use crate::network::{MAXIMUM_BODY, MAXIMUM_HEADERS};
+use crate::sandbox::Connectivity;
 
 /// The interface whose methods are replaced, as wasmtime-wasi-http names it.
 const TYPES: &str = "wasi:http/types@0.2.12";
@@ -80,6 +81,10 @@ fn open_body(
     state: &mut State,
     request: &Resource<HostOutgoingRequest>,
 ) -> wasmtime::Result<Result<Resource<HostOutgoingBody>, ()>> {
+    // The buffering runs in the background, and an isolated call must not see its progress.
+    if state.sandbox.connectivity == Connectivity::Isolated {
+        return Ok(Err(()));
+    }
     state.meter.spend(Limit::Memory, MAXIMUM_BODY as u64)?;
 
     let opened = state.http().body(Resource::new_borrow(request.rep()))?;

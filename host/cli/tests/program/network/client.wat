@@ -13,6 +13,7 @@
     (func $set_authority (param i32 i32 i32 i32) (result i32)))
   (import "wasi:http/types@0.2.0" "[method]outgoing-request.set-path-with-query"
     (func $set_path (param i32 i32 i32 i32) (result i32)))
+  (import "wasi:http/types@0.2.0" "[method]outgoing-request.body" (func $open_body (param i32 i32)))
   (import "wasi:http/types@0.2.0" "[method]future-incoming-response.subscribe"
     (func $subscribe (param i32) (result i32)))
   (import "wasi:http/types@0.2.0" "[method]future-incoming-response.get"
@@ -52,11 +53,9 @@
     (i32.store (local.get $to) (local.get $start))
     (i32.store offset=4 (local.get $to) (local.get $length)))
 
-  ;; Sends a GET request over plain HTTP, and returns whether it got a response.
-  (func $send (result i32)
+  (func $build (result i32)
     (local $headers i32)
     (local $request i32)
-    (local $pending i32)
     (local.set $headers (call $new_fields))
     (call $append (local.get $headers)
       (call $string (i32.const 176)) (call $string (i32.const 192)) (i32.const 0))
@@ -65,15 +64,35 @@
     (drop (call $set_scheme (local.get $request) (i32.const 1) (i32.const 0) (i32.const 0) (i32.const 0)))
     (drop (call $set_authority (local.get $request) (i32.const 1) (call $string (i32.const 256))))
     (drop (call $set_path (local.get $request) (i32.const 1) (call $string (i32.const 240))))
+    (local.get $request))
 
+  ;; Starts a request, and returns whether the host accepted it.
+  (func $start (param $request i32) (result i32)
     (call $handle (local.get $request) (i32.const 0) (i32.const 0) (i32.const 0))
+    (i32.eqz (i32.load8_u (i32.const 0))))
+
+  ;; Sends a GET request over plain HTTP, and returns whether it got a response.
+  (func $send (result i32)
+    (local $pending i32)
+    (if (i32.eqz (call $start (call $build))) (then (return (i32.const 0))))
     (local.set $pending (i32.load (i32.const 8)))
     (call $block (call $subscribe (local.get $pending)))
     (call $get_response (local.get $pending) (i32.const 0))
     (i32.eqz (i32.load8_u (i32.const 16))))
 
-  ;; The version says whether the request was answered.
+  ;; The version says whether the request was answered. It traps if the host starts work in the
+  ;; background, whose progress would be a source of randomness.
   (func (export "keyhost:plugin/configuration@0.2.0#describe") (result i32)
+    (local $request i32)
+    (if (call $start (call $build)) (then unreachable))
+
+    (local.set $request (call $build))
+    (drop (call $set_scheme (local.get $request) (i32.const 0) (i32.const 0) (i32.const 0) (i32.const 0)))
+    (if (call $start (local.get $request)) (then unreachable))
+
+    (call $open_body (call $build) (i32.const 0))
+    (if (i32.eqz (i32.load8_u (i32.const 0))) (then unreachable))
+
     (call $store_string (i32.const 64) (call $string (i32.const 128)))
     (call $store_string (i32.const 72)
       (call $string (select (i32.const 144) (i32.const 160) (call $send))))
