@@ -303,6 +303,13 @@ fn check_team(providers: &KeyProviders<'_>, report: &mut Report) {
     let Ok(key) = TeamKey::find(providers, None) else {
         return;
     };
+    if is_git_unavailable(key.path()) {
+        let message = message!(
+            "cannot compare the key file with the remote's default branch",
+            cause = "Git is not installed, or refuses the repository"
+        );
+        report.note("git", &message);
+    }
     for fallback in key.forgeable_fallbacks().unwrap_or_default() {
         let help = "run `keyhost rekey`, then `keyhost team retire --remove-fallbacks`";
         report.note("team", &message!("{fallback}", help = "{help}"));
