@@ -1,10 +1,9 @@
 //! `keyhost init`.
 
+pub(super) mod gitignore;
 pub(super) mod guard;
 pub(super) mod passphrase;
 pub(super) mod strict;
-
-mod gitignore;
 
 use std::fs;
 use std::path::{self, Path, PathBuf};
@@ -166,7 +165,7 @@ fn write_config(
     let text = strict.add_to(config_text(command, config)?);
     let needs_passphrase = command.recipients.is_none() && command.command.is_empty();
 
-    let mut report = format!("wrote {}\n", files::shown(config));
+    let mut report = String::new();
     if needs_passphrase {
         report += &passphrase::create(config, advice)?;
     } else if command.recipients.is_none() {
@@ -179,7 +178,10 @@ fn write_config(
         // Nothing can have used the new passphrase, and the next attempt would refuse it.
         let _ = fs::remove_file(config.with_file_name(passphrase::FILE));
     }
-    created.map(|()| report)
+    created?;
+
+    let ignored = gitignore::report_ignored(config);
+    Ok(format!("wrote {}\n{ignored}{report}", files::shown(config)))
 }
 
 /// Whether `config` is what this command writes, so that an interrupted run can be finished.

@@ -1,9 +1,10 @@
-//! The entries that keyhost adds to the `.gitignore` beside a configuration.
+//! Makes Git ignore the passphrase, but none of the files that must be committed.
 
 use std::io;
 use std::path::Path;
 
 use anyhow::{Context, ensure};
+use keyhost::unit::is_listed_by_git;
 use keyhost_secrets::file;
 use keyhost_secrets::message::message;
 
@@ -54,4 +55,17 @@ pub(super) fn append(config: &Path, entry: &str) -> anyhow::Result<String> {
     contents.extend(format!("{entry}{newline}").bytes());
     files::replace(&path, &contents, Access::Kept(0o644))?;
     Ok(format!("added {entry} to {name}: commit it\n"))
+}
+
+/// Returns a line that tells the user to force-add `path` if Git ignores it, or else an empty
+/// string.
+pub(in crate::commands) fn report_ignored(path: &Path) -> String {
+    if is_listed_by_git(path, &["--others", "--ignored", "--exclude-standard"]) {
+        format!(
+            "git ignores it: run `git add --force {}`\n",
+            files::in_shell(path)
+        )
+    } else {
+        String::new()
+    }
 }

@@ -8,7 +8,6 @@ use std::path::{Path, PathBuf};
 use anyhow::ensure;
 use keyhost::team::{NewMember, Setup, TeamKey, consequences};
 use keyhost::tofu::{find_root_modules, guard::own_method};
-use keyhost::unit::is_listed_by_git;
 use keyhost_config::Config;
 use keyhost_config::inputs::Inputs;
 use keyhost_config::outline::Outline;
@@ -22,6 +21,7 @@ use super::editable::Editable;
 use super::{changes, members, providers};
 use crate::cli::team::{Team, TeamInit};
 use crate::cli::{Global, Search};
+use crate::commands::init::gitignore::report_ignored;
 use crate::commands::init::strict::InheritedStrict;
 use crate::commands::init::{guard, next_steps, own_config};
 use crate::{advice, files, stderr};
@@ -131,7 +131,7 @@ fn extend_config(
     let text = strict.add_to(setup.text);
     let report = create_for(global, path, &text, keys)?;
     file.replace(&text)?;
-    Ok(report + &format!("added the team key to {name}: commit it\n"))
+    Ok(report + &format!("added the team key to {name}: commit it\n") + &report_ignored(path))
 }
 
 fn write_config(
@@ -152,7 +152,7 @@ fn write_config(
     let text = strict.add_to(TEMPLATE.replace("FILE", &key_file(path)));
     let report = create_for(global, path, &text, keys)?;
     files::create(path, text.as_bytes(), 0o644)?;
-    Ok(report + &format!("wrote {}: commit it\n", files::shown(path)))
+    Ok(report + &format!("wrote {}: commit it\n", files::shown(path)) + &report_ignored(path))
 }
 
 pub(super) fn convert(global: &Global, arguments: &[PathBuf]) -> anyhow::Result<()> {
@@ -200,6 +200,7 @@ pub(super) fn convert(global: &Global, arguments: &[PathBuf]) -> anyhow::Result<
     file.replace(&with_team_comment(&setup.text))?;
 
     report += &format!("changed {name}, where {fallback} is now the fallback: commit it\n");
+    report += &report_ignored(&path);
     report += &report_own_blocks(files::parent(&path));
     for note in consequences(&path) {
         report += &format!("{note}\n");
@@ -299,17 +300,4 @@ fn create(key: &TeamKey<'_>, keys: &Keys) -> anyhow::Result<String> {
         "{}{verb} {file}: commit it\n{ignored}",
         changes(key, &outcome)
     ))
-}
-
-/// Returns a line that tells the user to force-add `path` if Git ignores it, or else an empty
-/// string.
-fn report_ignored(path: &Path) -> String {
-    if is_listed_by_git(path, &["--others", "--ignored", "--exclude-standard"]) {
-        format!(
-            "git ignores it: run `git add --force {}`\n",
-            files::in_shell(path)
-        )
-    } else {
-        String::new()
-    }
 }
