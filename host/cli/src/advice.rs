@@ -9,6 +9,7 @@ mod suggested;
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 
 use keyhost::key_provider::KeyProviders;
@@ -27,7 +28,7 @@ use crate::cli::team::{PROVIDER, TeamCommand};
 use crate::cli::values::{method_name, variable};
 use crate::cli::{Cli, Command, Exec, Global, Modules};
 use crate::operands::{in_shell, is_standard_stream, parent};
-use suggested::{Kind, Suggested, replace_commands};
+use suggested::{Kind, Suggested, is_unfinished, replace_commands};
 
 /// The environment variable in which `exec` passes on its [`Advice`], as JSON.
 const VARIABLE: &str = "KEYHOST_RUN_ADVICE";
@@ -36,6 +37,9 @@ const WORKSPACE: &str = "TF_WORKSPACE";
 
 static CURRENT: LazyLock<Mutex<Advice>> =
     LazyLock::new(|| Mutex::new(inherited().unwrap_or_default()));
+
+/// Whether a command in [streamed](Advice::streamed) output has left the shell in another directory.
+static HAS_MOVED: AtomicBool = AtomicBool::new(false);
 
 /// The options of suggested commands. It holds no value that may be secret.
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -79,6 +83,8 @@ pub(crate) struct Advice {
     /// Whether the user may run another suggested command in the same shell afterwards.
     #[serde(skip)]
     is_among_others: bool,
+    #[serde(skip)]
+    is_streamed: bool,
 }
 
 /// The advice for the running command.
@@ -300,6 +306,13 @@ impl Advice {
         self
     }
 
+    /// For a message that is printed before it is known whether others follow. It counts as alone.
+    /// If its command changes the directory, later commands name theirs in full.
+    pub(crate) fn streamed(mut self) -> Self {
+        self.is_streamed = true;
+        self
+    }
+
     /// For a workspace that the user has to name.
     pub(crate) fn in_unknown_workspace(mut self) -> Self {
         self.is_workspace_unknown = true;
@@ -483,10 +496,19 @@ impl Advice {
 
     /// Completes a command or a pipeline. One that is complete already stays as it is.
     pub(crate) fn command(&self, plain: &str) -> String {
+        // The user must be able to append the missing operand.
+        if is_unfinished(plain) {
+            return self.lone_command(plain);
+        }
         if self.is_among_others {
             return self.script_line(plain);
         }
-        self.lone_command(plain)
+
+        let line = self.lone_command(plain);
+        if self.is_streamed && line.starts_with("cd ") {
+            HAS_MOVED.store(true, Ordering::Relaxed);
+        }
+        line
     }
 
     fn lone_command(&self, plain: &str) -> String {
@@ -527,6 +549,9 @@ impl Advice {
             .collect::<Vec<_>>()
             .join(" | ");
 
+        if HAS_MOVED.load(Ordering::Relaxed) {
+            return format!("cd {} && {line}", operand(self.here()));
+        }
         match &self.entered {
             Some(path) => format!("cd {} && {line}", operand(&relative_to(&self.base, path))),
             None => line,

@@ -37,11 +37,10 @@ pub(crate) struct Place<'a> {
 }
 
 impl Place<'_> {
-    /// The advice for a message about this state. Any other location may get such a message too.
+    /// The advice for a message about this state.
     pub(crate) fn advice(&self) -> Advice {
-        let (_, locations) = self.progress;
         advice::current()
-            .among(locations)
+            .streamed()
             .about(self.directory, self.workspace)
             .with_key(self.key.as_ref())
     }

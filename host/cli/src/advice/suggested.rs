@@ -1,6 +1,7 @@
 //! A keyhost command as a message suggests it, before it gets the running command's options.
 
 use clap::CommandFactory;
+use clap::error::ErrorKind;
 
 use crate::cli::Cli;
 use crate::cli::help::affects;
@@ -110,6 +111,15 @@ impl<'a> Suggested<'a> {
             [.., last] => last.starts_with("--") && !takes_value(last),
         }
     }
+}
+
+/// Whether a command lacks a required operand, such as the public key of `keyhost team add`.
+pub(super) fn is_unfinished(text: &str) -> bool {
+    let words = shell_words::split(text).unwrap_or_default();
+    text.starts_with(PROGRAM)
+        && Cli::command()
+            .try_get_matches_from(words)
+            .is_err_and(|error| error.kind() == ErrorKind::MissingRequiredArgument)
 }
 
 /// In the selected lines, replaces each text in backquotes, and each indented command.

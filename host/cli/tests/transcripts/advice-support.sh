@@ -50,9 +50,8 @@ follow() {
     local command
     command=$(quoted "$1") || return
     echo "$command"
-    # The arguments belong inside a subshell.
-    [[ $command != '('*')' ]] || command=${command:1:-1}
-    quietly sh -c "${command% FILE} \"\$@\"" sh "${@:2}"
+    [ $# = 1 ] || command="${command% FILE} \"\$@\""
+    quietly sh -c "$command" sh "${@:2}"
 }
 
 # follow_steps: prints and runs the commands that the kept output has on lines of their own.
