@@ -6,6 +6,7 @@ mod prompt_lock;
 mod sops;
 mod ssh_directory;
 mod ssh_key;
+mod terminal_prompt;
 mod unbalanced_rsa;
 mod unusable;
 

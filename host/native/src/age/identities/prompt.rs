@@ -9,14 +9,15 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use age::Callbacks;
-use age::cli_common::{UiCallbacks, read_secret};
-use age::secrecy::SecretString;
+use age::cli_common::UiCallbacks;
+use age::secrecy::{ExposeSecret, SecretString};
 use keyhost_secrets::message::{Explain, Message};
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::terminal;
 use pinentry::{ConfirmationDialog, PassphraseInput};
 
 use super::prompt_lock::PromptLock;
+use super::terminal_prompt;
 use super::unusable::Unusable;
 use crate::prompter::{Prompter, Reply};
 
@@ -157,9 +158,9 @@ fn in_turn<T>(prompt: impl FnOnce() -> T) -> T {
 
 fn read_passphrase(description: &str) -> Result<SecretString, Unusable> {
     let answer = if terminal::is_released() {
-        ask_in_window(description).ok_or(Unusable::NeedsPrompt)?
+        ask_pinentry(description).ok_or(Unusable::NeedsPrompt)?
     } else {
-        read_secret(description, "Passphrase", None)
+        ask_pinentry(description).unwrap_or_else(|| ask_terminal(description))
     };
 
     let failure = match answer {
@@ -182,8 +183,8 @@ fn read_passphrase(description: &str) -> Result<SecretString, Unusable> {
     if terminal::is_released() {
         return Err(Unusable::PinentryFailed(failure));
     }
-    match rpassword::prompt_password(format!("pinentry failed: {failure}\n{description}: ")) {
-        Ok(passphrase) => Ok(passphrase.into()),
+    match terminal_prompt::read(&format!("pinentry failed: {failure}\n{description}: ")) {
+        Ok(passphrase) => Ok(passphrase),
         Err(error) if is_cancellation(error.kind()) => Err(Unusable::Cancelled),
         Err(_) => Err(Unusable::from(format!(
             "it needs a passphrase, but neither pinentry nor a terminal is available ({failure})"
@@ -191,16 +192,27 @@ fn read_passphrase(description: &str) -> Result<SecretString, Unusable> {
     }
 }
 
-/// Asks through a graphical pinentry. Returns `None` if no pinentry is installed.
-fn ask_in_window(description: &str) -> Option<pinentry::Result<SecretString>> {
-    let answer = PassphraseInput::with_binary(pinentry_program())?
+/// Returns `None` if no pinentry is installed. Without the terminal, it must be a graphical one.
+fn ask_pinentry(description: &str) -> Option<pinentry::Result<SecretString>> {
+    let mut input = PassphraseInput::with_binary(pinentry_program())?;
+    input
         .with_description(description)
         .with_prompt("Passphrase")
         .required("Input is required")
-        .with_timeout(PINENTRY_TIMEOUT)
-        .with_unix_options(without_terminal())
-        .interact();
-    Some(answer)
+        .with_timeout(PINENTRY_TIMEOUT);
+    if terminal::is_released() {
+        input.with_unix_options(without_terminal());
+    }
+    Some(input.interact())
+}
+
+/// Stands in for a missing pinentry. An empty answer cancels.
+fn ask_terminal(description: &str) -> pinentry::Result<SecretString> {
+    let passphrase = terminal_prompt::read(&format!("{description}: "))?;
+    if passphrase.expose_secret().is_empty() {
+        return Err(pinentry::Error::Cancelled);
+    }
+    Ok(passphrase)
 }
 
 /// Asks a question through a graphical pinentry. Returns `None` if that is missing or fails.
