@@ -34,7 +34,7 @@ const ED25519: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.101.112");
 const DAMAGED: &str = "the SSH private key is truncated or damaged";
 
 /// The `age` crate does not say why it refuses the numbers of a key in OpenSSH's format.
-const REFUSED_RSA: &str = "the RSA key is damaged, or its primes differ in length; in that case, convert a copy with `ssh-keygen -p -m PEM -f COPY`";
+const REFUSED_RSA: &str = "the RSA key is damaged, or its primes differ in length; in that case, convert a copy with `ssh-keygen -p -m PEM -N '' -f COPY`";
 
 /// Parses one PEM block.
 pub(super) fn parse(
