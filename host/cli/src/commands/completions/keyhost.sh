@@ -32,7 +32,7 @@ _keyhost_split() {
 # Prints the candidates for the last of `words`. Options after the cursor can select a key file.
 _keyhost_candidates() (
     index=$((${#words[@]} - 1))
-    _keyhost_split "${COMP_LINE:COMP_POINT}"
+    _keyhost_split "$after"
     _KEYHOST_COMPLETE=bash _CLAP_COMPLETE_INDEX=$index keyhost -- "${words[@]}" 2>/dev/null
 )
 
@@ -49,7 +49,18 @@ _keyhost_quote() {
 # The name is clap's, which users may have registered for an alias.
 _clap_complete_keyhost() {
     local words=() names=() quote='' escape='' candidate rest
-    _keyhost_split "${COMP_LINE:0:COMP_POINT}"
+    local before after IFS=$' \t\n'
+    if [[ ${COMP_LINE-} ]]; then
+        before=${COMP_LINE:0:COMP_POINT}
+        after=${COMP_LINE:COMP_POINT}
+    else
+        # A wrapper may set only the words, and pass no arguments.
+        before="${COMP_WORDS[*]:0:COMP_CWORD} ${COMP_WORDS[COMP_CWORD]-}"
+        after=" ${COMP_WORDS[*]:COMP_CWORD+1}"
+        set -- keyhost "${COMP_WORDS[COMP_CWORD]-}"
+    fi
+
+    _keyhost_split "$before"
     local word=${words[${#words[@]} - 1]}
 
     COMPREPLY=()
