@@ -6,10 +6,10 @@ repository=$(cd "$(dirname "$0")/../.." && pwd)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cd "$repository"
-cp host/packaging/demo/* host/components/pbkdf2.wasm guest-providers/pbkdf2/pbkdf2.compliance.toml "$work"
+cp host/packaging/demo/*.{json,tfstate} host/components/pbkdf2.wasm guest-providers/pbkdf2/pbkdf2.compliance.toml "$work"
 cd "$work"
 unset TF_ENCRYPTION "${!KEYHOST_@}"
-export KEYHOST_CACHE_DIR=$work/cache KEYHOST_CONFIG=. TF_VAR_passphrase='correct horse battery staple'
+export KEYHOST_CACHE_DIR=$work/cache TF_VAR_passphrase='correct horse battery staple'
 
 say() { printf '\n'; printf '# %s\n' "$@"; }
 
@@ -36,6 +36,14 @@ cat >keyhost.hcl <<'END'
 component "pbkdf2" {
   path   = "pbkdf2.wasm"
   sha256 = ""
+}
+
+variable "passphrase" { sensitive = true }
+
+encryption {
+  key_provider "pbkdf2" "main" { passphrase = var.passphrase }
+  method "aes_gcm" "main" { keys = key_provider.pbkdf2.main }
+  state { method = method.aes_gcm.main }
 }
 END
 show "keyhost pin"
