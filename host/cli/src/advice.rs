@@ -545,7 +545,7 @@ impl Advice {
     fn pipeline(&self, commands: &[Suggested<'_>]) -> String {
         let line = commands
             .iter()
-            .map(|command| self.words(command).join(" "))
+            .map(|command| command.preparation.to_owned() + &self.words(command).join(" "))
             .collect::<Vec<_>>()
             .join(" | ");
 

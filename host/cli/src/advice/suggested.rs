@@ -9,6 +9,8 @@ use crate::cli::help::affects;
 const PROGRAM: &str = "keyhost ";
 
 pub(super) struct Suggested<'a> {
+    /// A command that runs before this one, with its `&&`, or else nothing.
+    pub(super) preparation: &'a str,
     pub(super) kind: Kind,
     /// The first word after `keyhost`.
     pub(super) name: &'a str,
@@ -32,14 +34,23 @@ pub(super) enum Kind {
 impl<'a> Suggested<'a> {
     /// The commands of a pipeline. `None` if the text takes no options, or already has them.
     pub(super) fn pipeline(text: &'a str) -> Option<Vec<Self>> {
+        // A damaged state is moved aside before it is replaced.
+        let start = match text.find("&& keyhost state decrypt ") {
+            Some(position) if text.starts_with("mv ") => position + "&& ".len(),
+            _ => 0,
+        };
+        let (preparation, text) = text.split_at(start);
+
         let text = text.strip_prefix(PROGRAM)?;
         // Only a decrypted state is piped. In other commands, a `|` is part of a quoted name.
-        let commands = match text.split_once(" | keyhost ") {
+        let mut commands = match text.split_once(" | keyhost ") {
             Some((first, second)) if first.starts_with("state decrypt ") => {
                 vec![Self::new(first), Self::new(second)]
             }
             _ => vec![Self::new(text)],
         };
+
+        commands[0].preparation = preparation;
 
         let is_complete = text.contains(" -- keyhost ");
         (commands[0].loads_config() && !is_complete).then_some(commands)
@@ -57,6 +68,7 @@ impl<'a> Suggested<'a> {
             _ => Kind::Other,
         };
         Self {
+            preparation: "",
             kind,
             name,
             arguments,

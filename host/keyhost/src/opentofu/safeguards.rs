@@ -9,4 +9,4 @@ pub mod leftovers;
 #[doc(hidden)]
 pub mod terraform;
 
-mod plaintext;
+mod remote;

@@ -12,6 +12,9 @@ pub(crate) const NO_MATCH: &str = "Invalid target address No matching objects fo
 
 pub(crate) const UNENCRYPTED: &str = "encountered unencrypted payload";
 
+/// The stored state cannot be parsed, so no method was called.
+pub(super) const NOT_JSON: &str = "invalid data format for decryption";
+
 /// A method was called, and failed to decrypt or to encrypt.
 pub(crate) const METHOD_FAILED: [&str; 2] = ["decryption failed", "encryption failed"];
 pub(super) const NO_WORKSPACES: &str = "workspaces not supported";

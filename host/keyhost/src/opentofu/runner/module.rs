@@ -18,6 +18,7 @@ use memchr::memmem;
 use zeroize::Zeroizing;
 
 use super::command::{self, start_quickly};
+use super::damage;
 use super::error::TofuError;
 use super::lock_wait::LockWait;
 use super::messages::{
@@ -642,14 +643,27 @@ impl<'a> Module<'a> {
         names
     }
 
-    /// Reads a state without writing it.
+    /// Reads a state without writing it. Fails if it is damaged.
     pub(crate) fn read(&self, workspace: &str, encryption: &Encryption) -> Result<Observed> {
-        self.observe(
+        let read = self.observe(
             workspace,
             encryption,
             &["state", "list", "-no-color"],
             self.lock_timeout,
-        )
+        )?;
+        // The holder of a lock may be in the middle of a write.
+        if read.process.succeeded || read.reached_agent() || read.process.was_locked() {
+            return Ok(read);
+        }
+
+        let damage = match self.location.site.backend.state_path(workspace) {
+            Some(path) => damage::of_file(&path),
+            None => damage::in_backend(&read.process),
+        };
+        match damage {
+            Some(damage) => Err(TofuError::failed("tofu failed to read the state", damage).into()),
+            None => Ok(read),
+        }
     }
 
     /// The result of `tofu output -json`.

@@ -15,7 +15,7 @@ use keyhost_secrets::message::{Explain, Message, message, shell_word};
 use serde_json::Value;
 
 use super::diagnosis::{self, Finding};
-use super::{guard, plaintext};
+use super::{guard, remote};
 use crate::error::Result;
 use crate::keys::cache::lock;
 use crate::keys::envelope::Contents;
@@ -285,14 +285,16 @@ impl Check {
         }
 
         let workspace = workspace::selected(agent.environment().get("TF_WORKSPACE"), data);
-        plaintext::is_in(agent, directory, backend, &workspace, deadline).unwrap_or_else(|error| {
-            // A command such as `psql` needs only a lease. The backend may need that lease too, which
-            // is closed by now.
-            if (has_sign || !has_leases(agent)) && !agent.resolver.lookup.excludes(directory) {
-                warn_unchecked(agent, directory, &error.explain().without_help());
-            }
-            false
-        })
+        remote::is_unencrypted(agent, directory, backend, &workspace, deadline).unwrap_or_else(
+            |error| {
+                // A command such as `psql` needs only a lease. The backend may need that lease too, which
+                // is closed by now.
+                if (has_sign || !has_leases(agent)) && !agent.resolver.lookup.excludes(directory) {
+                    warn_unchecked(agent, directory, &error.explain().without_help());
+                }
+                false
+            },
+        )
     }
 
     /// The directory in which the command saved the module's backend, or else the usual one. A script

@@ -15,22 +15,24 @@ use keyhost_config::target::TargetName;
 use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::{file, shown_text, terminal};
 
-use super::{guard, plaintext};
+use super::{guard, remote};
 use crate::keys::cache::lock;
 use crate::keys::envelope::Contents;
 use crate::keys::migration::{Migration, OtherMethod};
 use crate::opentofu::agent::invocation::Invocation;
 use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::paths::{canonical, module_name, shown};
-use crate::opentofu::runner::messages;
+use crate::opentofu::runner::{damage, messages};
 use crate::opentofu::server::decrypt::decrypt_local;
 use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::backend::{self, Backend};
+use crate::opentofu::unit::download::CACHE;
+use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::neighbour;
 use crate::opentofu::unit::passed_over::PassedOver;
 use crate::opentofu::unit::site::Site;
 use crate::opentofu::unit::standalone::find_config;
-use crate::opentofu::unit::tree::{Listing, STACK_FILE};
+use crate::opentofu::unit::tree::{Listing, STACK_FILE, Tree};
 
 /// The first OpenTofu release with external key providers.
 pub const MINIMUM_VERSION: (u32, u32) = (1, 10);
@@ -73,7 +75,10 @@ pub enum Finding {
     UnencryptedTestState(PathBuf),
     /// The command reached the unencrypted state of this module, which does not use keyhost.
     UnencryptedNeighbour(PathBuf),
-    /// `tofu state push` was given an encrypted file.
+    /// `tofu` failed because a state is truncated or has conflict markers, as this message says.
+    DamagedState(String),
+    /// An encrypted file has to be pushed: `tofu state push` was given it, or it is an
+    /// `errored.tfstate` that must replace a damaged state.
     #[non_exhaustive]
     EncryptedPush {
         /// The module's directory.
@@ -82,6 +87,8 @@ pub enum Finding {
         file: PathBuf,
         /// Whether the command had the option `-force`.
         is_forced: bool,
+        /// The local state, relative to that directory, if it is damaged and so cannot be replaced.
+        damaged: Option<PathBuf>,
     },
 }
 
@@ -96,9 +103,9 @@ impl Finding {
                     && !directory.as_os_str().is_empty()
                     && matches!(find_config(directory), Ok(Some(_))) =>
             {
-                let change = format!("`cd {} && keyhost ", quote(directory));
+                let change = format!("run `cd {} && ", quote(directory));
                 self.plain_message(true, quote)
-                    .replacen("`keyhost ", &change, 1)
+                    .replacen("run `", &change, 1)
             }
             _ => self.text(keyhost, false, quote),
         }
@@ -152,7 +159,7 @@ impl Finding {
                 message!("the state in {} is not encrypted", module_name(module))
                     .help(neighbour::advice(module))
             }
-            Self::Unreadable(text) => return text.clone(),
+            Self::Unreadable(text) | Self::DamagedState(text) => return text.clone(),
             Self::PlaintextBackend(kind) => {
                 return UnitError::PlaintextBackend { kind: kind.clone() }.to_string();
             }
@@ -170,15 +177,28 @@ impl Finding {
                 directory,
                 file,
                 is_forced,
+                damaged,
             } => {
+                let word = |file: &Path| {
+                    if is_beside {
+                        return quote(file);
+                    }
+                    quote(&directory.join(file))
+                };
+                let move_aside = damaged.as_ref().map_or_else(String::new, |state| {
+                    let mut aside = state.clone();
+                    aside.as_mut_os_string().push(".damaged");
+                    format!("mv {} {} && ", word(state), word(&aside))
+                });
+
                 let path = directory.join(file);
-                let file = quote(if is_beside { file } else { &path });
+                let file = word(file);
                 let tofu = tofu(directory);
                 let force = if *is_forced { " -force" } else { "" };
                 message!(
                     "{} is encrypted, and `tofu state push` accepts only unencrypted input",
                     shown(&path),
-                    help = "run `{keyhost} state decrypt {file} | {keyhost} exec -- {tofu} state push{force} -`"
+                    help = "run `{move_aside}{keyhost} state decrypt {file} | {keyhost} exec -- {tofu} state push{force} -`"
                 )
             }
             Self::ModuleFallback(method) => message!(
@@ -239,7 +259,7 @@ pub fn before_command(agent: &Agent, directory: &Path) -> Option<Finding> {
 
 /// Checks every module in which `tofu` used the agent. If `tofu` failed before it read the state
 /// from a remote backend, this runs `tofu` again, without write access, to see whether that state
-/// is encrypted.
+/// is unencrypted or damaged.
 pub fn after_command(agent: &Agent, migration: &Migration, succeeded: bool) -> Vec<Finding> {
     let activity = lock(&agent.journal.activity).clone();
     let mut findings = Vec::new();
@@ -258,13 +278,20 @@ pub fn after_command(agent: &Agent, migration: &Migration, succeeded: bool) -> V
             findings.push(Finding::Unreadable(reason.to_string()));
         } else if succeeded || activity.was_refused {
             continue;
-        } else if backend::is_file_encrypted(&directory.join(ERRORED_STATE)) == Some(true) {
-            findings.push(Finding::ErroredState(directory));
-        } else if !saw_state
-            && migration.method() != Some(&OtherMethod::Unencrypted)
-            && !reads_unencrypted(agent, &directory)
-        {
-            findings.extend(rejected_plaintext(agent, &directory, &workspace, deadline));
+        } else {
+            if let Some(path) = state_path(agent, &directory, &workspace)
+                && let Some(damage) = damage::of_file(&path)
+            {
+                findings.push(Finding::DamagedState(damage.to_string()));
+            }
+            findings.extend(errored_state(agent, &directory, &workspace));
+
+            if !saw_state
+                && migration.method() != Some(&OtherMethod::Unencrypted)
+                && !reads_unencrypted(agent, &directory)
+            {
+                findings.extend(rejected_state(agent, &directory, &workspace, deadline));
+            }
         }
     }
 
@@ -287,18 +314,68 @@ pub fn after_command(agent: &Agent, migration: &Migration, succeeded: bool) -> V
     findings
 }
 
-/// Reports a module's state if it is unencrypted, locally or in its backend.
-fn rejected_plaintext(
+/// Reports a module's state if it is unencrypted, or is damaged in a remote backend.
+fn rejected_state(
     agent: &Agent,
     directory: &Path,
     workspace: &str,
     deadline: Instant,
 ) -> Option<Finding> {
-    let finding = unencrypted_state(agent, directory, workspace).or_else(|| {
-        plaintext::is_in_backend(agent, directory, workspace, deadline)
-            .then(|| Finding::PossiblyUnencryptedBackend(directory.to_owned()))
-    })?;
-    Some(unless_neighbour(agent, directory, finding))
+    if let Some(finding) = unencrypted_state(agent, directory, workspace) {
+        return Some(unless_neighbour(agent, directory, finding));
+    }
+
+    let tofu = remote::read_without_key(agent, directory, workspace, deadline)?;
+    if tofu.failed_with(messages::UNENCRYPTED) {
+        let finding = Finding::PossiblyUnencryptedBackend(directory.to_owned());
+        return Some(unless_neighbour(agent, directory, finding));
+    }
+    Some(Finding::DamagedState(
+        damage::in_backend(&tofu)?.to_string(),
+    ))
+}
+
+/// Reports the encrypted state that `tofu` left in `directory` after a failed write.
+fn errored_state(agent: &Agent, directory: &Path, workspace: &str) -> Option<Finding> {
+    if !backend::is_file_encrypted(&directory.join(ERRORED_STATE))? {
+        return None;
+    }
+
+    let damaged = damaged_file(agent.environment(), directory, workspace);
+    if damaged.is_none() {
+        return Some(Finding::ErroredState(directory.to_owned()));
+    }
+    Some(Finding::EncryptedPush {
+        directory: directory.to_owned(),
+        file: ERRORED_STATE.into(),
+        is_forced: false,
+        damaged,
+    })
+}
+
+/// The path of a damaged local state, relative to the module's `directory`.
+fn damaged_file(environment: &Environment, directory: &Path, workspace: &str) -> Option<PathBuf> {
+    let path = Backend::current(environment, directory).state_path(workspace)?;
+    damage::of_file(&path)?;
+    Some(lookup::relative_to(&canonical(directory), &path))
+}
+
+/// The directories to which Terragrunt has copied a `unit`, and in which a write has failed.
+fn failed_copies(agent: &Agent, unit: &Path) -> Vec<PathBuf> {
+    let unit = canonical(unit);
+    let shared = agent.environment().get("TG_DOWNLOAD_DIR");
+    let downloads = unit.join(shared.unwrap_or(CACHE.as_ref()));
+
+    let is_of_unit = |copy: &Path| {
+        Site::of(&agent.resolver.lookup, &agent.caller(copy))
+            .is_ok_and(|site| site.source() == unit)
+    };
+    Tree::read(&canonical(&downloads))
+        .listings
+        .iter()
+        .filter(|listing| listing.has(ERRORED_STATE) && is_of_unit(&listing.path))
+        .map(|listing| lookup::relative(&listing.path))
+        .collect()
 }
 
 /// Replaces a finding that advises a migration, if the module does not use keyhost.
@@ -398,10 +475,13 @@ pub fn encrypted_push(invocation: &Invocation) -> Option<Finding> {
         return None;
     }
 
+    let environment = Environment::current();
+    let workspace = environment.workspace(&invocation.directory);
     Some(Finding::EncryptedPush {
         directory: invocation.directory.clone(),
         file,
         is_forced: invocation.is_forced(),
+        damaged: damaged_file(&environment, &invocation.directory, &workspace),
     })
 }
 
@@ -425,8 +505,13 @@ pub fn examine(agent: &Agent, directory: &Path) -> Vec<Finding> {
             .map(Finding::UnencryptedBackup),
     );
 
-    if backend::is_file_encrypted(&directory.join(ERRORED_STATE)) == Some(true) {
-        findings.push(Finding::ErroredState(directory.to_owned()));
+    let mut working = vec![directory.to_owned()];
+    if Listing::read(directory).is_ok_and(|listing| listing.is_unit()) {
+        working.extend(failed_copies(agent, directory));
+    }
+    for directory in &working {
+        let workspace = agent.environment().workspace(directory);
+        findings.extend(errored_state(agent, directory, &workspace));
     }
     findings.extend(unencrypted_test_state(directory).map(Finding::UnencryptedTestState));
 
@@ -460,6 +545,10 @@ fn examine_state(agent: &Agent, directory: &Path, workspace: &str) -> Option<Fin
         Ok(metadata) if metadata.len() == 0 => return None,
         Err(error) if error.kind() == ErrorKind::NotFound => return None,
         _ => {}
+    }
+
+    if let Some(damage) = damage::of_file(&path) {
+        return Some(Finding::Unreadable(damage.to_string()));
     }
 
     let reason = match file::read(&path, backend::MAXIMUM_STATE_SIZE).map(Contents::of) {

@@ -23,7 +23,7 @@ use crate::opentofu::paths::canonical;
 pub(crate) const MARKER: &str = ".terragrunt-source-version";
 
 /// The name of Terragrunt's default download directory, which is inside the unit.
-const CACHE: &str = ".terragrunt-cache";
+pub(crate) const CACHE: &str = ".terragrunt-cache";
 
 /// How far above keyhost Terragrunt is looked for. `tofu`, shims and version managers come between.
 const MAXIMUM_ANCESTORS: usize = 8;

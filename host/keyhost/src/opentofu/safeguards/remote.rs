@@ -1,4 +1,4 @@
-//! Checks whether a remote backend holds an unencrypted state.
+//! Checks whether a remote backend holds an unencrypted or damaged state.
 //!
 //! `tofu` rejects such a state without calling the agent, and its diagnostics go straight to the
 //! user. To the agent, that looks like any other failure before the state is read.
@@ -28,28 +28,32 @@ method "external" "none" {
 state { method = method.external.none }
 "#;
 
-/// Whether `tofu` reports, before `deadline`, an unencrypted state in the backend that `tofu init`
-/// saved in `directory`.
-pub(super) fn is_in_backend(
+/// How `tofu` fares, before `deadline`, with the state in the remote backend that `tofu init` saved
+/// in `directory`.
+pub(super) fn read_without_key(
     agent: &Agent,
     directory: &Path,
     workspace: &str,
     deadline: Instant,
-) -> bool {
+) -> Option<Finished> {
     let backend = Backend::current(agent.environment(), directory);
+    if !is_examined(&backend) {
+        return None;
+    }
+
     // This only explains a failure that `tofu` has already reported.
-    is_in(agent, directory, backend, workspace, deadline).unwrap_or(false)
+    run_init(agent, directory, backend, workspace, deadline).ok()
 }
 
-/// Like [`is_in_backend`], for any `backend` of the module. Fails if the backend cannot be read.
-pub(super) fn is_in(
+/// Whether a `backend` of the module has an unencrypted state. Fails if the backend cannot be read.
+pub(super) fn is_unencrypted(
     agent: &Agent,
     directory: &Path,
     backend: Backend,
     workspace: &str,
     deadline: Instant,
 ) -> Result<bool> {
-    if backend.is_local() || backend.receives_plaintext() {
+    if !is_examined(&backend) {
         return Ok(false);
     }
 
@@ -62,6 +66,10 @@ pub(super) fn is_in(
     }
     // `tofu`'s own message may quote the backend's credentials.
     Err(failure("tofu failed to read the backend"))
+}
+
+fn is_examined(backend: &Backend) -> bool {
+    !backend.is_local() && !backend.receives_plaintext()
 }
 
 fn run_init(
