@@ -5,6 +5,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use keyhost_config::backend::BackendBlock;
+use keyhost_config::inputs::Inputs;
 use keyhost_config::lookup::relative_to;
 use keyhost_config::states::Declaration;
 use keyhost_config::workspace;
@@ -15,6 +16,7 @@ use super::backend_files::siblings;
 use crate::error::{Error, Result};
 use crate::opentofu::paths::{absolute, directory_of, shown};
 use crate::opentofu::unit::backend::{Backend, STATE_FILE};
+use crate::opentofu::unit::command_line::CommandLine;
 use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::error::UnitError;
 use crate::opentofu::unit::gap::{Block, FileKind, Gap, Sign, Suggestion, pattern_of};
@@ -370,7 +372,7 @@ impl Evidence<'_> {
         for (files, kind) in kinds {
             for file in files {
                 if !self.leads_to_declared(&with_file(first, file, kind), locations) {
-                    let suggestion = self.suggest(block_for_file(first, file, kind));
+                    let suggestion = self.suggest_location(block_for_file(first, file, kind));
                     gaps.push(self.unused_file(file, kind, suggestion));
                 }
             }
@@ -572,7 +574,7 @@ impl Evidence<'_> {
             config: suggestion.config.clone(),
             label: suggestion.label(),
             declaration: suggestion.declaration(),
-            advice: vec![suggestion.declare(), suggestion.exclude()],
+            advice: [suggestion.declare(), vec![suggestion.exclude()]].concat(),
         }
     }
 
@@ -596,7 +598,36 @@ impl Evidence<'_> {
                 pattern_of(&self.variables_files()).unwrap_or_else(placeholder),
             ),
         };
-        self.suggest(block)
+        self.suggest_location(block)
+    }
+
+    /// Suggests a block for another location than that of the `backend` block. A declaration
+    /// replaces the inferred location. That is no gap, because a complete block may be a placeholder.
+    fn suggest_location(&self, block: Block) -> Suggestion {
+        let mut suggestion = self.suggest(block);
+        suggestion.omits_own_location = self
+            .own_location()
+            .is_some_and(|own| !self.declared_backends().any(|other| own.covers(&other)));
+        suggestion
+    }
+
+    /// The backend that a plain `tofu init` configures, if the module's block is complete.
+    fn own_location(&self) -> Option<Backend> {
+        let plain = Module {
+            inputs: &Inputs::default(),
+            init: &CommandLine::default(),
+            ..self.module
+        };
+        let (backend, _) = plain.backend(&Declaration::default()).ok()?;
+        (!self.is_unit && plain.has_block() && backend.missing.is_none()).then_some(backend)
+    }
+
+    fn declared_backends(&self) -> impl Iterator<Item = Backend> {
+        self.declared
+            .locations
+            .iter()
+            .flat_map(|declaration| self.module.backend(declaration))
+            .map(|(backend, _)| backend)
     }
 
     fn has_backend_variables(&self) -> bool {

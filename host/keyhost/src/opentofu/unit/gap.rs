@@ -182,12 +182,12 @@ impl Gap {
     /// The ways to close the gap.
     fn advice(&self) -> Vec<String> {
         match &self.sign {
-            Sign::OtherLocations { suggestion, .. } => vec![suggestion.declare()],
-            Sign::UnusedFile { kind: FileKind::Shared, suggestion, .. } => vec![suggestion.declare()],
-            Sign::UnusedFile { file, suggestion, .. } => vec![
-                suggestion.declare(),
-                format!("if the file is not in use, {}", suggestion.exclude_file(file)),
-            ],
+            Sign::OtherLocations { suggestion, .. } => suggestion.declare(),
+            Sign::UnusedFile { kind: FileKind::Shared, suggestion, .. } => suggestion.declare(),
+            Sign::UnusedFile { file, suggestion, .. } => {
+                let exclusion = format!("if the file is not in use, {}", suggestion.exclude_file(file));
+                [suggestion.declare(), vec![exclusion]].concat()
+            }
             Sign::NoBackend(suggestion) => vec![
                 "if its backend block is generated, generate it first; if its state is local, use the checkout that has it".to_owned(),
                 suggestion.exclude(),
@@ -246,6 +246,8 @@ pub(crate) struct Suggestion {
     /// The module's directory, relative to the configuration.
     directory: String,
     pub(super) block: Block,
+    /// Whether the `backend` block has a location of its own, which this block would not cover.
+    pub(crate) omits_own_location: bool,
 }
 
 /// What a `module` block has to say.
@@ -281,6 +283,7 @@ impl Suggestion {
             config,
             directory,
             block: Block::Empty,
+            omits_own_location: false,
         }
     }
 
@@ -302,11 +305,23 @@ impl Suggestion {
         format!("module \"{}\" {{{body}}}", self.label())
     }
 
-    pub(crate) fn declare(&self) -> String {
+    /// The lines of advice for declaring the module.
+    pub(crate) fn declare(&self) -> Vec<String> {
         if is_outside(&self.directory) {
-            return "if it uses keyhost, declare each location in the `states` block of a keyhost.hcl in or above it".to_owned();
+            return vec!["if it uses keyhost, declare each location in the `states` block of a keyhost.hcl in or above it".to_owned()];
         }
 
+        let mut advice = vec![self.declare_block()];
+        if self.omits_own_location {
+            advice.push(format!(
+                "if the `backend` block's own location is used too, also add `module \"{}\" {{}}`",
+                self.label()
+            ));
+        }
+        advice
+    }
+
+    fn declare_block(&self) -> String {
         let config = shown(&self.config);
         let declaration = self.declaration();
         let settings = match &self.block {
