@@ -124,6 +124,11 @@ impl Symbols {
             .any(|uses| uses.any_variable || uses.variables.contains(name))
     }
 
+    /// Whether an expression refers to the workspace, directly or through local values.
+    pub(crate) fn has_workspace(&self, expression: &Expression) -> bool {
+        self.uses(expression, Uses::of).any(|uses| uses.workspace)
+    }
+
     /// Whether an expression refers to any variable or to the workspace, directly or through local
     /// values.
     pub(crate) fn varies(&self, expression: &Expression) -> bool {

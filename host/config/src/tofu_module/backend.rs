@@ -39,6 +39,8 @@ pub struct Evaluated {
     pub variables: BTreeSet<String>,
     /// The names of the settings that `-backend-config` gave.
     pub overridden: BTreeSet<String>,
+    /// The names of the other settings that depend on `terraform.workspace`.
+    pub by_workspace: BTreeSet<String>,
 }
 
 impl BackendBlock {
@@ -117,6 +119,8 @@ impl BackendBlock {
         let symbols = self.referenced_symbols(directory, inputs)?;
         symbols.check_variables(&self.block.body)?;
         let variables = symbols.variables.keys().cloned().collect();
+        let mut by_workspace = settings_by_workspace(&symbols, &self.block.body);
+        by_workspace.retain(|name| !given.contains_key(name));
 
         let scope = Scope::new(directory, symbols);
         let mut settings = evaluate_body(Evaluator::new(&self.sources, &scope), &self.block.body)?;
@@ -126,6 +130,7 @@ impl BackendBlock {
             settings,
             variables,
             overridden,
+            by_workspace,
         })
     }
 
@@ -248,6 +253,21 @@ pub fn remote_states(
     }
 
     found
+}
+
+/// The names of the attributes and nested blocks that depend on the workspace.
+fn settings_by_workspace(symbols: &Symbols, body: &Body) -> BTreeSet<String> {
+    let attributes = body
+        .attributes
+        .iter()
+        .filter(|attribute| symbols.has_workspace(&attribute.value.expression))
+        .map(|attribute| attribute.name.clone());
+    let blocks = body
+        .blocks
+        .iter()
+        .filter(|block| !settings_by_workspace(symbols, &block.body).is_empty())
+        .map(|block| block.name.clone());
+    attributes.chain(blocks).collect()
 }
 
 fn evaluate_body(evaluator: Evaluator<'_>, body: &Body) -> Result<Settings, ConfigError> {

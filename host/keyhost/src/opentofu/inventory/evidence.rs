@@ -107,6 +107,7 @@ impl Evidence<'_> {
             saved.gap = saved.gap.take().or_else(|| gaps.pop());
         }
 
+        gaps.extend(self.other_workspaces(&locations));
         gaps.extend(missing_backend);
         gaps.extend(self.unreadable_files());
         locations.extend(unmigrated);
@@ -329,7 +330,7 @@ impl Evidence<'_> {
             }
             // An unused file says more precisely what is missing.
             if gaps.is_empty() {
-                gaps.push(self.other_locations(locations, cause));
+                gaps.push(self.other_locations(locations, cause, self.suggestion()));
             }
         }
         Ok(gaps)
@@ -468,7 +469,30 @@ impl Evidence<'_> {
         })
     }
 
-    fn other_locations(&self, locations: &[Location], cause: String) -> Gap {
+    /// The gap of a backend whose location depends on the workspace. Each location lists only its
+    /// own workspaces, so nothing reveals the others.
+    fn other_workspaces(&self, locations: &[Location]) -> Option<Gap> {
+        let names = if self.declared.locations.is_empty() {
+            let (backend, _) = self.module.backend(&Declaration::default()).ok()?;
+            backend.workspace_selectors()
+        } else {
+            self.declared_backends()
+                .map(|backend| backend.workspace_selectors())
+                .find(|names| !names.is_empty())?
+        };
+
+        let name = sanitize(names.first()?);
+        let cause = format!("the backend's `{name}` depends on the workspace");
+        let suggestion = self.suggest(Block::PerWorkspace(names));
+        Some(self.other_locations(locations, cause, suggestion))
+    }
+
+    fn other_locations(
+        &self,
+        locations: &[Location],
+        cause: String,
+        suggestion: Suggestion,
+    ) -> Gap {
         let backends: Vec<_> = locations
             .iter()
             .map(|location| &location.site.backend)
@@ -481,7 +505,7 @@ impl Evidence<'_> {
         self.gap(Sign::OtherLocations {
             covered,
             cause,
-            suggestion: self.suggestion(),
+            suggestion,
         })
     }
 

@@ -109,6 +109,8 @@ pub(crate) struct Backend {
     pub(crate) missing: Option<&'static str>,
     /// The settings that come from `-backend-config` or a declaration, and not from the block.
     pub(crate) overridden: BTreeSet<String>,
+    /// The block's settings that depend on `terraform.workspace`.
+    pub(super) by_workspace: BTreeSet<String>,
 }
 
 impl Backend {
@@ -148,6 +150,7 @@ impl Backend {
             settings,
             missing,
             overridden: BTreeSet::new(),
+            by_workspace: BTreeSet::new(),
         }
     }
 
@@ -203,6 +206,15 @@ impl Backend {
 
     pub(crate) fn is_local(&self) -> bool {
         self.kind == "local"
+    }
+
+    /// The settings that give each workspace its own location. Credentials and options do not.
+    pub(crate) fn workspace_selectors(&self) -> Vec<String> {
+        self.by_workspace
+            .iter()
+            .filter(|name| !is_option(&self.kind, name))
+            .cloned()
+            .collect()
     }
 
     /// Whether `tofu` sends the backend plaintext in addition to the encrypted state.
@@ -603,7 +615,7 @@ mod tests {
     use serde_json::{Value, json};
     use std::path::Path;
 
-    use super::{Backend, without_credentials};
+    use super::{Backend, Settings, without_credentials};
 
     #[test]
     fn locations_that_look_alike_are_described_with_their_differences() {
@@ -640,6 +652,15 @@ mod tests {
             let other = backend(other);
             assert_eq!(own.describe_among(&[&own, &other], &environment), expected);
         }
+    }
+
+    #[test]
+    fn a_workspace_in_a_role_does_not_select_the_location() {
+        let backend = Backend {
+            by_workspace: ["assume_role", "key", "role_arn"].map(str::to_owned).into(),
+            ..Backend::new("s3", Settings::new(), Path::new("/"))
+        };
+        assert_eq!(backend.workspace_selectors(), ["key"]);
     }
 
     #[test]

@@ -257,6 +257,8 @@ pub(crate) enum Block {
     Empty,
     BackendFile(String),
     VariablesFile(String),
+    /// One workspace's values of these settings.
+    PerWorkspace(Vec<String>),
     /// The backend's type and all of its settings, because the module cannot be evaluated.
     Everything,
     /// As much as the block at this place, which has several settings.
@@ -301,6 +303,13 @@ impl Suggestion {
             Block::Empty | Block::Everything | Block::Like(_) => String::new(),
             Block::BackendFile(file) => format!(" backend_config = [\"{}\"] ", escape(file)),
             Block::VariablesFile(file) => format!(" var_files = [\"{}\"] ", escape(file)),
+            Block::PerWorkspace(names) => {
+                let entries: Vec<_> = names
+                    .iter()
+                    .map(|name| format!("\"{}=VALUE\"", escape(name)))
+                    .collect();
+                format!(" backend_config = [{}] ", entries.join(", "))
+            }
         };
         format!("module \"{}\" {{{body}}}", self.label())
     }
@@ -312,6 +321,9 @@ impl Suggestion {
         }
 
         let mut advice = vec![self.declare_block()];
+        if matches!(self.block, Block::PerWorkspace(_)) {
+            advice.push("use one block per workspace, with that workspace's VALUE, and leave no block of the module without one".to_owned());
+        }
         if self.omits_own_location {
             advice.push(format!(
                 "if the `backend` block's own location is used too, also add `module \"{}\" {{}}`",

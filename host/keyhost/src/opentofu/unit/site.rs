@@ -332,6 +332,7 @@ impl Module<'_> {
         let evaluated = block.evaluate(self.working, self.context, &inputs, &overrides.concat())?;
         let backend = Backend {
             overridden: evaluated.overridden,
+            by_workspace: evaluated.by_workspace,
             ..Backend::new(&kind, evaluated.settings, self.working)
         };
         Ok((backend, evaluated.variables))
