@@ -189,12 +189,13 @@ impl<'a, T: Send> Visit<'a, T> {
             Some(Ok(_)) | None => return self.report(position(0, 1), None, None, None),
         };
 
+        let telling = module.telling_workspaces(&workspaces);
         let parts: Vec<_> = workspaces.iter().enumerate().collect();
         threads::map(&parts, self.jobs, |&(part, name)| {
             let result = self.state(&module, name);
             self.slots.set_limit(self.jobs);
             let listed = if part == 0 { gap.clone() } else { None };
-            let gap = module.take_empty_gap(&workspaces).or(listed);
+            let gap = module.take_empty_gap(&telling).or(listed);
             self.report(position(part, workspaces.len()), Some(name), gap, result);
         });
     }
@@ -208,9 +209,10 @@ impl<'a, T: Send> Visit<'a, T> {
         let runner = self.runners[location.server].clone();
         let module = Module::at(runner, location.inner, location.launch);
         Some(module.and_then(|mut module| {
-            let (mut workspaces, gap) = module.list_workspaces()?;
-            if let Some(selected) = self.workspace {
-                workspaces.retain(|name| name == selected);
+            let (mut workspaces, mut gap) = module.list_workspaces()?;
+            match self.workspace {
+                Some(selected) => workspaces.retain(|name| name == selected),
+                None => gap = module.wildcard_gap(&workspaces).or(gap),
             }
             if let Some(file) = self.key_file {
                 let usage = |unit| file.use_by(module.runner.agent(), &unit, false);

@@ -361,6 +361,7 @@ impl Retirement<'_> {
     ) -> Result<Option<Gap>> {
         let module = inventory.open(location)?;
         let (workspaces, gap) = module.list_workspaces()?;
+        let gap = module.wildcard_gap(&workspaces).or(gap);
 
         let mut affected = Vec::new();
         let mut has_state = false;
@@ -397,7 +398,7 @@ impl Retirement<'_> {
             self.absent += 1;
         }
 
-        match module.take_empty_gap(&affected) {
+        match module.take_empty_gap(&module.telling_workspaces(&affected)) {
             Some(empty) if empty.may_be_undeployed() => {
                 self.key.providers.user.warn_once(&empty.explain());
                 Ok(gap)
