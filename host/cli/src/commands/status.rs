@@ -102,7 +102,13 @@ fn examine(
     workspace: &str,
     purpose: Purpose,
 ) -> keyhost::Result<Option<Examined>> {
-    let status = module.status(workspace)?;
+    let mut status = module.status(workspace)?;
+    // Without `--check`, a drill is only about the recovery identity.
+    if purpose == Purpose::Show {
+        status.outdated_generation = None;
+    }
+    status.problems.extend(status.outdated_generation.clone());
+
     let is_cancelled = terminal::is_interrupted() && status.encrypted && status.method.is_none();
     let access = match purpose {
         Purpose::Prove => module.access(workspace, &status)?,
@@ -263,6 +269,8 @@ struct Findings {
     undecryptable: usize,
     /// The advice for each retired state.
     retired: Vec<String>,
+    /// The number of states that pass a recovery drill, but lack the current generation.
+    behind: usize,
     has_unencrypted: bool,
     instead_of_rekey: Option<String>,
 }
@@ -284,7 +292,9 @@ impl Findings {
             self.bypassed.insert(retire, advice.clone());
         }
 
-        if status.needs_rekey() {
+        if status.outdated_generation.is_some() {
+            self.behind += 1;
+        } else if status.needs_rekey() {
             self.outdated += 1;
             self.has_unencrypted |= !status.encrypted;
             if self.instead_of_rekey.is_none() {
@@ -392,6 +402,14 @@ impl Findings {
 
         if !command.check {
             return None;
+        }
+
+        if self.behind > 0 {
+            return Some(message!(
+                "found {} without the current generation",
+                modules::count(self.behind),
+                help = "have a member run `keyhost status --check`, and follow its advice"
+            ));
         }
 
         if self.outdated > 0 {

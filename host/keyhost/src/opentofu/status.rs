@@ -90,6 +90,10 @@ pub struct Status {
     #[doc(hidden)]
     #[serde(skip)]
     pub instead_of_rekey: Option<String>,
+    /// In a successful recovery drill, the problem of a state without the current generation.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub outdated_generation: Option<String>,
 }
 
 /// The team key of a state. Its age and SSH members are among the state's recipients.
@@ -175,6 +179,18 @@ impl Module<'_> {
                 .iter()
                 .filter_map(MemberVersion::problem);
             status.problems.extend(problems);
+        }
+
+        // A drill must work with nothing but the recovery key, so the key file need not load.
+        if self.runner.encryption.is_drill
+            && status.method.is_some()
+            && let Some(address) = &address
+            && let Ok(team) = Team::load(providers, address)
+            && status.readers.generation != Some(team.file.contents.current().reference)
+        {
+            let file = team.block.name();
+            status.outdated_generation =
+                Some(format!("it does not use the current generation of {file}"));
         }
 
         // Report forgeable fallbacks even if the workspace has no state, because an attacker could
