@@ -147,20 +147,22 @@ impl TeamKey<'_> {
     }
 
     /// One line for each key in another key file that has the fingerprint or the name of a holder
-    /// whom the current generation removed.
+    /// whom the current generation removed. A key that this file keeps, such as that holder's
+    /// replacement key, does not count.
     pub fn removed_but_listed_elsewhere(&self) -> Vec<String> {
-        let own = KeyFile::read(self.path());
-        let removed = own
-            .as_ref()
-            .map_or(&[][..], |file| &file.contents.current().removed);
+        let Ok(own) = KeyFile::read(self.path()) else {
+            return Vec::new();
+        };
+        let removed = &own.contents.current().removed;
+        let kept: HashSet<_> = own.contents.ids().collect();
 
         let mut lines = Vec::new();
         for (path, contents) in self.other_files() {
             for holder in contents.holders() {
-                if removed
+                let is_removed = removed
                     .iter()
-                    .any(|removal| removal.id == holder.id() || removal.name == holder.name())
-                {
+                    .any(|removal| removal.id == holder.id() || removal.name == holder.name());
+                if is_removed && !kept.contains(&holder.id()) {
                     lines.push(format!("{} still lists {holder}", shown(&path)));
                 }
             }
