@@ -407,9 +407,12 @@ fn retire(global: &Global, key: &TeamKey<'_>, command: &TeamRetire) -> anyhow::R
     for directory in &directories {
         retirement.require_complete(directory);
     }
+    let shared = advice::current().among(entries.len());
     for entry in entries {
         modules::note_skipped(&entry);
-        if let Some(warning) = retirement.examine(&mut inventory, entry) {
+        let advice = shared.clone().about(&entry.directory, None);
+        let complete = |line: &str| advice.complete(line);
+        if let Some(warning) = retirement.examine_with_advice(&mut inventory, entry, complete) {
             stderr::warning(&warning);
         }
         modules::check_interrupt()?;

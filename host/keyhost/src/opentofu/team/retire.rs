@@ -105,6 +105,18 @@ impl Retirement<'_> {
     /// Examines the states of one inventory entry, if they might use this team key. Returns a
     /// warning if they cannot be checked but need not block the retirement.
     pub fn examine(&mut self, inventory: &mut Inventory<'_>, entry: Entry) -> Option<String> {
+        self.examine_with_advice(inventory, entry, str::to_owned)
+    }
+
+    /// Like [`Retirement::examine`]. `complete` adapts each line of advice in the entry's error, whose
+    /// commands are meant for the module's directory.
+    #[doc(hidden)]
+    pub fn examine_with_advice(
+        &mut self,
+        inventory: &mut Inventory<'_>,
+        entry: Entry,
+        complete: impl Fn(&str) -> String,
+    ) -> Option<String> {
         if matches!(entry.verdict, Verdict::Skipped(_)) && entry.gaps.is_empty() {
             return None;
         }
@@ -140,7 +152,9 @@ impl Retirement<'_> {
 
         let mut blockers: Vec<_> = gaps.iter().map(Gap::explain).collect();
         if let Some(error) = failure {
-            let mut blocker = message!("{name}: ", then = error).or_help(error.help());
+            let plain = message!("{name}: ", then = error).or_help(error.help());
+            let advice: Vec<_> = plain.advice().iter().map(|line| complete(line)).collect();
+            let mut blocker = advice.iter().fold(plain.without_help(), Message::help);
             // The error may be about another key file than this command's options select.
             if error.may_suggest_team_command() {
                 let module = shell_word(&shown(&source));
