@@ -263,6 +263,8 @@ struct Findings {
     bypassed: BTreeMap<String, Advice>,
     /// The directories of the states.
     modules: Vec<PathBuf>,
+    /// Those that have `strict`, but no guard.
+    unguarded: BTreeSet<PathBuf>,
     /// The number of states that need a `rekey`, including the retired ones.
     outdated: usize,
     /// How many of those have no other problem than that this user cannot decrypt them.
@@ -279,6 +281,9 @@ impl Findings {
     /// `advice` is for the state's key file.
     fn add(&mut self, place: &Place<'_>, status: &tofu::Status, advice: &Advice) {
         self.modules.push(place.directory.to_owned());
+        if status.lacks_guard {
+            self.unguarded.insert(place.directory.to_owned());
+        }
         if let Some(team) = &status.team {
             self.key_versions.add(&team.member_versions, advice);
             if !team.accepted.is_empty() {
@@ -376,6 +381,20 @@ impl Findings {
     }
 
     fn note(&self) {
+        if !self.unguarded.is_empty() {
+            let names: Vec<_> = self
+                .unguarded
+                .iter()
+                .map(|path| match files::shown(path) {
+                    name if name == "." => "the working directory".to_owned(),
+                    name => name,
+                })
+                .collect();
+            stderr::note(&format!(
+                "note: no guard file stops tofu from writing an unencrypted state in {}; run `keyhost init --all-guards` beside the keyhost.hcl that applies there",
+                names.join(", ")
+            ));
+        }
         if let Some(note) = guard::ignored_note(&self.modules) {
             stderr::note(&format!("note: {note}"));
         }

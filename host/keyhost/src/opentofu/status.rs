@@ -5,8 +5,10 @@ pub(super) mod own_block;
 mod added_fields;
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
+use keyhost_config::inputs::Inputs;
+use keyhost_config::outline::Outline;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_policy::kind::PluginKind;
@@ -19,6 +21,7 @@ use super::encryption::Access;
 use super::paths::canonical;
 use super::runner::module::Module;
 use super::runner::process::Observed;
+use super::safeguards::guard;
 use super::server::proof::Proof;
 use super::server::rewrites::review_inputs;
 use super::unit::neighbour;
@@ -94,6 +97,10 @@ pub struct Status {
     #[doc(hidden)]
     #[serde(skip)]
     pub outdated_generation: Option<String>,
+    /// Whether `strict` is set, but nothing stops `tofu` from running here without keyhost.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub lacks_guard: bool,
 }
 
 /// The team key of a state. Its age and SSH members are among the state's recipients.
@@ -157,7 +164,13 @@ impl Module<'_> {
             status.instead_of_rekey = variable.map(|name| before_rekey(providers, name));
         }
 
-        let address = providers.decide(&TargetName::State)?.team;
+        let decision = providers.decide(&TargetName::State)?;
+        status.lacks_guard = providers.config.is_strict()
+            && !decision.writer().is_plaintext()
+            && !self.is_neighbour()
+            && !is_guarded(&unit.site.working);
+
+        let address = decision.team;
         // The secret may have been unlocked for another environment, earlier in this command.
         if let Some(team) = &address
             && status.team.is_some()
@@ -323,6 +336,12 @@ impl Module<'_> {
         };
         Ok((status, read))
     }
+}
+
+/// `working` is where `tofu` runs, so a guard that Terragrunt copies or generates counts.
+fn is_guarded(working: &Path) -> bool {
+    working.join(guard::FILE_NAME).exists()
+        || guard::own_method(&Outline::read(working, &Inputs::default())).is_some()
 }
 
 /// Whether a block can decrypt with another master key than the one that it names.
