@@ -511,7 +511,13 @@ fn respond_to_tofu(
     );
     let command = &resolved.caller.command;
     if may_write && (writes(unit, command) || command.creates_workspace()) {
-        overridden::check(agent.session(&unit.loaded).providers())?;
+        let session = agent.session(&unit.loaded);
+        overridden::check(session.providers())?;
+        if session.has_team()
+            && let Some(warning) = unit.site.unlisted_unit(resolved.lookup)
+        {
+            agent.warn_once(&warning.to_string());
+        }
     }
 
     let has_own_block = || {

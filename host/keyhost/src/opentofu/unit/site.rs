@@ -16,10 +16,12 @@ use serde::{Deserialize, Serialize};
 use super::backend::{Backend, is_file_encrypted};
 use super::caller::Caller;
 use super::command_line::CommandLine;
-use super::gap::Gap;
+use super::download::Download;
+use super::gap::{Gap, Suggestion};
 use super::lookup::{Lookup, Origin};
+use super::tree::UNIT_FILES;
 use crate::error::Result;
-use crate::opentofu::paths::canonical;
+use crate::opentofu::paths::{canonical, module_name};
 
 fn undeclared() -> Message {
     message!(
@@ -171,6 +173,34 @@ impl Site {
             Origin::Source(source) => source,
             Origin::UnknownUnit | Origin::Dependency => &self.working,
         }
+    }
+
+    /// A warning if Terragrunt works here for a directory that the search for states does not take
+    /// for a unit, as it does with `--config prod.hcl`.
+    pub(crate) fn unlisted_unit(&self, lookup: &Lookup) -> Option<Message> {
+        Download::containing(&self.working)?;
+        let source = self.source();
+        if UNIT_FILES.iter().any(|name| source.join(name).exists()) {
+            return None;
+        }
+        let declared = lookup.declared(source).unwrap_or_default();
+        if declared.is_excluded || !declared.locations.is_empty() {
+            return None;
+        }
+
+        let warning = message!(
+            "`rekey` will not find the state of {}, so a removed member could still read it",
+            module_name(source),
+            cause = "Terragrunt runs there without a terragrunt.hcl",
+            help = "name each unit's configuration terragrunt.hcl, in a directory of its own"
+        );
+        // Only a directory below the configuration's own can be excluded.
+        let suggestion = Suggestion::new(&declared, source);
+        if suggestion.is_top() || !matches!(self.origin, Origin::Source(_)) {
+            return Some(warning);
+        }
+        let exclusion = suggestion.exclude_file(source);
+        Some(warning.help(format!("to leave the state out on purpose, {exclusion}")))
     }
 
     /// The unencrypted local backups, and the copies of local states and backups that Terragrunt
