@@ -18,6 +18,13 @@ pub(crate) const AGE: Suite<Case, Stage, Action> = Suite {
     describe,
 };
 
+/// The same steps, for modules whose backends can hide a state from the search.
+pub(crate) const BACKENDS: Suite<Case, Stage, Action> = Suite {
+    name: "backend",
+    cases: || generate::case_with_forms().boxed(),
+    ..AGE
+};
+
 fn describe(stages: &[Stage]) -> Vec<String> {
     let first = &stages[0];
     let last = &stages[stages.len() - 1];

@@ -69,6 +69,7 @@ pub(crate) struct Module {
     pub(crate) slot: usize,
     pub(crate) zone: usize,
     pub(crate) kind: Kind,
+    pub(crate) form: Form,
     pub(crate) has_workspaces: bool,
     pub(crate) has_child: bool,
     pub(crate) protection: Protection,
@@ -86,6 +87,20 @@ pub(crate) enum Kind {
     PartialBackend,
     Unit,
     Stack,
+}
+
+/// A way to write a backend that can hide a state from the search.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Form {
+    Plain,
+    /// A [`Kind::PartialBackend`] whose first environment is in the block itself, and has no file.
+    OwnLocation,
+    /// A complete block whose `workspace_dir` depends on `terraform.workspace`.
+    ByWorkspace,
+    /// The same, with a declaration that sets `workspace_dir`.
+    DeclaredByWorkspace,
+    /// A complete block, with a declaration that has a `*` as its `workspace_dir`.
+    Wildcard,
 }
 
 /// The committed files that keep `tofu` from writing plaintext when it runs without `keyhost exec`:
@@ -241,6 +256,20 @@ impl Module {
 
     pub(crate) fn is_undeclared(&self) -> bool {
         self.kind == Kind::PartialBackend && !self.declared.contains(&true)
+    }
+
+    /// Whether an environment is selected with `-backend-config`.
+    pub(crate) fn has_backend_file(&self, environment: usize) -> bool {
+        self.kind == Kind::PartialBackend && (environment > 0 || self.form != Form::OwnLocation)
+    }
+
+    pub(crate) fn depends_on_workspace(&self) -> bool {
+        matches!(self.form, Form::ByWorkspace | Form::DeclaredByWorkspace)
+    }
+
+    /// Whether the search finds only the default workspace.
+    pub(crate) fn hides_workspaces(&self) -> bool {
+        matches!(self.form, Form::ByWorkspace | Form::Wildcard)
     }
 
     /// The number of environments. A partial backend has a state location per environment, and a

@@ -93,9 +93,10 @@ pub(crate) fn read_with_block(repository: &Repository, id: StateId) -> String {
 
 fn init_arguments(repository: &Repository, id: StateId) -> String {
     let file = files::backend_file(id.environment);
-    match repository.modules[id.module].kind {
-        Kind::PartialBackend => format!("init -reconfigure -backend-config={file}"),
-        _ => "init".to_owned(),
+    if repository.modules[id.module].has_backend_file(id.environment) {
+        format!("init -reconfigure -backend-config={file}")
+    } else {
+        "init".to_owned()
     }
 }
 
@@ -149,10 +150,11 @@ fn preparations(repository: &Repository, launch: &Launch) -> Vec<String> {
     let workspace = WORKSPACES[launch.state.workspace];
     let mut commands = Vec::new();
     if launch.runs_init {
-        commands.push(format!(
-            "{tofu} {}",
-            init_arguments(repository, launch.state)
-        ));
+        let mut init = format!("{tofu} {}", init_arguments(repository, launch.state));
+        if repository.modules[launch.state.module].depends_on_workspace() {
+            init = format!("env TF_WORKSPACE={workspace} {init}");
+        }
+        commands.push(init);
     }
     if launch.runs_select {
         commands.push(format!("{tofu} workspace select -or-create {workspace}"));

@@ -1,7 +1,7 @@
 //! Names the situations that a test plan covers. They are computed from the model, without running
 //! any program.
 
-use crate::case::{Download, Edit, Kind, ROOT, Start};
+use crate::case::{Download, Edit, Form, Kind, ROOT, Start};
 use crate::model::{Model, Refusal};
 use crate::plan::{Action, Launch, Rekey, Stage};
 use crate::runner::Situations;
@@ -21,6 +21,10 @@ pub(crate) const PLAIN: &str = "apply: committed block";
 pub(crate) const WORKSPACE_READERS: &str = "apply: readers of a second workspace";
 pub(crate) const UNKNOWN_BESIDE_UNIT: &str = "status: fails only for a state unknown beside a unit";
 pub(crate) const CLONED_STACK: &str = "status: applied stack in a fresh clone";
+pub(crate) const OWN_LOCATION: &str = "status: backend file beside a complete block";
+pub(crate) const BY_WORKSPACE: &str = "status: state in a location per workspace";
+pub(crate) const DECLARED_BY_WORKSPACE: &str = "status: state in a declared location per workspace";
+pub(crate) const WILDCARD: &str = "status: wildcard beside the default workspace's state";
 pub(crate) const REKEY_DECLARED: &str = "rekey: stale state of a declared environment";
 pub(crate) const REKEY_BLOCK: &str = "rekey: state with a committed block";
 pub(crate) const REKEY_PARENT_KEY: &str = "rekey: state with the parent's key";
@@ -163,7 +167,21 @@ fn status(model: &Model, is_fresh: bool) -> Conditions {
             .map(|id| (id.module, &repository.modules[id.module]))
     };
     let has_unknown_state = states().any(|(index, _)| unknown.contains(&index));
+    let has_state = |form, workspace| {
+        let mut ids = model.states.keys();
+        ids.any(|id| repository.modules[id.module].form == form && id.workspace == workspace)
+    };
     vec![
+        (
+            OWN_LOCATION,
+            states().any(|(_, module)| module.form == Form::OwnLocation && module.is_undeclared()),
+        ),
+        (BY_WORKSPACE, has_state(Form::ByWorkspace, 1)),
+        (
+            DECLARED_BY_WORKSPACE,
+            has_state(Form::DeclaredByWorkspace, 1),
+        ),
+        (WILDCARD, has_state(Form::Wildcard, 0)),
         (
             UNKNOWN_BESIDE_UNIT,
             has_unknown_state && stale.is_empty() && repository.has(Kind::Unit),

@@ -1,6 +1,6 @@
 //! Describes a failing case so that it can be repeated by hand.
 
-use crate::case::{ENVIRONMENTS, Kind, Module, Repository, Selector, WORKSPACES};
+use crate::case::{ENVIRONMENTS, Form, Kind, Module, Repository, Selector, WORKSPACES};
 use crate::files;
 use crate::model::StateId;
 
@@ -63,6 +63,9 @@ fn module(repository: &Repository, module: &Module) -> String {
     let mut line = format!("{}: {:?}", module.directory(), module.kind);
     if !module.is_terragrunt() {
         line += &format!(", {:?}", module.protection);
+    }
+    if module.form != Form::Plain {
+        line += &format!(", {:?}", module.form);
     }
     if module.kind == Kind::PartialBackend {
         let names = ENVIRONMENTS.iter().zip(module.declared);

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use crate::case::{ENVIRONMENTS, Kind, Module, ROOT, Repository, Selector, WORKSPACES, ZONES};
+use crate::case::{
+    ENVIRONMENTS, Form, Kind, Module, ROOT, Repository, Selector, WORKSPACES, ZONES,
+};
 use crate::identities::Identities;
 use crate::model::{AUDITOR, DECOY, List, Model, OPERATOR, StateId};
 
@@ -74,7 +76,10 @@ pub(crate) fn render(model: &Model, backend: &Path, identities: &Identities) -> 
         files.insert(list_path(*list), readers.iter().map(line).collect());
     }
     for zone in repository.zones() {
-        files.insert(config_path(zone), config(repository, zone, identities));
+        files.insert(
+            config_path(zone),
+            config(repository, zone, backend, identities),
+        );
     }
     for module in &repository.modules {
         add_module(&mut files, repository, module, backend);
@@ -91,7 +96,7 @@ pub(crate) fn render(model: &Model, backend: &Path, identities: &Identities) -> 
     files
 }
 
-fn config(repository: &Repository, zone: usize, identities: &Identities) -> String {
+fn config(repository: &Repository, zone: usize, backend: &Path, identities: &Identities) -> String {
     let config = &repository.configs[zone];
     let (variable, list) = match config.selector {
         Selector::Fixed => ("", "team"),
@@ -103,7 +108,10 @@ fn config(repository: &Repository, zone: usize, identities: &Identities) -> Stri
         recipients += &format!("\n    recipients = [\"{}\"]", identities.recipient(AUDITOR));
     }
     let encryption = encryption("age", config.provider, &recipients, config.enforced);
-    format!("{variable}{encryption}{}", declarations(repository, zone))
+    format!(
+        "{variable}{encryption}{}",
+        declarations(repository, zone, backend)
+    )
 }
 
 pub(crate) fn encryption(kind: &str, provider: &str, settings: &str, enforced: bool) -> String {
@@ -123,7 +131,7 @@ pub(crate) fn encryption(kind: &str, provider: &str, settings: &str, enforced: b
     )
 }
 
-fn declarations(repository: &Repository, zone: usize) -> String {
+fn declarations(repository: &Repository, zone: usize, backend: &Path) -> String {
     let mut body = String::new();
     if zone == ROOT && repository.example {
         body += "  exclude = [\"examples/**\"]\n";
@@ -136,11 +144,10 @@ fn declarations(repository: &Repository, zone: usize) -> String {
         let label = directory
             .trim_start_matches(ZONES[declaring_zone])
             .trim_start_matches('/');
-        for environment in
-            (0..ENVIRONMENTS.len()).filter(|n| declaring_zone == zone && module.declared[*n])
-        {
-            let file = backend_file(environment);
-            body += &format!("  module \"{label}\" {{ backend_config = [\"{file}\"] }}\n");
+        if declaring_zone == zone {
+            for entries in backend_configs(module, backend) {
+                body += &format!("  module \"{label}\" {{ backend_config = {entries:?} }}\n");
+            }
         }
     }
     if body.is_empty() {
@@ -150,25 +157,54 @@ fn declarations(repository: &Repository, zone: usize) -> String {
     }
 }
 
+/// The `backend_config` of each of a module's declarations.
+fn backend_configs(module: &Module, backend: &Path) -> Vec<Vec<String>> {
+    let workspace_dir = |name: &str| {
+        let path = backend.join(module.name()).join(name);
+        vec![vec![format!("workspace_dir={}", path.display())]]
+    };
+    let file = |environment| {
+        module
+            .has_backend_file(environment)
+            .then(|| backend_file(environment))
+    };
+
+    match module.form {
+        Form::DeclaredByWorkspace => workspace_dir("terraform.tfstate.d"),
+        Form::Wildcard => workspace_dir("*"),
+        _ => (0..ENVIRONMENTS.len())
+            .filter(|environment| module.declared[*environment])
+            .map(|environment| Vec::from_iter(file(environment)))
+            .collect(),
+    }
+}
+
 fn add_module(files: &mut Files, repository: &Repository, module: &Module, backend: &Path) {
     let directory = PathBuf::from(module.directory());
     let settings = |environment| {
         let base = backend.join(location_name(module, environment));
         let base = base.display();
-        format!(
-            "path = \"{base}/terraform.tfstate\"\nworkspace_dir = \"{base}/terraform.tfstate.d\"\n"
-        )
+        let mut directory = format!("\"{base}/terraform.tfstate.d\"");
+        if module.depends_on_workspace() {
+            directory =
+                format!("terraform.workspace == \"default\" ? \"{base}/unused\" : {directory}");
+        }
+        format!("path = \"{base}/terraform.tfstate\"\nworkspace_dir = {directory}\n")
     };
+    let complete = format!(
+        "terraform {{\nbackend \"local\" {{\n{}}}\n}}\n",
+        settings(0)
+    );
     let root = "../".repeat(directory.components().count());
     let mut add = |name: &str, text: String| files.insert(directory.join(name), text);
     match module.kind {
         Kind::NoBackend => {}
         Kind::CompleteBackend => {
-            let block = format!(
-                "terraform {{\nbackend \"local\" {{\n{}}}\n}}\n",
-                settings(0)
-            );
-            add("backend.tf", block);
+            add("backend.tf", complete);
+        }
+        Kind::PartialBackend if module.form == Form::OwnLocation => {
+            add("backend.tf", complete);
+            add(&backend_file(1), settings(1));
         }
         Kind::PartialBackend => {
             add("backend.tf", EMPTY_BACKEND.to_owned());

@@ -8,7 +8,7 @@ use proptest::prelude::{Just, Strategy, prop_oneof};
 use proptest::sample::select;
 
 use crate::case::{
-    Apply, Case, Config, Download, Edit, Input, Kind, Module, Protection, ROOT, Repository,
+    Apply, Case, Config, Download, Edit, Form, Input, Kind, Module, Protection, ROOT, Repository,
     Selector, Start, Step,
 };
 
@@ -48,6 +48,35 @@ pub(crate) fn case() -> impl Strategy<Value = Case> {
             }
         },
     )
+}
+
+/// A case without Terragrunt, in which each module has one of the unusual [`Form`]s.
+pub(crate) fn case_with_forms() -> impl Strategy<Value = Case> {
+    const FORMS: &[Form] = &[
+        Form::OwnLocation,
+        Form::ByWorkspace,
+        Form::DeclaredByWorkspace,
+        Form::Wildcard,
+    ];
+    let forms = MODULES.map(|_| select(FORMS));
+
+    (case(), forms).prop_map(|(mut case, forms)| {
+        case.repository.decoy = false;
+        case.repository.source_has_backend = false;
+        for module in &mut case.repository.modules {
+            module.form = forms[module.slot];
+            module.protection = Protection::Guard;
+            module.dependency = None;
+            if module.form == Form::OwnLocation {
+                module.kind = Kind::PartialBackend;
+            } else {
+                module.kind = Kind::CompleteBackend;
+                module.declared = [false; 2];
+                module.has_workspaces = true;
+            }
+        }
+        case
+    })
 }
 
 pub(crate) fn masked<T, const N: usize>(items: [T; N], mask: [bool; N]) -> Vec<T> {
@@ -142,6 +171,7 @@ fn module(slot: usize) -> impl Strategy<Value = Module> {
                 slot,
                 zone,
                 kind,
+                form: Form::Plain,
                 has_workspaces: workspaces && is_tofu_module,
                 has_child: child && is_tofu_module,
                 protection: if is_tofu_module {

@@ -41,7 +41,7 @@ mod team;
 mod transcript;
 mod world;
 
-use crate::age::AGE;
+use crate::age::{AGE, BACKENDS};
 use crate::sources::SOURCES;
 use crate::team::TEAM;
 
@@ -49,6 +49,12 @@ use crate::team::TEAM;
 #[ignore = "takes hours: `make sequences`"]
 fn generated_age_sequences_satisfy_the_invariants() {
     AGE.run_generated();
+}
+
+#[test]
+#[ignore = "takes hours: `make sequences`"]
+fn generated_backend_sequences_satisfy_the_invariants() {
+    BACKENDS.run_generated();
 }
 
 #[test]
@@ -103,6 +109,17 @@ fn status_and_rekey_account_for_every_module() {
         (6, coverage::UNKNOWN_BESIDE_UNIT),
         (6, coverage::CLONED_STACK),
         (11, coverage::REKEY_DECLARED),
+    ]);
+}
+
+#[test]
+#[ignore = "runs a model: `make test-all`"]
+fn status_and_rekey_name_each_backend_that_can_hide_a_state() {
+    BACKENDS.run_fixed(&[
+        (0, coverage::BY_WORKSPACE),
+        (0, coverage::WILDCARD),
+        (6, coverage::OWN_LOCATION),
+        (6, coverage::DECLARED_BY_WORKSPACE),
     ]);
 }
 

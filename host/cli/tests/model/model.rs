@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::case::{ENVIRONMENTS, Input, Kind, Repository, Selector, WORKSPACES};
+use crate::case::{ENVIRONMENTS, Form, Input, Kind, Repository, Selector, WORKSPACES};
 use crate::refusal::Cause;
 
 /// The person who runs every command, and is therefore in every recipients file.
@@ -50,6 +50,8 @@ pub(crate) enum Refusal {
     UnknownLocation,
     /// For `status` and `rekey`: a backend file leads to a location that they do not cover.
     UndeclaredLocation,
+    /// For `status` and `rekey`: a declared setting has a `*`, which is not a pattern there.
+    Wildcard,
 }
 
 impl Cause for Refusal {
@@ -64,6 +66,7 @@ impl Cause for Refusal {
             ],
             Self::UnknownLocation => &["cannot tell where the module's states are"],
             Self::UndeclaredLocation => &["has a location that is not declared"],
+            Self::Wildcard => &["is a pattern only in a file name"],
         }
     }
 }
@@ -210,6 +213,9 @@ impl Model {
     pub(crate) fn covered(&self) -> Vec<StateId> {
         let is_covered = |id: &StateId| {
             let module = &self.repository.modules[id.module];
+            if module.hides_workspaces() {
+                return id.workspace == 0;
+            }
             module.kind != Kind::PartialBackend
                 || module.declared[id.environment]
                 || self.data[id.module].environment == Some(id.environment)
@@ -236,20 +242,22 @@ impl Model {
     }
 
     /// The modules that make `status --check` and `rekey` fail, because not all of their backend
-    /// files are declared.
+    /// files are declared, or a declaration has a wildcard.
     pub(crate) fn gaps(&self) -> Vec<(usize, Refusal)> {
-        let cause = |(index, _)| {
+        let mut gaps = Vec::new();
+        for (index, module) in self.repository.modules.iter().enumerate() {
+            let has_unused_file = (0..ENVIRONMENTS.len()).any(|environment| {
+                module.has_backend_file(environment) && !module.declared[environment]
+            });
             if self.unknown().contains(&index) {
-                (index, Refusal::UnknownLocation)
-            } else {
-                (index, Refusal::UndeclaredLocation)
+                gaps.push((index, Refusal::UnknownLocation));
+            } else if has_unused_file {
+                gaps.push((index, Refusal::UndeclaredLocation));
+            } else if module.form == Form::Wildcard {
+                gaps.push((index, Refusal::Wildcard));
             }
-        };
-        let modules = self.repository.modules.iter().enumerate();
-        modules
-            .filter(|(_, it)| it.kind == Kind::PartialBackend && it.declared.contains(&false))
-            .map(cause)
-            .collect()
+        }
+        gaps
     }
 
     /// The modules whose states cannot be located.

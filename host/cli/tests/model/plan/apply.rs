@@ -1,7 +1,7 @@
 //! Plans an apply: which states it writes, what has to run before it, and whether it is refused.
 
 use super::{Action, Planner};
-use crate::case::{Apply, Download, Edit, Kind, Start};
+use crate::case::{Apply, Download, Edit, Form, Kind, Start};
 use crate::model::{Refusal, StateId};
 
 /// An [`Apply`] whose options have been adjusted to be valid for its module.
@@ -72,6 +72,10 @@ impl Planner {
             self.model.data[index].workspace = launch.state.workspace;
         }
         self.push(Action::Apply(launch));
+        // These forms hide a state only if `.terraform` does not name its location.
+        if module.form != Form::Plain {
+            self.deinitialize(index);
+        }
     }
 
     fn tofu_launch(&self, index: usize, apply: &Apply) -> Launch {
@@ -92,7 +96,8 @@ impl Planner {
         let plain = apply.plain && module.has_block();
         // A partial backend uses `TF_WORKSPACE` instead of `workspace select`, because `init` fails
         // if the selected workspace does not exist in the next environment.
-        let selects = apply.selects && module.kind != Kind::PartialBackend;
+        let selects =
+            apply.selects && module.kind != Kind::PartialBackend && module.form == Form::Plain;
         Launch {
             state,
             start: if plain { Start::InModule } else { apply.start },

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use crate::case::Kind;
+use crate::case::{Form, Kind};
 use crate::failure::{Checked, ensure};
 use crate::model::Model;
 use crate::sandbox::{Output, Sandbox};
@@ -49,6 +49,31 @@ pub(super) fn check_gaps(model: &Model, output: &Output) -> Checked {
             is_named && !is_skipped(output, &directory),
             WrongReport,
             "{directory} is not reported as unknown"
+        );
+    }
+    check_forms(model, output)
+}
+
+/// Checks the messages about the forms that need not fail a command, and that their correct twins
+/// get none.
+fn check_forms(model: &Model, output: &Output) -> Checked {
+    let modules = model.repository.modules.iter();
+    for module in modules.filter(|module| module.form != Form::Plain) {
+        let directory = module.directory();
+        let warning = format!("warning: {directory} may have other states");
+        let must_warn = module.form == Form::ByWorkspace;
+        ensure!(
+            output.stderr.contains(&warning) == must_warn,
+            WrongReport,
+            "whether {directory} gets a warning must be {must_warn}"
+        );
+
+        let offer = format!("{}\" {{}}`", module.name());
+        let must_offer = module.form == Form::OwnLocation && module.is_undeclared();
+        ensure!(
+            output.stderr.contains(&offer) == must_offer,
+            WrongReport,
+            "whether the advice offers the own location of {directory} must be {must_offer}"
         );
     }
     Ok(())
