@@ -250,14 +250,24 @@ impl Config {
                     .is_ok_and(|component| component.grants.storage)
         };
 
-        let mut users = resources.to_vec();
-        if self.has_target(&TargetName::Storage) && resources.iter().any(uses_store) {
-            if let Some(error) = self.storage_error() {
-                return Err(error.clone());
-            }
-            users.extend(self.providers_of(&TargetName::Storage)?);
+        if !self.has_target(&TargetName::Storage) || !resources.iter().any(uses_store) {
+            return self.read_behind(resources);
         }
-        self.read_behind(&users)
+        if let Some(error) = self.storage_error() {
+            return Err(error.clone());
+        }
+
+        let mut values = self.read_for_store(resources)?;
+        // The store tries the files' own settings first, and those of `TF_ENCRYPTION` if they fail.
+        if let Some(files) = self.without_override() {
+            values.extend(files.read_for_store(&[]).unwrap_or_default());
+        }
+        Ok(values)
+    }
+
+    /// Reads the variables of the store's keys, and those of `resources`.
+    fn read_for_store(&self, resources: &[Address]) -> Result<Map<String, Value>, ConfigError> {
+        self.read_behind(&[resources, &self.providers_of(&TargetName::Storage)?].concat())
     }
 
     /// Reads the variables of these blocks, and of the key providers behind them.

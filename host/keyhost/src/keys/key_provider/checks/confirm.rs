@@ -34,6 +34,7 @@ use crate::keys::key_provider::provider::Request;
 
 /// Implements [`KeyProviders::confirm`].
 pub(crate) fn confirm_all(providers: &KeyProviders<'_>) -> Result<()> {
+    confirm_replaced(providers)?;
     if providers.config.key_secrets()?.is_empty() || providers.is_remote() {
         return Ok(());
     }
@@ -80,6 +81,20 @@ pub(crate) fn confirm_all(providers: &KeyProviders<'_>) -> Result<()> {
     })?;
     require_same(providers, &others)?;
     require_same(providers, &providers.config.method_secrets()?)
+}
+
+/// Confirms the secrets that were read only for the store, which ignores `TF_ENCRYPTION`.
+fn confirm_replaced(providers: &KeyProviders<'_>) -> Result<()> {
+    let Some(files) = providers.config.without_override() else {
+        return Ok(());
+    };
+
+    let own = providers.for_config(files);
+    let used = providers.config.key_secrets()?;
+    let is_used = |name: &str| used.iter().any(|secret| secret.variable == name);
+    let mut secrets = files.key_secrets_of(|address| own.blocks.is_offline(address))?;
+    secrets.retain(|secret| !secret.is_given && !is_used(&secret.variable));
+    require_same(&own, &secrets)
 }
 
 /// Confirms the secrets of a key that may never be needed. A user who cannot create it can still
