@@ -372,16 +372,9 @@ impl Global {
 /// The error for a missing `config`, if its team key file is still there or further up in its
 /// repository. A new key would not decrypt the states.
 pub(crate) fn lost_config(config: &Path) -> Option<Message> {
-    let name = config.file_name()?;
-    let directory = canonical(files::parent(config));
-    let levels = directory
-        .ancestors()
-        .position(|parent| parent.join(".git").exists());
-    let lost = directory
-        .ancestors()
-        .take(levels.unwrap_or(0) + 1)
-        .map(|parent| relative(&parent.join(name)))
-        .find(|path| path.with_extension("team").exists() && !path.exists())?;
+    let lost = missing_configs(config)
+        .into_iter()
+        .find(|path| path.with_extension("team").exists())?;
 
     Some(message!(
         "{} exists, but {} is missing",
@@ -389,6 +382,24 @@ pub(crate) fn lost_config(config: &Path) -> Option<Message> {
         files::shown(&lost),
         help = "restore it from Git, or run `keyhost team init` in its directory with the members' public keys, which keeps the key file"
     ))
+}
+
+/// The missing files with the name of `config`, in its directory and further up in its repository.
+pub(crate) fn missing_configs(config: &Path) -> Vec<PathBuf> {
+    let Some(name) = config.file_name() else {
+        return Vec::new();
+    };
+
+    let directory = canonical(files::parent(config));
+    let levels = directory
+        .ancestors()
+        .position(|parent| parent.join(".git").exists());
+    directory
+        .ancestors()
+        .take(levels.unwrap_or(0) + 1)
+        .map(|parent| relative(&parent.join(name)))
+        .filter(|path| !path.exists())
+        .collect()
 }
 
 /// Converts an error to `anyhow`. A [`ConfigError`] is unwrapped first, because it then gets a more

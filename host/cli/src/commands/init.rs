@@ -17,12 +17,12 @@ use keyhost_config::syntax::Syntax;
 use keyhost_config::target::TargetName;
 use keyhost_config::template::quote;
 use keyhost_config::{Config, lookup};
-use keyhost_secrets::message::{message, shell_word};
+use keyhost_secrets::message::{Message, message, shell_word};
 
 use crate::advice::{self, Advice};
 use crate::cli::{Global, Init, InitPrint, Kdf, Search};
 use crate::error::UsageError;
-use crate::global::{lost_config, utf8};
+use crate::global::{lost_config, missing_configs, utf8};
 use crate::{files, stderr};
 use strict::InheritedStrict;
 
@@ -44,15 +44,16 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
     let shares_key =
         inherits && has_no_key_options && global.load_config()?.has_target(&TargetName::State);
 
-    if !config.exists()
-        && let Some(lost) = lost_config(&config)
-    {
-        // A key file further up may belong to other configurations.
-        let is_beside = config.with_extension("team").exists();
-        if is_beside && has_no_key_options && !shares_key {
+    if !config.exists() {
+        if has_no_key_options
+            && !shares_key
+            && let Some(lost) = lost_key(&config)
+        {
             bail!(lost.help("to start with a new passphrase instead, pass `--kdf pbkdf2`"));
         }
-        stderr::warning(&lost);
+        if let Some(lost) = lost_config(&config) {
+            stderr::warning(&lost);
+        }
     }
 
     let mut report = String::new();
@@ -92,6 +93,27 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
     }
     report += &next_steps(global, &config, used)?;
     files::print(advice.complete(&report))
+}
+
+/// Describes a lost configuration whose key a new one at the missing `config` would replace. A key
+/// file further up is no proof of that, because it may belong to other configurations.
+fn lost_key(config: &Path) -> Option<Message> {
+    if config.with_extension("team").exists() {
+        return lost_config(config);
+    }
+
+    // The first is `config` itself, which users delete to start over.
+    let tracked = missing_configs(config)
+        .into_iter()
+        .skip(1)
+        .find(|path| unit::is_listed_by_git(path, &["--cached"]))?;
+    Some(message!(
+        "Git tracks {}, but the file is missing",
+        files::shown(&tracked),
+        cause = "a new keyhost.hcl here would override its key",
+        help = "run `git restore {}`",
+        files::in_shell(&tracked)
+    ))
 }
 
 fn check_passphrase_command(words: &[String]) -> Result<(), UsageError> {

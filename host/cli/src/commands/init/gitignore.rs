@@ -23,13 +23,7 @@ const MAXIMUM_SIZE: usize = 1 << 20;
 pub(super) fn append(config: &Path, entry: &str) -> anyhow::Result<String> {
     let path = config.with_file_name(".gitignore");
     let name = files::shown(&path);
-    ensure!(
-        !path.is_symlink(),
-        message!(
-            "{name} is a symbolic link",
-            help = "add {entry} to it yourself"
-        )
-    );
+    refuse_link(config)?;
     let mut contents = match file::read(&path, MAXIMUM_SIZE) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
         read => read
@@ -55,6 +49,20 @@ pub(super) fn append(config: &Path, entry: &str) -> anyhow::Result<String> {
     contents.extend(format!("{entry}{newline}").bytes());
     files::replace(&path, &contents, Access::Kept(0o644))?;
     Ok(format!("added {entry} to {name}: commit it\n"))
+}
+
+/// Fails if no entry in the `.gitignore` beside `file` would have any effect.
+pub(super) fn refuse_link(file: &Path) -> anyhow::Result<()> {
+    let path = file.with_file_name(".gitignore");
+    ensure!(
+        !path.is_symlink(),
+        message!(
+            "{} is a symbolic link, so Git does not read it",
+            files::shown(&path),
+            help = "replace it with a copy of its target"
+        )
+    );
+    Ok(())
 }
 
 /// Returns a line that tells the user to force-add `path` if Git ignores it, or else an empty

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use keyhost::tofu::diagnosis::Finding;
 use keyhost::tofu::{find_root_modules, guard};
+use keyhost::unit::is_git_unavailable;
 use keyhost_config::inputs::Inputs;
 use keyhost_config::outline::{Outline, OwnMethod};
 use keyhost_config::paths::canonical;
@@ -219,7 +220,8 @@ fn install(config: &Path) -> anyhow::Result<String> {
 /// report.
 fn stop_ignoring(config: &Path, directory: &Path, modules: &[PathBuf]) -> String {
     let modules = [modules, &[directory.to_owned()]].concat();
-    if guard::ignored(&modules, true).is_empty() {
+    // If Git cannot say whether the exception is needed, it does no harm.
+    if guard::ignored(&modules, true).is_empty() && !is_git_unavailable(config) {
         return String::new();
     }
 

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use anyhow::ensure;
+use anyhow::{Context, bail, ensure};
 use keyhost::unit::is_listed_by_git;
 use keyhost_secrets::crypto::random;
 use keyhost_secrets::message::message;
@@ -84,13 +84,12 @@ pub(in crate::commands) fn check(secret: &Path) -> anyhow::Result<()> {
             files::in_shell(secret)
         )
     );
-    ensure!(
-        !is_listed_by_git(secret, &["--others", "--exclude-standard"]),
-        message!(
-            "{name} is not ignored by git",
-            help = "add it to .gitignore"
-        )
-    );
+
+    if is_listed_by_git(secret, &["--others", "--exclude-standard"]) {
+        let summary = message!("{name} is not ignored by git");
+        gitignore::refuse_link(secret).context(summary.clone())?;
+        bail!(summary.help("add it to .gitignore"));
+    }
     Ok(())
 }
 
