@@ -15,7 +15,7 @@ use keyhost::readers::Readers;
 use keyhost::state::Sealed;
 use keyhost::state::indent::write_indented;
 use keyhost::unit::StatePaths;
-use keyhost::{StateEncryption, TargetName};
+use keyhost::{StateEncryption, TargetName, TeamError};
 use keyhost_config::Config;
 use keyhost_config::source::ConfigError;
 use keyhost_secrets::message::message;
@@ -267,6 +267,19 @@ fn verify(global: &Global, command: &StateVerify) -> anyhow::Result<()> {
     batch.report(command.format, "", results)
 }
 
+/// Whether a key file lacks the generation of the data.
+fn lacks_generation(error: &keyhost::Error) -> bool {
+    match error {
+        keyhost::Error::Closed { attempts, .. } => {
+            attempts.iter().any(|(_, cause)| lacks_generation(cause))
+        }
+        keyhost::Error::Team(
+            TeamError::NewerGeneration { .. } | TeamError::UnknownGeneration { .. },
+        ) => true,
+        _ => false,
+    }
+}
+
 /// Selects the target for each of a command's files.
 struct Targets<'a> {
     config: &'a Config,
@@ -291,12 +304,8 @@ impl<'a> Targets<'a> {
 
     /// Replaces the advice about a missing generation if the file is a state with another key.
     fn name_owner(&self, global: &Global, file: &Path, error: anyhow::Error) -> anyhow::Error {
-        let message = error::explain(&error);
-        let lacks_generation = message
-            .advice()
-            .iter()
-            .any(|help| help == "update your checkout");
-        if !lacks_generation || self.chosen.is_some() || global.named_config().is_some() {
+        let is_other_generation = error.downcast_ref().is_some_and(lacks_generation);
+        if !is_other_generation || self.chosen.is_some() || global.named_config().is_some() {
             return error;
         }
 
@@ -305,7 +314,7 @@ impl<'a> Targets<'a> {
             .get_or_init(|| StatePaths::new(&global.config_path(), self.files));
         match states.check_write(file, self.config, &global.workspace()) {
             Ok(()) => error,
-            Err(owner) => anyhow::anyhow!(message.without_help().cause(&owner)),
+            Err(owner) => anyhow::anyhow!(error::explain(&error).without_help().cause(&owner)),
         }
     }
 

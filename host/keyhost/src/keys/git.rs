@@ -2,8 +2,9 @@
 
 use std::env;
 use std::ffi::OsStr;
+use std::io;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::{Command, Output, Stdio};
 
 use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::shown_text;
@@ -19,9 +20,13 @@ pub(super) const DEFAULT_BRANCHES: [&str; 6] = [
 ];
 
 /// The concatenated versions of some absolute paths on these remote branches, as last fetched. Every
-/// plan waits for this, so it starts only one process. Only the first file's worktree counts.
+/// plan waits for this, so it starts only one process. Only the last file's worktree counts.
+///
+/// The text is empty without a worktree or without Git. `None` means that Git failed.
 pub(super) fn on_remote_branches(files: &[PathBuf], branches: &[&str]) -> Option<String> {
-    let top = worktree(files.first()?)?;
+    let Some(top) = files.last().and_then(|file| worktree(file)) else {
+        return Some(String::new());
+    };
     let names = files
         .iter()
         .filter_map(|file| file.strip_prefix(top).ok()?.to_str());
@@ -34,7 +39,17 @@ pub(super) fn on_remote_branches(files: &[PathBuf], branches: &[&str]) -> Option
         }
     }
 
-    String::from_utf8(output(top, &arguments).ok()?).ok()
+    let Ok(output) = run(top, &arguments) else {
+        return Some(String::new());
+    };
+    let text = stdout(output).ok()?;
+    Some(String::from_utf8_lossy(&text).into_owned())
+}
+
+/// Git's error, if Git is installed, but refuses the repository of a file.
+pub(super) fn refusal(file: &Path) -> Option<Message> {
+    let output = run(worktree(file)?, &["rev-parse", "--git-dir"]).ok()?;
+    stdout(output).err()
 }
 
 /// Whether a commit of the current branch has had a file. `None` if the clone's history is incomplete.
@@ -61,6 +76,11 @@ pub(crate) fn output(
     directory: &Path,
     arguments: &[impl AsRef<OsStr>],
 ) -> Result<Vec<u8>, Message> {
+    let output = run(directory, arguments).map_err(|error| message!("cannot run git: {error}"))?;
+    stdout(output)
+}
+
+fn run(directory: &Path, arguments: &[impl AsRef<OsStr>]) -> io::Result<Output> {
     let mut git = Command::new("git");
     // Disable fsmonitor and fetching, which both run programs that the repository configures.
     git.args(["-c", "core.fsmonitor=false"]).args(arguments);
@@ -70,11 +90,10 @@ pub(crate) fn output(
         git.env_remove("GIT_DIR");
     }
 
-    let output = git
-        .current_dir(directory)
-        .stdin(Stdio::null())
-        .output()
-        .map_err(|error| message!("cannot run git: {error}"))?;
+    git.current_dir(directory).stdin(Stdio::null()).output()
+}
+
+fn stdout(output: Output) -> Result<Vec<u8>, Message> {
     if !output.status.success() {
         let error = String::from_utf8_lossy(&output.stderr);
         let first_line = error.lines().next().unwrap_or("git failed");

@@ -80,8 +80,8 @@ pub(crate) struct Teams {
     attempts: Mutex<Attempts>,
     pub(crate) allows_retired: bool,
     /// The results of [`branch::check`], so that Git runs once for many files.
-    outdated: Mutex<BTreeMap<Address, Option<Message>>>,
-    /// The results of [`branch::nearer_key_file`], by module.
+    outdated: Mutex<BTreeMap<Address, Option<branch::Outdated>>>,
+    /// The results of [`branch::nearer_file`], by module.
     nearer: Mutex<BTreeMap<(Address, PathBuf), Option<branch::Outdated>>>,
 }
 

@@ -1,4 +1,4 @@
-//! Detects a checkout that lacks a removal or a key file that a remote's default branch has.
+//! Detects a checkout that lacks a removal or a nearer key that a remote's default branch has.
 //!
 //! That branch's files are not authenticated, so only `strict` turns the warning into an error.
 
@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 use std::slice;
 use std::sync::Arc;
 
-use keyhost_config::lookup::{outside_caches, relative};
+use keyhost_config::lookup::{self, outside_caches, relative};
+use keyhost_config::paths::canonical;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::message::{Message, message, shell_word};
@@ -25,24 +26,24 @@ use crate::keys::key_provider::KeyProviders;
 #[derive(Clone)]
 pub(crate) struct Outdated {
     pub(crate) warning: Message,
-    /// `false` if the clone has too little history to rule out that the branch is right.
+    /// `false` if keyhost cannot rule out that the branch is right.
     pub(crate) is_certain: bool,
 }
 
 /// Warns or fails before keyhost itself encrypts with the provider at `address`.
 pub(crate) fn check(providers: &KeyProviders<'_>, address: &Address) -> Result<()> {
-    let warning = lock(&providers.teams.outdated)
+    let outdated = lock(&providers.teams.outdated)
         .entry(address.clone())
         .or_insert_with(|| Checkout::of(providers, address)?.missing_removal())
         .clone();
-    let Some(warning) = warning else {
+    let Some(outdated) = outdated else {
         return Ok(());
     };
-    if providers.config.is_strict() {
-        return Err(failure(strictly(warning)));
+    if outdated.is_certain && providers.config.is_strict() {
+        return Err(failure(strictly(outdated.warning)));
     }
 
-    providers.user.warn_once(&warning);
+    providers.user.warn_once(&outdated.warning);
     Ok(())
 }
 
@@ -60,14 +61,14 @@ pub(crate) fn outdated(
 }
 
 /// Like [`outdated`], apart from what [`check`] reports. Git runs once for all files of a module.
-pub(crate) fn nearer_key_file(
+pub(crate) fn nearer_file(
     providers: &KeyProviders<'_>,
     address: &Address,
     module: &Path,
 ) -> Option<Outdated> {
     lock(&providers.teams.nearer)
         .entry((address.clone(), module.to_owned()))
-        .or_insert_with(|| Checkout::of(providers, address)?.nearer_key_file(module))
+        .or_insert_with(|| Checkout::of(providers, address)?.nearer_file(module))
         .clone()
 }
 
@@ -75,6 +76,8 @@ pub(crate) fn nearer_key_file(
 struct Checkout {
     team: Arc<Team>,
     path: PathBuf,
+    /// The directory of the configuration that uses the key file.
+    config_directory: PathBuf,
 }
 
 impl Checkout {
@@ -90,32 +93,44 @@ impl Checkout {
 
         let team = Team::load(providers, &address).ok()?;
         let path = team.block.path.canonicalize().ok()?;
-        Some(Self { team, path })
+        Some(Self {
+            team,
+            path,
+            config_directory: canonical(providers.config.directory()),
+        })
     }
 
     fn outdated(&self, module: &Path) -> Option<Outdated> {
-        // One query of all paths settles the usual case.
-        let own = &self.team.file.contents;
-        let paths = [vec![self.path.clone()], self.nearer_paths(module)].concat();
-        let is_current = versions(&paths, &git::DEFAULT_BRANCHES)
-            .iter()
-            .all(|theirs| theirs.is_related_to(own) && missing_removals(own, theirs).is_none());
-        if is_current {
+        if self.is_current(module) {
             return None;
         }
-
-        match self.missing_removal() {
-            Some(warning) => Some(Outdated {
-                warning,
-                is_certain: true,
-            }),
-            None => self.nearer_key_file(module),
-        }
+        self.missing_removal().or_else(|| self.nearer_file(module))
     }
 
-    fn missing_removal(&self) -> Option<Message> {
+    /// Settles the usual case with one query of all paths.
+    fn is_current(&self, module: &Path) -> bool {
+        let mut paths = self.nearer_configs(module);
+        paths.extend(self.nearer_key_files(module));
+        paths.push(self.path.clone());
+        let Some(text) = git::on_remote_branches(&paths, &git::DEFAULT_BRANCHES) else {
+            return false;
+        };
+
+        // A configuration would come before the first key file.
+        let has_only_key_files = text.is_empty() || text.starts_with(HEADER);
+        has_only_key_files
+            && !parse(&text)
+                .iter()
+                .any(|theirs| self.excludes_members(theirs))
+    }
+
+    fn missing_removal(&self) -> Option<Outdated> {
         let own = &self.team.file.contents;
-        let names = versions(slice::from_ref(&self.path), &git::DEFAULT_BRANCHES)
+        let paths = slice::from_ref(&self.path);
+        let Some(text) = git::on_remote_branches(paths, &git::DEFAULT_BRANCHES) else {
+            return self.refused_repository();
+        };
+        let names = parse(&text)
             .iter()
             .find_map(|theirs| missing_removals(own, theirs))?;
 
@@ -131,7 +146,23 @@ impl Checkout {
                 "to take only the key file, run `git checkout {branch} -- {file}`"
             ));
         }
-        Some(warning)
+        Some(Outdated {
+            warning,
+            is_certain: true,
+        })
+    }
+
+    /// Call this after a failed query. That also happens in a partial clone, which gets no warning.
+    fn refused_repository(&self) -> Option<Outdated> {
+        let warning = message!(
+            "cannot check whether the remote's default branch has removed a member",
+            cause = git::refusal(&self.path)?,
+            help = "if the checkout belongs to another user whom you trust, add it to Git's `safe.directory`"
+        );
+        Some(Outdated {
+            warning,
+            is_certain: false,
+        })
     }
 
     /// A default branch whose key file has the removal, and can replace this one without the loss of
@@ -141,65 +172,103 @@ impl Checkout {
         let can_replace = |theirs: &Contents| {
             theirs.has(&own.current().reference) && missing_removals(own, theirs).is_some()
         };
-        git::DEFAULT_BRANCHES.into_iter().find(|branch| {
-            versions(slice::from_ref(&self.path), &[branch])
-                .iter()
-                .any(can_replace)
-        })
+        git::DEFAULT_BRANCHES
+            .into_iter()
+            .find(|branch| versions(&self.path, &[branch]).iter().any(can_replace))
     }
 
-    /// Finds another team's key file that a default branch has nearer to `module`. If the current
-    /// branch has had that file, it has deleted it on purpose.
-    fn nearer_key_file(&self, module: &Path) -> Option<Outdated> {
-        self.nearer_paths(module).into_iter().find_map(|path| {
-            // A fork that has replaced the key file has nothing to do with the original's teams.
-            let applies = |branch| {
-                self.is_other_team(&path, &[branch]) && !self.is_other_team(&self.path, &[branch])
-            };
-            if !self.is_other_team(&path, &git::DEFAULT_BRANCHES)
-                || !git::DEFAULT_BRANCHES.into_iter().any(applies)
-            {
-                return None;
-            }
+    /// Finds a file with which a default branch gives `module` another key.
+    fn nearer_file(&self, module: &Path) -> Option<Outdated> {
+        let is_other_key = |text: &str| {
+            parse(text)
+                .iter()
+                .any(|theirs| self.excludes_members(theirs))
+        };
+        let key_file = self
+            .nearer_key_files(module)
+            .iter()
+            .find_map(|path| self.missing_file(path, is_other_key));
 
-            let was_committed = git::was_committed(&path);
-            let warning = message!(
-                "the remote's default branch has {}, but this checkout has not",
-                shown_text::path(&relative(&path)),
-                cause = format!(
-                    "the members of {} can decrypt what this checkout encrypts there",
-                    self.team.block.name()
-                ),
-                help = "merge that branch before you write a state; if you have already written one, run `keyhost rekey --migrate-from parent` after the merge"
-            );
-            (was_committed != Some(true)).then_some(Outdated {
-                warning,
-                is_certain: was_committed.is_some(),
+        key_file.or_else(|| {
+            let outdated = self
+                .nearer_configs(module)
+                .iter()
+                .find_map(|path| self.missing_file(path, |text| !text.is_empty()))?;
+            // That configuration may use the same key, or none.
+            Some(Outdated {
+                is_certain: false,
+                ..outdated
             })
         })
     }
 
-    /// Whether one of these branches has another team's key file at `path`.
-    fn is_other_team(&self, path: &Path, branches: &[&str]) -> bool {
-        versions(&[path.to_owned()], branches)
+    /// Reports `path` if a default branch has a version that `matters`. If the current branch has had
+    /// that file, it has deleted it on purpose.
+    fn missing_file(&self, path: &Path, matters: impl Fn(&str) -> bool) -> Option<Outdated> {
+        let is_on = |branches: &[&str]| {
+            git::on_remote_branches(&[path.to_owned()], branches).is_some_and(|text| matters(&text))
+        };
+        // A fork that has replaced the key file has nothing to do with the original's teams.
+        let applies = |branch| is_on(&[branch]) && !self.is_replaced_on(branch);
+        if !is_on(&git::DEFAULT_BRANCHES) || !git::DEFAULT_BRANCHES.into_iter().any(applies) {
+            return None;
+        }
+
+        let was_committed = git::was_committed(path);
+        let warning = message!(
+            "the remote's default branch has {}, but this checkout has not",
+            shown_text::path(&relative(path)),
+            cause = format!(
+                "the members of {} can decrypt what this checkout encrypts there",
+                self.team.block.name()
+            ),
+            help = "merge that branch before you write a state; if you have already written one, run `keyhost rekey --migrate-from parent` after the merge"
+        );
+        (was_committed != Some(true)).then_some(Outdated {
+            warning,
+            is_certain: was_committed.is_some(),
+        })
+    }
+
+    /// Whether the key file `theirs` is another team's, or has removed someone whom this one has not.
+    fn excludes_members(&self, theirs: &Contents) -> bool {
+        let own = &self.team.file.contents;
+        !theirs.is_related_to(own) || missing_removals(own, theirs).is_some()
+    }
+
+    /// Whether a branch has another team's key file in place of this one.
+    fn is_replaced_on(&self, branch: &str) -> bool {
+        versions(&self.path, &[branch])
             .iter()
             .any(|theirs| !theirs.is_related_to(&self.team.file.contents))
     }
 
-    /// The absent key files that would be nearer to the absolute directory `module` than this one.
-    fn nearer_paths(&self, module: &Path) -> Vec<PathBuf> {
-        outside_caches(module)
-            .ancestors()
-            .take_while(|directory| !self.path.starts_with(directory))
-            .map(|directory| directory.join(FILE_NAME))
-            .filter(|path| !path.exists())
-            .collect()
+    fn nearer_key_files(&self, module: &Path) -> Vec<PathBuf> {
+        nearer_paths(module, &self.path, FILE_NAME)
+    }
+
+    fn nearer_configs(&self, module: &Path) -> Vec<PathBuf> {
+        nearer_paths(module, &self.config_directory, lookup::FILE_NAME)
     }
 }
 
-/// The distinct versions of the key files at `paths` on these remote branches.
-fn versions(paths: &[PathBuf], branches: &[&str]) -> Vec<Contents> {
-    let concatenated = git::on_remote_branches(paths, branches).unwrap_or_default();
+/// The absent files called `name` that would be nearer to the absolute directory `module` than `used`.
+fn nearer_paths(module: &Path, used: &Path, name: &str) -> Vec<PathBuf> {
+    outside_caches(module)
+        .ancestors()
+        .take_while(|directory| !used.starts_with(directory))
+        .map(|directory| directory.join(name))
+        .filter(|path| !path.exists())
+        .collect()
+}
+
+/// The distinct versions of the key file at `path` on these remote branches.
+fn versions(path: &Path, branches: &[&str]) -> Vec<Contents> {
+    parse(&git::on_remote_branches(&[path.to_owned()], branches).unwrap_or_default())
+}
+
+/// The distinct key files in a concatenation.
+fn parse(concatenated: &str) -> Vec<Contents> {
     let texts: BTreeSet<_> = concatenated.split(HEADER).collect();
     texts
         .into_iter()

@@ -1,7 +1,7 @@
 //! Why a team key cannot be used or changed.
 
-use std::io;
 use std::path::Path;
+use std::{env, io};
 
 use keyhost_config::reference::Address;
 use keyhost_secrets::message::{Explain, Message, message};
@@ -11,6 +11,9 @@ use super::copies::KeptCopy;
 use crate::error::Blame;
 
 const RESTORE: &str = "restore the file from Git, and change it only with `keyhost team`";
+
+/// The variable that replaces the search for private keys. Its value is only a path.
+const IDENTITY_FILE: &str = "KEYHOST_AGE_IDENTITY_FILE";
 
 /// A team key cannot be used or changed. Its strings are already sanitized for display.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -78,6 +81,9 @@ pub enum TeamError {
         current: u32,
         #[doc(hidden)]
         advice: Option<String>,
+        /// Whether a parent directory's key file has the generation.
+        #[doc(hidden)]
+        is_of_parent: bool,
     },
     /// Data is from a generation that the file does not list, such as one from another Git branch
     /// or another key file.
@@ -89,6 +95,9 @@ pub enum TeamError {
         number: u32,
         #[doc(hidden)]
         advice: Option<String>,
+        /// Whether a parent directory's key file has the generation.
+        #[doc(hidden)]
+        is_of_parent: bool,
     },
     /// Data is from a retired generation.
     Retired(u32),
@@ -166,23 +175,23 @@ impl Explain for TeamError {
                 number,
                 current,
                 advice,
+                is_of_parent,
             } => {
                 let message = message!(
-                    "the data uses generation {number} of the team key, but {file} ends at generation {current}",
-                    help = "update your checkout"
+                    "the data uses generation {number} of the team key, but {file} ends at generation {current}"
                 );
-                with_advice(message, advice.as_slice())
+                with_advice(with_update(message, *is_of_parent), advice.as_slice())
             }
             Self::UnknownGeneration {
                 file,
                 number,
                 advice,
+                is_of_parent,
             } => {
                 let message = message!(
-                    "the data uses a generation {number} that {file} does not have\n  it was encrypted on another branch or with another key file, or it is forged",
-                    help = "update your checkout"
+                    "the data uses a generation {number} that {file} does not have\n  it was encrypted on another branch or with another key file, or it is forged"
                 );
-                with_advice(message, advice.as_slice())
+                with_advice(with_update(message, *is_of_parent), advice.as_slice())
             }
             Self::Retired(number) => message!(
                 "the data uses generation {number} of the team key, which is retired\n  a former member could have forged it",
@@ -295,6 +304,14 @@ fn with_advice(message: Message, advice: &[String]) -> Message {
     advice.iter().fold(message, Message::help)
 }
 
+/// An update can bring a missing generation, unless this checkout has it in another key file.
+fn with_update(message: Message, is_of_parent: bool) -> Message {
+    if is_of_parent {
+        return message;
+    }
+    message.help("update your checkout")
+}
+
 fn missing(file: &str) -> Message {
     let message = message!(
         "the team key file {file} does not exist",
@@ -324,11 +341,14 @@ fn locked(file: &str, causes: &[Message], may_be_member: bool, is_foreign: bool)
     let join = if is_foreign {
         "have that team add your public key, then update your copy of its key file"
     } else {
-        "to become a member, have one run `keyhost team add` with your public key"
+        "to become a member, have one run `keyhost team add` with your public key; if you were added recently, merge the default branch"
     };
     // The user's own keys are the first cause. A newcomer does not need a CI job's passphrase.
-    summary
-        .causes(causes.first())
-        .help(join)
-        .causes(causes.iter().skip(1))
+    let mut message = summary.causes(causes.first());
+    if env::var_os(IDENTITY_FILE).is_some_and(|path| !path.is_empty()) {
+        message = message.help(format!(
+            "{IDENTITY_FILE} is set, so keyhost did not search ~/.ssh; to use another key, change or unset it"
+        ));
+    }
+    message.help(join).causes(causes.iter().skip(1))
 }

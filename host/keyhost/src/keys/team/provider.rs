@@ -70,7 +70,9 @@ impl<'a> TeamProvider<'a> {
         let number = entry.reference.number;
         let current = self.team.file.contents.current().reference.number;
         let file = self.team.block.name();
-        let advice = self.advice(entry);
+        let parent_advice = self.parent_advice(entry);
+        let is_of_parent = parent_advice.is_some();
+        let advice = parent_advice.or_else(|| self.advice(entry));
 
         if number > current {
             TeamError::NewerGeneration {
@@ -78,20 +80,21 @@ impl<'a> TeamProvider<'a> {
                 number,
                 current,
                 advice,
+                is_of_parent,
             }
         } else {
             TeamError::UnknownGeneration {
                 file,
                 number,
                 advice,
+                is_of_parent,
             }
         }
     }
 
-    /// Where to look for a generation that the key file lacks.
+    /// Where else to look for a generation that the key file lacks.
     fn advice(&self, entry: &Entry) -> Option<String> {
-        self.parent_advice(entry)
-            .or_else(|| restore_advice(&self.team, &entry.reference))
+        restore_advice(&self.team, &entry.reference)
             .or_else(|| variable_advice(self.providers, &self.team.block.address, "file"))
     }
 

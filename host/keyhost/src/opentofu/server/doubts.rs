@@ -56,7 +56,7 @@ pub(super) enum Kind {
     Override,
     /// The checkout lacks a removal or a nearer key file that the remote's default branch has.
     OutdatedBranch,
-    /// Like `OutdatedBranch`, but a shallow clone cannot tell whether it has deleted the key file.
+    /// Like `OutdatedBranch`, but Git cannot tell, or the branch only has a nearer configuration.
     PossiblyOutdatedBranch,
     /// A rewrite has an explicit value for an opaque block, which may be another environment's.
     ExplicitOpaqueValue,

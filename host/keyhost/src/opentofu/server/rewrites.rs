@@ -187,7 +187,7 @@ impl KeyProviders<'_> {
         }
         doubts.add_rewrite(&comparison, tofu, &addresses, selecting_variables);
         for address in &addresses {
-            doubts.add_outdated(branch::nearer_key_file(self, address, module));
+            doubts.add_outdated(branch::nearer_file(self, address, module));
         }
         doubts
     }
