@@ -207,6 +207,7 @@ COMMANDS = {
     "state-push": Command("{tofu} state push -force $ROOT/plain.json"),
     "workspace-new": Command("{tofu} workspace new prod", (NO_WORKSPACE, S3)),
     "workspace-or-create": Command("{tofu} workspace select -or-create prod", (NO_WORKSPACE, S3)),
+    "workspace-by-plan": Command("TF_WORKSPACE=prod {tofu} plan {arguments}", (NO_WORKSPACE, S3)),
     "workspace-from-file": Command("{tofu} workspace new -state=$ROOT/plain.json prod", (NO_WORKSPACE,)),
     "committed-apply": Command("tofu apply -auto-approve {arguments}", (COMMIT,)),
     "committed-saved-plan": Command("tofu apply saved", (COMMIT, "tofu plan {arguments} -out=saved")),
@@ -280,7 +281,7 @@ def rows():
     secret = ("secret", "module-secret")
     main = ("directory", "var_files", "TF_VAR")
     updates = ("apply", "saved-plan", "taint", "rekey-all", "state-rotate")
-    creations = ("workspace-new", "workspace-or-create", "workspace-from-file")
+    creations = ("workspace-new", "workspace-or-create", "workspace-by-plan", "workspace-from-file")
     others = [name for name in COMMANDS if name not in creations]
     parts = (
         (["program"], plain, ("first-apply", "rekey", *updates), ["strict"]),
@@ -325,6 +326,7 @@ def sample():
         "team/workspace/workspace-new/lenient/method",
         "team/workspace/workspace-new/strict/attributes",
         "team/workspace/workspace-or-create/strict/config",
+        "team/workspace/workspace-by-plan/strict/config",
     )
     mistaken = [Row(*name.split("/")) for name in names]
     return list(dict.fromkeys(each for row in mistaken for each in (row.twin(), row)))

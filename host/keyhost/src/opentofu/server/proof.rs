@@ -37,8 +37,10 @@ use crate::opentofu::unit::site::Location;
 /// What existing data shows about the key that a command would write it with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Proof {
-    /// There is no such data, or it is an empty state.
+    /// There is no such data.
     Absent,
+    /// The key decrypts the state, but it is empty, and may have been created with a default.
+    Empty,
     /// The key does not decrypt the data.
     Unreadable,
     /// The key decrypts the data, but a write would change its readers or context.
@@ -52,8 +54,9 @@ pub(crate) enum Proof {
 }
 
 impl Proof {
-    pub(super) const ALL: [Self; 6] = [
+    pub(super) const ALL: [Self; 7] = [
         Self::Absent,
+        Self::Empty,
         Self::Unreadable,
         Self::OtherReaders,
         Self::Recovered,
@@ -90,7 +93,11 @@ impl Proof {
     pub(super) fn fits_key(self) -> bool {
         match self {
             Self::MerelyDecrypts | Self::Confirms => true,
-            Self::Absent | Self::Unreadable | Self::OtherReaders | Self::Recovered => false,
+            Self::Absent
+            | Self::Empty
+            | Self::Unreadable
+            | Self::OtherReaders
+            | Self::Recovered => false,
         }
     }
 
@@ -117,6 +124,13 @@ impl From<Proof> for Evidence {
     fn from(proof: Proof) -> Self {
         Self { proof, cause: None }
     }
+}
+
+/// The result of reading a state with the method that encrypts.
+enum Reading {
+    Decrypted(Contents, StoredMetadata),
+    Missing,
+    Failed,
 }
 
 /// The parts of a state that an apply fills.
@@ -202,8 +216,11 @@ pub(super) fn of_state(
 
     read_with_own_key(agent, unit, backend, environment)
         .and_then(|read| match read {
-            Some((state, stored)) => of_decrypted_state(agent, unit, command, &state, &stored),
-            None => Ok(Proof::Unreadable.because(lacks_key)),
+            Reading::Decrypted(state, stored) => {
+                of_decrypted_state(agent, unit, command, &state, &stored)
+            }
+            Reading::Missing => Ok(Proof::Absent.because(lacks_key)),
+            Reading::Failed => Ok(Proof::Unreadable.because(lacks_key)),
         })
         .unwrap_or_else(|error| Proof::Unreadable.because(error.explain()))
 }
@@ -245,7 +262,7 @@ fn of_decrypted_state(
     ) || !command.plans_or_writes();
     let is_empty = state.resources.is_empty() && state.outputs.is_empty();
     if is_empty && !adds_nothing {
-        return Ok(Proof::Absent.because(message!(
+        return Ok(Proof::Empty.because(message!(
             "the state of the workspace {workspace} is empty, but already has keyhost's key",
             help = "before you select another key, delete that state, for example with `tofu workspace delete`"
         )));
@@ -253,14 +270,13 @@ fn of_decrypted_state(
     Ok(Proof::for_read(providers).into())
 }
 
-/// The state and its metadata, if the method that encrypts also decrypts it. It is read with the
-/// `environment` of the calling `tofu`, which has the backend's credentials.
+/// Reads the state with the `environment` of the calling `tofu`, which has the backend's credentials.
 fn read_with_own_key(
     agent: &Agent,
     unit: &Unit,
     backend: &Backend,
     environment: &Environment,
-) -> Result<Option<(Contents, StoredMetadata)>> {
+) -> Result<Reading> {
     if agent.socket.get().is_none() {
         let server = Server::start(Agent::new(agent.options.clone())?)?;
         return read_with_own_key(server.agent(), unit, backend, environment);
@@ -300,8 +316,11 @@ fn read_with_own_key(
     match read.method {
         Some((_, true)) => Ok(find_state(output)
             .and_then(|state| serde_json::from_slice(&output[state]).ok())
-            .map(|contents| (contents, read.stored))),
-        _ if is_answered || read.has_no_state() || read.has_unencrypted_state() => Ok(None),
+            .map_or(Reading::Failed, |contents| {
+                Reading::Decrypted(contents, read.stored)
+            })),
+        _ if read.has_no_state() => Ok(Reading::Missing),
+        _ if is_answered || read.has_unencrypted_state() => Ok(Reading::Failed),
         _ => Err(read.error("tofu failed to read the state").into()),
     }
 }

@@ -10,9 +10,9 @@ use keyhost_config::target::TargetName;
 
 use super::doubts::{Doubts, Kind};
 use super::plan_location::{self, Record};
-use super::proof;
+use super::proof::{self, Proof};
 use super::verdict::{Action, Case, Command};
-use super::writes::{writes, written_backend};
+use super::writes::{creates_missing_state, writes, written_backend};
 use crate::error::Result;
 use crate::keys::cache::lock;
 use crate::keys::key_provider::KeyProviders;
@@ -86,8 +86,17 @@ pub(super) fn check_inputs(
         action: action(unit, line),
         only_edits: line.only_edits_state(),
         creates_workspace: line.creates_workspace(),
+        creates_missing_state: !is_own && creates_missing_state(unit, line, &backend),
         is_export: exported.is_some(),
     };
+    let prove = || proof::of_state(agent, unit, &backend, theirs, line);
+    if command.creates_missing_state
+        && let Err(error) = overridden::check(providers)
+        && prove().proof == Proof::Absent
+    {
+        return Err(error);
+    }
+
     let comparison = Comparison {
         location: Some(backend.describe(&unit.workspace, theirs)),
         ..agent.comparison(providers, theirs)
@@ -120,7 +129,7 @@ pub(super) fn check_inputs(
 
     let warnings = Case::new(doubts, command)
         .with_plan(|| proof::of_plan(providers, tofu, addresses))
-        .decide(|| proof::of_state(agent, unit, &backend, theirs, line))?;
+        .decide(prove)?;
     for warning in warnings {
         agent.warn_about_key(&warning);
     }
@@ -211,7 +220,11 @@ impl KeyProviders<'_> {
             doubts.add_branch(self, addresses);
             Action::Writes
         };
-        let case = Case::new(doubts, action).with_plan(|| proof::of_plan(self, tofu, addresses));
+        let command = Command {
+            creates_missing_state: true,
+            ..action.into()
+        };
+        let case = Case::new(doubts, command).with_plan(|| proof::of_plan(self, tofu, addresses));
         let needs_location =
             caller.command.writes_without_lock() || Record::of_plan(&caller).is_some();
         if case.is_clear() && !needs_location {

@@ -32,6 +32,8 @@ pub(super) struct Command {
     /// Whether it changes the state without evaluating the module, as `taint` does.
     pub(super) only_edits: bool,
     pub(super) creates_workspace: bool,
+    /// Whether opening the state creates an empty one, if there is none.
+    pub(super) creates_missing_state: bool,
     /// Whether it moves the state to OpenTofu's own key provider.
     pub(super) is_export: bool,
 }
@@ -42,6 +44,7 @@ impl From<Action> for Command {
             action,
             only_edits: false,
             creates_workspace: false,
+            creates_missing_state: false,
             is_export: false,
         }
     }
@@ -78,6 +81,8 @@ fn verdict(kind: Kind, command: Command, is_strict: bool, state: Proof, plan: Pr
         warn
     };
     let value_fits = state.fits_key() || plan.fits_key();
+    let creates_state =
+        command.creates_workspace || command.creates_missing_state && state == Proof::Absent;
 
     match kind {
         Kind::OtherLocation if plan == Proof::Confirms => Allow,
@@ -120,9 +125,7 @@ fn verdict(kind: Kind, command: Command, is_strict: bool, state: Proof, plan: Pr
             Allow
         }
         // A workspace whose state decrypts exists already, and is only selected.
-        Kind::PassedOver | Kind::PassedOverOpaque
-            if command.creates_workspace && !state.fits_key() =>
-        {
+        Kind::PassedOver | Kind::PassedOverOpaque if creates_state && !state.fits_key() => {
             if is_strict {
                 Refuse(Ground::Strict)
             } else {
@@ -152,7 +155,7 @@ fn verdict(kind: Kind, command: Command, is_strict: bool, state: Proof, plan: Pr
         Kind::PossiblyOutdatedBranch => warn,
 
         Kind::ReplacedAttribute if state == Proof::Confirms => Allow,
-        Kind::ReplacedAttribute if is_strict_write || is_strict && command.creates_workspace => {
+        Kind::ReplacedAttribute if is_strict_write || is_strict && creates_state => {
             Refuse(Ground::Strict)
         }
         // Loading the configuration has already caused a warning.

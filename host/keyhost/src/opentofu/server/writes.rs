@@ -16,7 +16,6 @@ pub(super) fn written_backend(unit: &Unit, caller: &Caller) -> Option<Backend> {
     let site = &unit.site;
     let command = &caller.command;
     let next = site.next_backend.as_ref().unwrap_or(&site.backend);
-    let is_default = unit.workspace == keyhost_config::workspace::DEFAULT;
 
     let writes = match command.words()[..] {
         ["init", ..] => {
@@ -30,11 +29,26 @@ pub(super) fn written_backend(unit: &Unit, caller: &Caller) -> Option<Backend> {
         return Some(state_file_backend(unit, command).unwrap_or_else(|| site.backend.clone()));
     }
 
-    // Most backends write an empty state when they open a missing one.
-    match next.kind.as_str() {
-        "http" | "local" => None,
-        "consul" | "s3" if is_default => None,
-        _ => Some(next.clone()),
+    creates_on_opening(next, &unit.workspace).then(|| next.clone())
+}
+
+/// Whether the command writes an empty state to `backend`, if the unit has none there. For the
+/// `workspace` commands, see [`CommandLine::creates_workspace`].
+pub(super) fn creates_missing_state(unit: &Unit, command: &CommandLine, backend: &Backend) -> bool {
+    let opens_state = match command.words()[..] {
+        ["init", ..] => command.flag("backend") != Some(false),
+        ["test" | "workspace", ..] | ["providers", "lock" | "mirror", ..] => false,
+        _ => true,
+    };
+    opens_state && creates_on_opening(backend, &unit.workspace)
+}
+
+/// Most backends write an empty state when they open a missing one.
+fn creates_on_opening(backend: &Backend, workspace: &str) -> bool {
+    match backend.kind.as_str() {
+        "http" | "local" => false,
+        "consul" | "s3" => workspace != keyhost_config::workspace::DEFAULT,
+        _ => true,
     }
 }
 
