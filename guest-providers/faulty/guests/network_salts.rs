@@ -8,6 +8,9 @@ use keyhost_guest::secrets::conceal_key;
 use keyhost_guest::{Attribute, Descriptor, Error, HashFunction, Key, KeyProvider, Keys, Plugin};
 use serde::{Deserialize, Serialize};
 
+/// Names the provider in its metadata.
+const TAG: &str = "sample-store";
+
 struct Store;
 
 #[derive(Deserialize)]
@@ -25,6 +28,7 @@ struct Item {
 
 #[derive(Serialize, Deserialize)]
 struct Metadata {
+    provider: String,
     version: String,
     salt: Option<Vec<u8>>,
 }
@@ -61,11 +65,12 @@ impl KeyProvider for Store {
             .json()?;
 
         let metadata = stored.unwrap_or_else(|| Metadata {
+            provider: TAG.to_owned(),
             salt: match block.salt.as_str() {
                 "random" => Some(random_bytes(16)),
                 "fixed" => Some(vec![7; 16]),
                 "version" => Some(item.version.clone().into_bytes()),
-                "constant" | "empty" => None,
+                "constant" | "empty" | "tag" => None,
                 label => Some(label.as_bytes().to_vec()),
             },
             version: item.version,
@@ -73,6 +78,7 @@ impl KeyProvider for Store {
         let salt: &[u8] = match &metadata.salt {
             Some(salt) => salt,
             None if block.salt == "empty" => b"",
+            None if block.salt == "tag" => TAG.as_bytes(),
             None => b"a constant of the provider",
         };
 

@@ -68,7 +68,8 @@ fn is_configured(settings: &Settings, key: &[u8]) -> bool {
 }
 
 /// Whether the metadata has a salt that the component made itself. A value from the block or the
-/// service, such as a version, is stored for other reasons.
+/// service, such as a version, is stored for other reasons. So is plain text, such as a tag or a path,
+/// because random bytes need an encoding.
 fn stores_own_salt(
     context: &Context<'_>,
     settings: &Settings,
@@ -87,10 +88,13 @@ fn stores_own_salt(
         .map(Value::to_string)
         .collect();
 
+    let is_plain_text =
+        |salt: &[u8]| str::from_utf8(salt).is_ok_and(|text| metadata.contains(text));
     let derivations = hosted.derivations(settings).unwrap_or_default();
     derivations.iter().any(|kdf| {
         kdf.salt.len() >= MINIMUM_LENGTH
             && contains_whole(metadata, &kdf.salt)
+            && !is_plain_text(&kdf.salt)
             && !contains_whole(&given, &kdf.salt)
     })
 }
