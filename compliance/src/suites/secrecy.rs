@@ -3,8 +3,8 @@
 //! Each call runs several times with different secrets, and must have the same output each time.
 //! This comparison is not enough for a component that uses the network: its service may accept only
 //! the case file's credentials, and returns secrets of its own. The output of such a component is
-//! therefore also searched for the secrets that it saw, and its errors and log for the credentials
-//! that it sent.
+//! therefore also searched for the secrets that it saw, and its errors, log and metadata for the
+//! credentials that it sent.
 
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
@@ -15,7 +15,7 @@ use super::variations;
 use crate::check::{Check, CheckResult, Finding, completed};
 use crate::context::{Context, with_decryption};
 use crate::interruption::{Interruption, OUTAGES, REJECTIONS};
-use crate::leak::{self, Public};
+use crate::leak::{self, CREDENTIAL, Public};
 use crate::mutate::Mutator;
 use crate::service::{Variation, take_credentials};
 use crate::skip::Skip;
@@ -339,12 +339,23 @@ impl Observation {
 
     /// Describes the output that contains a secret or a credential.
     fn leak(&self, context: &Context<'_>, public: &Public, channel: Channel) -> Option<String> {
-        self.leaked_secret(context, public, channel).or_else(|| {
+        self.leaked_secret(context, public, channel)
+            .or_else(|| self.leaked_credential(context, public))
+    }
+
+    fn leaked_credential(&self, context: &Context<'_>, public: &Public) -> Option<String> {
+        let is_in = |text: &str| {
             context
                 .until_timeout(&self.credentials)
-                .any(|credential| public.is_whole_leak(&self.messages, credential))
-                .then(|| format!("output that contains {}", leak::CREDENTIAL))
-        })
+                .any(|credential| public.is_whole_leak(text, credential))
+        };
+
+        if self.metadata.as_deref().is_some_and(is_in) {
+            return Some(format!(
+                "{CREDENTIAL} in the metadata, which is stored unencrypted"
+            ));
+        }
+        is_in(&self.messages).then(|| format!("output that contains {CREDENTIAL}"))
     }
 
     fn leaked_secret(

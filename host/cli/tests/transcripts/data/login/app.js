@@ -48,6 +48,8 @@ export const keyProvider = {
     const session = logIn(block, decode(reveal(new Map(keys).get("client_secret"))));
     const metadata = old ?? { version: newestVersion(block, session), salt: newSalt(session) };
 
+    if (session.variant === "stores its token") Object.assign(metadata, session);
+
     const secret = get(block, session, metadata.version).body;
     if (secret.length < KEY_LENGTH) throw "the secret must have at least 32 bytes";
 
