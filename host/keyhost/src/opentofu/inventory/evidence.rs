@@ -635,7 +635,7 @@ impl Evidence<'_> {
         suggestion
     }
 
-    /// The backend that a plain `tofu init` configures, if the module's block is complete.
+    /// The backend that a plain `tofu init` configures, if the module's block suffices.
     fn own_location(&self) -> Option<Backend> {
         let plain = Module {
             inputs: &Inputs::default(),
@@ -643,7 +643,7 @@ impl Evidence<'_> {
             ..self.module
         };
         let (backend, _) = plain.backend(&Declaration::default()).ok()?;
-        (!self.is_unit && plain.has_block() && backend.missing.is_none()).then_some(backend)
+        (!self.is_unit && plain.has_block() && backend.works_as_written()).then_some(backend)
     }
 
     fn declared_backends(&self) -> impl Iterator<Item = Backend> {

@@ -208,6 +208,12 @@ impl Backend {
         self.kind == "local"
     }
 
+    /// Whether `tofu init` needs no more settings. It has a default for a missing `prefix` or local `path`.
+    pub(crate) fn works_as_written(&self) -> bool {
+        self.missing
+            .is_none_or(|name| name == "prefix" || self.is_local())
+    }
+
     /// The settings that give each workspace its own location. Credentials and options do not.
     pub(crate) fn workspace_selectors(&self) -> Vec<String> {
         self.by_workspace
@@ -652,6 +658,14 @@ mod tests {
             let other = backend(other);
             assert_eq!(own.describe_among(&[&own, &other], &environment), expected);
         }
+    }
+
+    #[test]
+    fn a_bucket_needs_no_prefix_but_a_key() {
+        let settings = Settings::from_iter([("bucket".to_owned(), json!("states"))]);
+        let works = |kind| Backend::new(kind, settings.clone(), Path::new("/")).works_as_written();
+        assert!(works("gcs"));
+        assert!(!works("s3"));
     }
 
     #[test]
