@@ -511,13 +511,7 @@ fn respond_to_tofu(
     );
     let command = &resolved.caller.command;
     if may_write && (writes(unit, command) || command.creates_workspace()) {
-        let session = agent.session(&unit.loaded);
-        overridden::check(session.providers())?;
-        if session.has_team()
-            && let Some(warning) = unit.site.unlisted_unit(resolved.lookup)
-        {
-            agent.warn_once(&warning.to_string());
-        }
+        overridden::check(agent.session(&unit.loaded).providers())?;
     }
 
     let has_own_block = || {

@@ -25,6 +25,7 @@ use crate::opentofu::agent::{Agent, Options};
 use crate::opentofu::paths::shown;
 use crate::opentofu::unit::caller::Caller;
 use crate::opentofu::unit::command_line::CommandLine;
+use crate::opentofu::unit::download::Download;
 use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::loader::Variant;
 use crate::opentofu::unit::resolver::Unit;
@@ -77,6 +78,7 @@ pub(super) fn check_inputs(
     let providers = session.providers();
     log_selection(agent, unit, providers, addresses);
     check_hidden(agent, &unit.site.working, &caller.command, theirs)?;
+    warn_if_unlisted(agent, unit, &caller.command);
     let Some(backend) = written_backend(unit, caller) else {
         return Ok(());
     };
@@ -176,6 +178,16 @@ fn log_selection(agent: &Agent, unit: &Unit, providers: &KeyProviders<'_>, addre
     }
 }
 
+/// Warns about a write with a team key that the search for states will not find.
+fn warn_if_unlisted(agent: &Agent, unit: &Unit, command: &CommandLine) {
+    if (writes(unit, command) || command.creates_workspace())
+        && agent.session(&unit.loaded).has_team()
+        && let Some(warning) = unit.site.unlisted_unit(&agent.resolver.lookup)
+    {
+        agent.warn_once(&warning.to_string());
+    }
+}
+
 impl KeyProviders<'_> {
     /// Applies the agent's check of `TF_ENCRYPTION` to the `tofu` that started this process.
     ///
@@ -225,15 +237,27 @@ impl KeyProviders<'_> {
             ..action.into()
         };
         let case = Case::new(doubts, command).with_plan(|| proof::of_plan(self, tofu, addresses));
-        let needs_location =
-            caller.command.writes_without_lock() || Record::of_plan(&caller).is_some();
-        if case.is_clear() && !needs_location {
+        let needs_location = caller.command.writes_without_lock()
+            || Record::of_plan(&caller).is_some()
+            || overridden::check(self).is_err();
+        let is_clear = case.is_clear() && !needs_location;
+        let may_be_unlisted =
+            caller.command.stores_data() && Download::containing(caller.directory()).is_some();
+        if is_clear && !may_be_unlisted {
             return Ok(());
         }
 
-        // The agent collects the doubts again, because only it knows the backend location, and a
-        // Terragrunt unit's source.
+        // Only an agent knows the backend location and a Terragrunt unit's source, so it collects the
+        // doubts again.
         let agent = Agent::new(options()?.context(self.config.context().clone()))?;
-        check_inputs(&agent, &agent.resolve(&caller)?, &caller, addresses, None)
+        let unit = agent.resolve(&caller);
+        if !is_clear {
+            return check_inputs(&agent, &unit?, &caller, addresses, None);
+        }
+
+        if let Ok(unit) = unit {
+            warn_if_unlisted(&agent, &unit, &caller.command);
+        }
+        Ok(())
     }
 }

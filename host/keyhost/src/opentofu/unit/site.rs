@@ -183,6 +183,10 @@ impl Site {
         if UNIT_FILES.iter().any(|name| source.join(name).exists()) {
             return None;
         }
+        // The search takes it for a root module.
+        if matches!(BackendBlock::read(source), Ok(Some(_))) {
+            return None;
+        }
         let declared = lookup.declared(source).unwrap_or_default();
         if declared.is_excluded || !declared.locations.is_empty() {
             return None;
