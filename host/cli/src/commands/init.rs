@@ -102,15 +102,13 @@ fn lost_key(config: &Path) -> Option<Message> {
         return lost_config(config);
     }
 
-    // The first is `config` itself, which users delete to start over.
     let tracked = missing_configs(config)
         .into_iter()
-        .skip(1)
         .find(|path| unit::is_listed_by_git(path, &["--cached"]))?;
     Some(message!(
         "Git tracks {}, but the file is missing",
         files::shown(&tracked),
-        cause = "a new keyhost.hcl here would override its key",
+        cause = "a new keyhost.hcl here would replace its key",
         help = "run `git restore {}`",
         files::in_shell(&tracked)
     ))
