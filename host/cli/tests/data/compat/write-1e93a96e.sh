@@ -28,6 +28,7 @@ keyhost compliance my-store.wasm --strict --grant={secrets,choose_keys} --mock h
 cp -R mock "$fixtures"
 
 # Stop before the guide rotates the secret, so that the state and the plan have version 2.
+# shellcheck disable=SC2016 # The dollar signs belong to sed.
 EDIT='/^\$ openssl rand/,/^"swordfish"/d; /^The state needs version 2/,$d'
 examples guide.md 'Read a state after a rotation'
 new_module
