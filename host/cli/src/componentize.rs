@@ -55,7 +55,10 @@ pub(crate) fn componentize(
     };
     let component = encode(&with_world, &module, wasi).map_err(|error| {
         let reason = shown_text::sanitize(&format!("{error:#}"));
-        anyhow::anyhow!("the module does not match its WIT world\n  {reason}")
+        anyhow::anyhow!(message!(
+            "the module does not match its WIT world",
+            cause = reason
+        ))
     })?;
 
     check_kind(&component, kind)?;

@@ -194,7 +194,7 @@ impl ConfigError {
     pub(crate) fn unreadable(name: impl fmt::Display, cause: &io::Error) -> Self {
         Self {
             is_unreadable: true,
-            ..Self::new(format!("{name} cannot be read\n  {cause}"))
+            ..Self::from(message!("{name} cannot be read", cause = cause))
         }
     }
 

@@ -385,11 +385,13 @@ impl Explain for Error {
             ),
             Self::Metadata { address, cause } => message!("{address}: ", then = cause),
             Self::Weak { address, weakness } => message!(
-                "the key from the component \"{}\" for {address} may not encrypt new data\n  {weakness}",
-                address.kind()
+                "the key from the component \"{}\" for {address} may not encrypt new data",
+                address.kind(),
+                cause = weakness.to_string()
             ),
             Self::PublicKeys(address) => message!(
-                "{address} cannot protect the store\n  anyone with its public keys could replace the store's key",
+                "{address} cannot protect the store",
+                cause = "anyone with its public keys could replace the store's key",
                 help = "use a passphrase or a symmetric KMS key in the storage block's method"
             ),
             Self::Native { address, cause } => message!("{address}: ", then = cause),

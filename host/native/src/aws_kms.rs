@@ -121,13 +121,16 @@ impl AwsKms {
 
         if refusal.is_denied() {
             let message = message!(
-                "{who} may not call kms:{action} for {key}\n  {refusal}",
+                "{who} may not call kms:{action} for {key}",
+                cause = refusal.to_string(),
                 help = "allow that action in the IAM policy and the key policy"
             );
             Error::AccessDenied(message.to_string())
         } else {
             let message = message!(
-                "{service} refused kms:{action} for {key}\n  {refusal}\n  identity: {who}"
+                "{service} refused kms:{action} for {key}",
+                cause = refusal.to_string(),
+                cause = format!("identity: {who}")
             );
             let help = matches!(response.status.as_u16(), 429 | 500..).then_some(TRY_LATER);
             Error::Failed(

@@ -345,15 +345,17 @@ impl Explain for Refused {
                 expected,
                 actual,
             } => message!(
-                "the component {} does not match its pinned digest\n  expected {expected}\n  found    {actual}",
+                "the component {} does not match its pinned digest",
                 shown_text::path(path),
+                cause = format!("expected {expected}"),
+                cause = format!("found    {actual}"),
                 help = "restore the pinned file, or review the new one and run `keyhost pin`"
             ),
             Self::Interface(path, error) => message!("{} ", shown_text::path(path), then = error),
             Self::Cache(reason) => Message::parse(reason),
             Self::Invalid(path, reason) => {
                 let path = shown_text::path(path);
-                Message::parse(&format!("{path} cannot be used\n  {reason}"))
+                message!("{path} cannot be used", cause = Message::parse(reason))
             }
             Self::NotDownloaded => message!(
                 "the component has not been downloaded",

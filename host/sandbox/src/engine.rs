@@ -6,6 +6,7 @@ mod clock;
 use std::io;
 use std::sync::Arc;
 
+use keyhost_secrets::message::message;
 use rustix::process::{Resource, getrlimit};
 use wasmtime::{Config, Enabled, PoolingAllocationConfig, WasmBacktraceDetails, WasmFeatures};
 
@@ -40,7 +41,7 @@ pub(crate) fn maximum_sparse_image(file_size: usize) -> u64 {
 
 /// The engine could not be set up.
 #[derive(Debug, thiserror::Error)]
-#[error("failed to start the WebAssembly engine\n  {0}")]
+#[error("{}", message!("failed to start the WebAssembly engine", cause = self.0))]
 pub struct EngineError(String);
 
 /// The runtime for guests. Cheap to clone.

@@ -43,11 +43,13 @@ impl Explain for StorageError {
     fn explain(&self) -> Message {
         match self {
             Self::Address(reason) => message!(
-                "invalid Redis URL\n  {reason}",
+                "invalid Redis URL",
+                cause = reason,
                 help = "use redis://HOST:PORT, or rediss://HOST:PORT for TLS"
             ),
             Self::Authority(path, reason) => message!(
-                "the certificate file {path} cannot be used\n  {reason}",
+                "the certificate file {path} cannot be used",
+                cause = reason,
                 help = "use a PEM file with the server's CA certificate"
             ),
             Self::Unavailable(location, reason) => message!(
@@ -60,11 +62,13 @@ impl Explain for StorageError {
                 help = "stop that process, or try again later"
             ),
             Self::Damaged(path, reason) => message!(
-                "the store {path} is damaged\n  {reason}",
+                "the store {path} is damaged",
+                cause = reason,
                 help = "restore it from a backup, or move it away"
             ),
             Self::Insecure(path, reason) => message!(
-                "refusing to use {path} for the store\n  {reason}",
+                "refusing to use {path} for the store",
+                cause = reason,
                 help = "you must own the file and its directory; set their modes to 600 and 700"
             ),
             Self::TooLong(location) => {
@@ -77,7 +81,8 @@ impl Explain for StorageError {
                 help = "set HOME, or set `path` in the `storage \"file\"` block"
             ),
             Self::Changed(entry) => message!(
-                "cannot decrypt the store's entry {entry}\n  the entry was modified, or encrypted with another key",
+                "cannot decrypt the store's entry {entry}",
+                cause = "the entry was modified, or encrypted with another key",
                 help = "delete it, or restore the store from a backup"
             ),
             Self::Failed(location, reason) => message!(

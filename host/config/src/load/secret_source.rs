@@ -203,7 +203,7 @@ fn run(words: &[String], directory: &Path) -> Result<Zeroizing<Vec<u8>>, Message
         Err(Failure::Pipe(error)) => format!("failed: {error}"),
     };
 
-    let problem = Message::new(problem + &stderr_summary(&stderr, &bytes));
+    let problem = Message::new(problem).causes(stderr_summary(&stderr, &bytes));
     if terminal::is_released() {
         Err(problem.cause(&terminal::unavailable()))
     } else {
@@ -224,7 +224,7 @@ fn await_interrupt(status: &ExitStatus) {
 }
 
 /// Formats the last lines of standard error, with the secret redacted.
-fn stderr_summary(stderr: &[u8], secret: &[u8]) -> String {
+fn stderr_summary(stderr: &[u8], secret: &[u8]) -> Option<String> {
     let mut redactions = Redactions::default();
     for line in secret.split(|byte| *byte == b'\n') {
         redactions.remember(&Secret::from(line.trim_ascii()));
@@ -238,8 +238,6 @@ fn stderr_summary(stderr: &[u8], secret: &[u8]) -> String {
         .map(|line| redactions.sanitize(line))
         .collect();
 
-    match lines[lines.len().saturating_sub(3)..].join("; ") {
-        text if text.is_empty() => text,
-        text => format!("\n  stderr: {text}"),
-    }
+    let last = &lines[lines.len().saturating_sub(3)..];
+    (!last.is_empty()).then(|| format!("stderr: {}", last.join("; ")))
 }

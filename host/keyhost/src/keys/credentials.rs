@@ -125,7 +125,8 @@ impl<'a> Credentials<'a> {
             Answer::Stored if !self.has_token(host)? => {
                 if self.legacy(legacy::DEFAULT_NAME).contains(host)? {
                     let problem = message!(
-                        "read\n  an earlier version of keyhost stored it",
+                        "read",
+                        cause = "an earlier version of keyhost stored it",
                         help = "run `keyhost credentials migrate`"
                     );
                     return Err(unusable(problem));
@@ -152,7 +153,7 @@ impl<'a> Credentials<'a> {
 
         object
             .transpose()
-            .map_err(|cause| unusable(message!("used\n  {cause}")))
+            .map_err(|cause| unusable(message!("used", cause = cause.to_string())))
     }
 
     /// Stores a host's credentials, replacing any previous ones.
@@ -252,7 +253,11 @@ impl<'a> Credentials<'a> {
         if self.get(host)?.is_none() {
             return Err(Error::Token {
                 host: host.clone(),
-                problem: "migrated\n  this helper does not return stored tokens".to_owned(),
+                problem: message!(
+                    "migrated",
+                    cause = "this helper does not return stored tokens"
+                )
+                .to_string(),
             });
         }
 

@@ -55,7 +55,7 @@ pub enum ExternalError {
 impl Explain for ExternalError {
     fn explain(&self) -> Message {
         match self {
-            Self::Read(error) => message!("standard input cannot be read\n  {error}"),
+            Self::Read(error) => message!("standard input cannot be read", cause = error),
             Self::Empty => {
                 message!("standard input is empty; expected null or the stored metadata")
             }
@@ -66,9 +66,10 @@ impl Explain for ExternalError {
             Self::Syntax { line, column } => {
                 message!("invalid JSON on standard input at line {line}, column {column}")
             }
-            Self::Shape(cause) => message!("invalid request on standard input\n  {cause}"),
+            Self::Shape(cause) => message!("invalid request on standard input", cause = cause),
             Self::Foreign(cause) => message!(
-                "the stored metadata was not written by keyhost\n  {cause}",
+                "the stored metadata was not written by keyhost",
+                cause = cause,
                 help = "check whether another external key provider encrypted this data"
             ),
         }

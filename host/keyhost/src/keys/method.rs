@@ -135,7 +135,7 @@ fn stored_key(
             let other_releases = other_releases(config, address);
             let found = find(address).map_err(|mut error| {
                 if let Some(reason) = metadata_refusal(&mut error) {
-                    *reason += &other_releases;
+                    *reason = message!("{reason}", causes = &other_releases).to_string();
                 }
                 error
             })?;
@@ -144,21 +144,26 @@ fn stored_key(
             if !found.metadata_keys.is_empty() {
                 name += &format!(" (metadata {})", listed(&found.metadata_keys));
             }
-            Ok((found.key, name + &other_releases))
+            let description = message!("{name}", causes = other_releases);
+            Ok((found.key, description.to_string()))
         }
     }
 }
 
-/// A further line of an error for each component of a chain that is not bundled. Stored data does
+/// A possible cause of an error for each component of a chain that is not bundled. Stored data does
 /// not record a component's release, so this cause looks like a wrong key or damaged metadata.
-fn other_releases(config: &Config, address: &Address) -> String {
+fn other_releases(config: &Config, address: &Address) -> Vec<String> {
     let chain = config.providers_behind(address);
     config
         .components()
         .filter(|component| component.official.is_none())
         .map(|component| &component.name)
         .filter(|name| chain.iter().any(|provider| provider.kind() == *name))
-        .map(|name| format!("\n  if another release of the component \"{name}\" wrote the data, pin that release"))
+        .map(|name| {
+            format!(
+                "if another release of the component \"{name}\" wrote the data, pin that release"
+            )
+        })
         .collect()
 }
 

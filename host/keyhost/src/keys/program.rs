@@ -46,11 +46,15 @@ impl Explain for ProgramError {
     fn explain(&self) -> Message {
         match self {
             Self::Start(program, error) => message!(
-                "failed to run the program {program}\n  {error}",
+                "failed to run the program {program}",
+                cause = error,
                 help = "check the command"
             ),
             Self::Pipe(program, error) => {
-                message!("cannot communicate with the program {program}\n  {error}")
+                message!(
+                    "cannot communicate with the program {program}",
+                    cause = error
+                )
             }
             Self::Failed(program, status) => message!(
                 "the program {program} failed with {status}",
@@ -69,7 +73,8 @@ impl Explain for ProgramError {
                 help = "check the command"
             ),
             Self::Invalid(program, protocol, magic, cause) => message!(
-                "the program {program} does not follow OpenTofu's external {protocol} protocol\n  {cause}",
+                "the program {program} does not follow OpenTofu's external {protocol} protocol",
+                cause = cause,
                 help = "it must print the line {{\"magic\":\"{magic}\",\"version\":{VERSION}}}, then only its JSON response"
             ),
         }

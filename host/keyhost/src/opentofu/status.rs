@@ -250,7 +250,8 @@ impl Module<'_> {
 
         if status.method.is_some() && has_added_fields(self, workspace)? {
             let problem = message!(
-                "it has unencrypted fields that OpenTofu does not write\n  Terragrunt may have taken forged outputs from them",
+                "it has unencrypted fields that OpenTofu does not write",
+                cause = "Terragrunt may have taken forged outputs from them",
                 help = "review what the units that depend on it applied; `keyhost rekey` removes the fields"
             );
             status.problems.push(problem.to_string());
@@ -289,9 +290,11 @@ impl Module<'_> {
         }
 
         for reason in providers.skipped_recipients(address)? {
-            status.problems.push(format!(
-                "a configured key cannot read it; replace or remove that key\n  {reason}"
-            ));
+            let problem = message!(
+                "a configured key cannot read it; replace or remove that key",
+                cause = reason
+            );
+            status.problems.push(problem.to_string());
         }
 
         if let Some(team) = providers.blocks.team_behind(address) {

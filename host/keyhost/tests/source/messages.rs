@@ -1,4 +1,4 @@
-//! Advice travels as data. Only `keyhost_secrets::message` writes or reads its label.
+//! Causes and advice travel as data. Only `keyhost_secrets::message` writes or reads their layout.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -31,6 +31,27 @@ const ADAPTERS: [&str; 19] = [
     "host/sandbox/src/plugins/error.rs",
     "host/secrets/src/crypto.rs",
     "host/storage/src/error.rs",
+];
+
+/// The files that indent a line in a report, in help or in HCL. An error does not belong here.
+const INDENTING: [&str; 17] = [
+    "compliance/src/crashes.rs",
+    "compliance/src/report/text.rs",
+    "host/cli/src/cli/help.rs",
+    "host/cli/src/commands/credentials/install.rs",
+    "host/cli/src/commands/doctor.rs",
+    "host/cli/src/commands/init.rs",
+    "host/cli/src/commands/inspect.rs",
+    "host/cli/src/commands/new.rs",
+    "host/cli/src/commands/oci/add/summary.rs",
+    "host/cli/src/commands/state/inspect.rs",
+    "host/cli/src/commands/team.rs",
+    "host/cli/src/commands/team/setup.rs",
+    "host/config/src/edit/encryption_editor.rs",
+    "host/fuzz/src/lib.rs",
+    "host/keyhost/src/opentofu/safeguards/diagnosis.rs",
+    "host/keyhost/src/opentofu/team/setup.rs",
+    "host/test-support/src/paths.rs",
 ];
 
 /// The source files below a directory, apart from tests.
@@ -82,6 +103,12 @@ fn has_label(line: &str) -> bool {
 fn only_the_renderer_has_the_label_of_advice() {
     let found = files_with(has_label);
     assert!(found.is_empty(), "use `message!(…, help = …)`: {found:#?}");
+}
+
+#[test]
+fn no_error_spells_out_a_cause() {
+    let found = files_with(|line| line.contains("\\n  "));
+    assert_eq!(found, INDENTING, "use `message!(…, cause = …)`");
 }
 
 #[test]

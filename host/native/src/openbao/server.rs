@@ -140,7 +140,8 @@ impl Server {
         Err(match (response.status.as_u16(), &self.login) {
             (401 | 403, Login::Anonymous) => Error::AccessDenied(
                 message!(
-                    "{self} denied access to {path}, and there is no token\n  {reason}",
+                    "{self} denied access to {path}, and there is no token",
+                    cause = reason,
                     help = "run `bao login`, set BAO_TOKEN, or set a role to log in with",
                     help = "{RESTART_AFTER_LOGIN}"
                 )
@@ -148,7 +149,8 @@ impl Server {
             ),
             (403, _) => Error::AccessDenied(
                 message!(
-                    "{self} denied {identity} access to {path}\n  {reason}",
+                    "{self} denied {identity} access to {path}",
+                    cause = reason,
                     help = "check that the token is valid and that its policy allows \"update\" on that path",
                     help = "{RESTART_AFTER_LOGIN}"
                 )
@@ -156,7 +158,7 @@ impl Server {
             ),
             (status, _) => {
                 let help = matches!(status, 429 | 500..).then_some(TRY_LATER);
-                let message = message!("{self} refused {path} for {identity}\n  {reason}");
+                let message = message!("{self} refused {path} for {identity}", cause = reason);
                 Error::Failed(message.or_help(help).to_string())
             }
         })
@@ -176,10 +178,11 @@ impl Server {
         let response = self.client.send(&request)?;
         if !response.status.is_success() {
             let identity = self.login.identity();
-            let reason = reason(&response);
-            return Err(Error::Failed(format!(
-                "{self} rejected the login of {identity}\n  {reason}"
-            )));
+            let message = message!(
+                "{self} rejected the login of {identity}",
+                cause = reason(&response)
+            );
+            return Err(Error::Failed(message.to_string()));
         }
 
         let token = Secret::from(self.parse::<LoggedIn>(&path, &response)?.auth.client_token);

@@ -67,7 +67,8 @@ fn writable_entry(cache: &Cache, component: Digest) -> Result<Entry<'_>, Refused
 fn unwritable(entry: &Entry<'_>, reason: &io::Error) -> Refused {
     let directory = shown_text::path(entry.directory);
     let message = message!(
-        "the compile cache {directory} cannot be written\n  {reason}",
+        "the compile cache {directory} cannot be written",
+        cause = reason,
         help = "pass a --cache-dir that only you can write to, or a new one for keyhost to create"
     );
     Refused::Cache(message.to_string())

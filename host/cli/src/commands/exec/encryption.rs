@@ -232,7 +232,8 @@ fn check_directory(directory: &Path) -> anyhow::Result<()> {
     {
         let directory = files::shown(directory);
         let message = message!(
-            "cannot change to the directory {directory}\n  {cause}",
+            "cannot change to the directory {directory}",
+            cause = cause,
             help = "correct the -chdir option"
         );
         return Err(ConfigError::from(message).into());

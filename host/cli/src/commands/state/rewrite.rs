@@ -141,8 +141,9 @@ fn check_encryption(
         && let Some(reason) = targets.encrypt_only_reason(kind)
     {
         let name = files::shown(replaced);
-        stderr::warning(&format!(
-            "replacing {name} with a file that you cannot decrypt\n  {reason}"
+        stderr::warning(&message!(
+            "replacing {name} with a file that you cannot decrypt",
+            cause = reason
         ));
     }
     Ok(())

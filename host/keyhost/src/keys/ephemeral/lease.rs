@@ -141,9 +141,8 @@ impl OpenResource {
             let _ = sender.send(closed);
         });
         started.map_err(|error| {
-            Error::Lease(format!(
-                "{user} failed to close\n  cannot start a thread: {error}"
-            ))
+            let cause = format!("cannot start a thread: {error}");
+            Error::Lease(message!("{user} failed to close", cause = cause).to_string())
         })?;
 
         receiver.recv_timeout(timeout).unwrap_or_else(|_| {

@@ -92,7 +92,10 @@ impl Explain for MetadataError {
             Self::Malformed { key, reason } => message!("the metadata {key} is {reason}"),
             Self::Limit { key, exceeded } => message!("the metadata {key}: ", then = exceeded),
             Self::Cheap(iterations) => message!(
-                "`keyhost exec` refuses to share a weak key\n  the stored metadata specifies {iterations} iterations, but the minimum is {MINIMUM_ITERATIONS}",
+                "`keyhost exec` refuses to share a weak key",
+                cause = format!(
+                    "the stored metadata specifies {iterations} iterations, but the minimum is {MINIMUM_ITERATIONS}"
+                ),
                 help = "if you trust the file, re-encrypt it with `keyhost state rotate`"
             ),
             Self::ReusedSalt => {
@@ -101,7 +104,8 @@ impl Explain for MetadataError {
                 )
             }
             Self::Weak(weakness) => message!(
-                "`keyhost exec` refuses to share a weak key\n  {weakness}",
+                "`keyhost exec` refuses to share a weak key",
+                cause = weakness.to_string(),
                 help = "if you trust the file, re-encrypt it with `keyhost state rotate`"
             ),
         }

@@ -189,12 +189,14 @@ impl Explain for TeamError {
                 is_of_parent,
             } => {
                 let message = message!(
-                    "the data uses a generation {number} that {file} does not have\n  it was encrypted on another branch or with another key file, or it is forged"
+                    "the data uses a generation {number} that {file} does not have",
+                    cause = "it was encrypted on another branch or with another key file, or it is forged"
                 );
                 with_advice(with_update(message, *is_of_parent), advice.as_slice())
             }
             Self::Retired(number) => message!(
-                "the data uses generation {number} of the team key, which is retired\n  a former member could have forged it",
+                "the data uses generation {number} of the team key, which is retired",
+                cause = "a former member could have forged it",
                 help = "if you trust it, such as a backup, pass --allow-retired"
             ),
             Self::OldPlan(number) => message!(
@@ -210,7 +212,8 @@ impl Explain for TeamError {
                 help = "update your checkout; if that key was added on a branch that is not merged, run `keyhost team rotate`"
             ),
             Self::NotRekeyed(address) => message!(
-                "{address} can protect only states and plans\n  `keyhost rekey` does not reach other data, so `keyhost team retire` would lock it",
+                "{address} can protect only states and plans",
+                cause = "`keyhost rekey` does not reach other data, so `keyhost team retire` would lock it",
                 help = "use a passphrase or a KMS key here; for registry tokens, see docs/reference/tokens-and-leases.md#beside-a-team-key"
             ),
             Self::RecoveryBlock { file, key } => message!(

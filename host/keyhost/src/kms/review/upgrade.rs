@@ -3,7 +3,7 @@
 use keyhost_config::Config;
 use keyhost_config::components::ComponentConfig;
 use keyhost_config::reference::Address;
-use keyhost_secrets::message::Explain;
+use keyhost_secrets::message::{Explain, message};
 use keyhost_secrets::shown_text;
 use serde_json::Value;
 
@@ -70,8 +70,9 @@ impl Upgrade {
                 }
                 Err(error) => {
                     let cause = error.explain().without_help();
-                    upgrade.summary +=
-                        &format!("The new requests of {address} are unknown:\n  {cause}\n");
+                    let unknown =
+                        message!("The new requests of {address} are unknown:", cause = cause);
+                    upgrade.summary += &format!("{unknown}\n");
                     upgrade.needs_edit |= before.is_some();
                     continue;
                 }

@@ -62,7 +62,8 @@ impl Explain for TofuError {
                 help = "check that it is installed and in PATH"
             ),
             Self::TemporaryDirectory(cause) => message!(
-                "failed to prepare a temporary directory\n  {cause}",
+                "failed to prepare a temporary directory",
+                cause = cause,
                 help = "set TMPDIR to a writable directory"
             ),
             Self::Failed {
@@ -76,17 +77,20 @@ impl Explain for TofuError {
                 summary,
                 diagnostic,
             } => message!(
-                "{summary}\n  {diagnostic}",
+                "{summary}",
+                cause = diagnostic,
                 help = "try again later or raise --lock-timeout; `keyhost exec -- tofu force-unlock` removes the lock of a killed run"
             ),
             Self::Unencrypted(summary) => message!(
-                "{summary}\n  found an unencrypted state",
+                "{summary}",
+                cause = "found an unencrypted state",
                 help =
                     "if it has never been encrypted, run again with `--migrate-from unencrypted`"
             ),
             Self::Undecryptable(text) => Message::parse(text),
             Self::NotInitialized => message!(
-                "the backend is not initialized\n  a method of the module needs the module itself",
+                "the backend is not initialized",
+                cause = "a method of the module needs the module itself",
                 help = "run `tofu init -reconfigure` in the module with this location's backend settings, then repeat this command"
             ),
             Self::NoKeyRequested(program) => message!(
@@ -98,7 +102,8 @@ impl Explain for TofuError {
                 help = "run tofu instead"
             ),
             Self::LeftUnencrypted(modules) => message!(
-                "the command left an unencrypted state in {modules}\n  it ran a program that ignores TF_ENCRYPTION, such as Terraform, or did not pass that variable on",
+                "the command left an unencrypted state in {modules}",
+                cause = "it ran a program that ignores TF_ENCRYPTION, such as Terraform, or did not pass that variable on",
                 help = "make it run OpenTofu 1.10 or later, encrypt the state with `keyhost rekey --migrate-from unencrypted`, and replace the secrets in it"
             ),
             Self::OldTerragrunt(program) => message!(
@@ -119,9 +124,9 @@ impl TofuError {
         }
     }
 
-    /// `failure` is the agent's event, and `diagnostic` has the lines of `tofu`'s own error.
-    pub(super) fn undecryptable(failure: &str, diagnostic: &[String]) -> Self {
-        let cause = format!("tofu reported: {}", diagnostic.join("\n  "));
+    /// `failure` is the agent's event, and `diagnostic` is `tofu`'s own error.
+    pub(crate) fn undecryptable(failure: &str, diagnostic: &Message) -> Self {
+        let cause = message!("tofu reported: ", then = diagnostic);
         Self::Undecryptable(Message::parse(failure).cause(&cause).to_string())
     }
 

@@ -7,7 +7,7 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use keyhost_secrets::message::Message;
+use keyhost_secrets::message::{Explain, Message};
 use keyhost_secrets::shown_text::{self, Redactions};
 use rustix::process::{Pid, Signal, kill_process};
 use zeroize::Zeroizing;
@@ -205,11 +205,11 @@ impl Finished {
 
     /// Like [`Self::error`], for a state that is known to be encrypted.
     fn quoted_error(&self, summary: &'static str) -> TofuError {
-        let diagnostic = self.diagnostic().join("\n  ");
+        let diagnostic = quoted(&self.diagnostic());
         if self.was_locked() {
             TofuError::Locked {
                 summary,
-                diagnostic,
+                diagnostic: diagnostic.to_string(),
             }
         } else {
             TofuError::failed(summary, diagnostic)
@@ -311,5 +311,13 @@ fn with_diagnostic(failure: &str, process: &Finished) -> TofuError {
     let mut lines = process.diagnostic();
     lines.retain(|line| !known.contains(line) && !is_stderr_frame(line));
 
-    TofuError::undecryptable(failure, &lines)
+    TofuError::undecryptable(failure, &quoted(&lines))
+}
+
+/// The lines of another program's error, as a message whose causes are the later lines.
+pub(super) fn quoted(lines: &[impl Explain]) -> Message {
+    match lines.split_first() {
+        Some((first, rest)) => first.explain().causes(rest),
+        None => Message::default(),
+    }
 }

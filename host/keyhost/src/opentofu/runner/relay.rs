@@ -14,6 +14,7 @@ use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::{env, fs, io, thread};
 
+use keyhost_secrets::message::message;
 use rustix::fs::{Access, access};
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
@@ -192,8 +193,8 @@ pub(crate) fn send(socket: &Path) -> Result<Payload> {
         protocol::read(&stream)
     };
 
-    let (response, output): (Response, _) =
-        exchange().map_err(|error| failure(format!("the request to keyhost failed\n  {error}")))?;
+    let (response, output): (Response, _) = exchange()
+        .map_err(|error| failure(message!("the request to keyhost failed", cause = error)))?;
     response.into_result()?;
     Ok(output)
 }

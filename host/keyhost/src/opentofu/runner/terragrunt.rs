@@ -472,7 +472,7 @@ fn shorten(diagnostic: &str) -> String {
     }
 
     kept.truncate(MAXIMUM_LINES);
-    kept.join("\n  ")
+    process::quoted(&kept).to_string()
 }
 
 /// The outputs that were read so far, by their backend and workspace.

@@ -84,7 +84,10 @@ pub fn intercepting_path(server: &Server) -> Option<OsString> {
         });
 
     if let Err(error) = &intercepting {
-        let warning = message!("cannot keep Terraform from writing unencrypted states\n  {error}");
+        let warning = message!(
+            "cannot keep Terraform from writing unencrypted states",
+            cause = error
+        );
         server.agent().warn_once(&warning.to_string());
     }
     intercepting.ok()

@@ -164,7 +164,10 @@ impl TeamKey<'_> {
         if services != key.services {
             let old = key.services.join(", ");
             let new = services.join(", ");
-            return Some(message!("it was added as {old}\n  it is now {new}"));
+            return Some(message!(
+                "it was added as {old}",
+                cause = format!("it is now {new}")
+            ));
         }
 
         match key.unwrap_secret(self.providers, &member.secret) {
@@ -252,9 +255,12 @@ impl TeamKey<'_> {
         let size = entry.map_or(0, |entry| entry.len());
         if has_grown && size + SIZE_VARIATION > recovery::MAXIMUM_SIZE {
             return Err(refused(message!(
-                "{} would have too many keys\n  each state's copy of its data key must fit in {} KiB, which holds about 350 post-quantum keys",
+                "{} would have too many keys",
                 self.block.name(),
-                recovery::MAXIMUM_SIZE >> 10,
+                cause = format!(
+                    "each state's copy of its data key must fit in {} KiB, which holds about 350 post-quantum keys",
+                    recovery::MAXIMUM_SIZE >> 10
+                ),
                 help = "remove keys that are not needed, or give some of the states their own team key"
             )));
         }

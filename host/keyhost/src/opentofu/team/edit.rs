@@ -252,7 +252,8 @@ impl TeamKey<'_> {
         match replaced::generation_of(self.providers, address, contents, secrets) {
             None => Ok(()),
             Some(number) => Err(refused(message!(
-                "your passphrase or key for {address} was replaced in generation {number}\n  former members may know it",
+                "your passphrase or key for {address} was replaced in generation {number}",
+                cause = "former members may know it",
                 help = "get the current one from a member, or choose a new one and add that"
             ))),
         }

@@ -257,7 +257,8 @@ fn has_entry(side: &Contents, entry: &Member) -> bool {
 fn undecided(entry: &Member, side: &str, cause: Message) -> Error {
     let address = &entry.holder;
     refused(message!(
-        "cannot tell which version has the current key of {address}\n  its entry in {side} does not work",
+        "cannot tell which version has the current key of {address}",
+        cause = format!("its entry in {side} does not work"),
         cause = cause.without_help(),
         help = "merge with access to the current passphrase or key; if you have it, run `keyhost team add {address}` on that version's branch, and merge again"
     ))

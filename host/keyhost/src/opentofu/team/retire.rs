@@ -144,10 +144,11 @@ impl Retirement<'_> {
         if usage == Use::OnRequest {
             let failure = failure?.explain();
             let file = self.key.block.name();
-            let cause = failure.summary();
-            return Some(format!(
-                "cannot check whether {name} has moved from {file} to its own key\n  {cause}"
-            ));
+            let warning = message!(
+                "cannot check whether {name} has moved from {file} to its own key",
+                cause = failure.summary()
+            );
+            return Some(warning.to_string());
         }
 
         let mut blockers: Vec<_> = gaps.iter().map(Gap::explain).collect();

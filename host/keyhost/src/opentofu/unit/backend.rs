@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use keyhost_config::backend::Settings;
 use keyhost_config::{lookup, workspace};
 use keyhost_secrets::file;
+use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text::sanitize;
 use serde_json::Value;
 use url::Url;
@@ -272,9 +273,10 @@ impl Backend {
         let content = |writer: &mut dyn Write| io::copy(&mut File::open(&state)?, writer).map(drop);
         match replace(&backup, &content, Access::OwnerOnly) {
             Ok(_) => Ok(()),
-            Err(error) => Err(failure(format!(
-                "failed to back up the state to {}\n  {error}",
-                shown(&backup)
+            Err(error) => Err(failure(message!(
+                "failed to back up the state to {}",
+                shown(&backup),
+                cause = error
             ))),
         }
     }

@@ -255,7 +255,7 @@ impl Explain for UnitError {
                 } else {
                     "make it readable, or exclude it in the `states` block of a keyhost.hcl above it"
                 };
-                message!("cannot read {}\n  {cause}", shown(directory)).help(help)
+                message!("cannot read {}", shown(directory), cause = cause).help(help)
             }
             Self::NoModule => message!(
                 "found no OpenTofu root module or Terragrunt unit",
@@ -266,7 +266,8 @@ impl Explain for UnitError {
                 Message::help,
             ),
             Self::StaleBackend { location } => message!(
-                "the module is initialized with other backend settings than it has now\n  {location}",
+                "the module is initialized with other backend settings than it has now",
+                cause = location,
                 help = "if the states have already been moved, or the module is a new copy, run `keyhost exec -- tofu init -reconfigure`",
                 help = "only to move the states to a location that has none, run `keyhost exec -- tofu init -migrate-state`",
                 help = "if both locations are in use, declare them in the `states` block"
@@ -276,8 +277,9 @@ impl Explain for UnitError {
                 help = "correct the label, or remove the block"
             ),
             Self::SharedState { other, location } => message!(
-                "{} has the same state, but another key\n  {location}",
+                "{} has the same state, but another key",
                 shown(other),
+                cause = location,
                 help = "give each its own location, or exclude one of them in the `states` block"
             ),
             Self::SeveralLocations => message!(
@@ -285,41 +287,55 @@ impl Explain for UnitError {
                 help = "use `keyhost::inventory::Inventory`"
             ),
             Self::IncompleteSearch(directory) => message!(
-                "cannot tell which keyhost.hcl applies to {}\n  no parent directory has one, and the search for others is incomplete",
+                "cannot tell which keyhost.hcl applies to {}",
                 shown(directory),
+                cause = "no parent directory has one, and the search for others is incomplete",
                 cause = tree::CUT_OFF,
                 help = "add a keyhost.hcl to the module, or pass --config"
             ),
             Self::UnknownConfiguration(directory) => message!(
-                "cannot tell which keyhost.hcl applies to {}\n  no parent directory has one, and the repository has several",
+                "cannot tell which keyhost.hcl applies to {}",
                 shown(directory),
+                cause = "no parent directory has one, and the repository has several",
                 help = "add a keyhost.hcl to the module or to a parent directory in its repository"
             ),
             Self::UnsearchedConfiguration { directory, config } => message!(
-                "cannot tell which keyhost.hcl applies to {}\n  {} is above it, but parents are searched only inside a Git repository",
+                "cannot tell which keyhost.hcl applies to {}",
                 shown(directory),
-                shown(config),
+                cause = format!(
+                    "{} is above it, but parents are searched only inside a Git repository",
+                    shown(config)
+                ),
                 help = "start keyhost in that file's directory, or run `git init` there"
             ),
             Self::NeighbouringConfiguration { directory, other } => message!(
-                "cannot tell which keyhost.hcl applies to {}\n  no parent directory has one, and {} could apply as well",
+                "cannot tell which keyhost.hcl applies to {}",
                 shown(directory),
-                shown(other),
+                cause = format!(
+                    "no parent directory has one, and {} could apply as well",
+                    shown(other)
+                ),
                 help = "give the module its own keyhost.hcl"
             ),
             Self::OtherRepository {
                 directory,
                 repository,
             } => message!(
-                "no keyhost.hcl applies to {}\n  {} is another repository, which `status`, `rekey` and `team retire` do not search",
+                "no keyhost.hcl applies to {}",
                 shown(directory),
-                shown(repository),
+                cause = format!(
+                    "{} is another repository, which `status`, `rekey` and `team retire` do not search",
+                    shown(repository)
+                ),
                 help = "add a keyhost.hcl to that repository"
             ),
             Self::LinkedUnit { unit, config } => message!(
-                "cannot tell which keyhost.hcl applies to {}\n  it is below {}, but a symbolic link leads out of that directory",
+                "cannot tell which keyhost.hcl applies to {}",
                 shown(unit),
-                shown(config),
+                cause = format!(
+                    "it is below {}, but a symbolic link leads out of that directory",
+                    shown(config)
+                ),
                 help = "replace the link with a unit whose terragrunt.hcl includes the shared one"
             ),
             Self::OmittedConfiguration(config) => message!(
@@ -328,8 +344,8 @@ impl Explain for UnitError {
                 help = "add that file, and those that it uses, with `git sparse-checkout add`"
             ),
             Self::UnlistedCheckout(checkout) => message!(
-                "cannot tell whether the sparse checkout lacks a keyhost.hcl\n  Git cannot list the files of {}",
-                shown(checkout),
+                "cannot tell whether the sparse checkout lacks a keyhost.hcl",
+                cause = format!("Git cannot list the files of {}", shown(checkout)),
                 help = "check that `git ls-files` works there, or use a full checkout"
             ),
             Self::ExportedElsewhere { exported, config } => message!(
@@ -343,9 +359,12 @@ impl Explain for UnitError {
                 nearest,
                 config,
             } => message!(
-                "cannot tell which {address} the `encryption` block means\n  {} is nearer, but `keyhost exec` uses {}, which encrypts states or plans",
-                shown(nearest),
-                shown(config),
+                "cannot tell which {address} the `encryption` block means",
+                cause = format!(
+                    "{} is nearer, but `keyhost exec` uses {}, which encrypts states or plans",
+                    shown(nearest),
+                    shown(config)
+                ),
                 help = "add a `state` block to the nearer file, or rename its key provider"
             ),
             Self::UnprintableValue(variable) => message!(
@@ -353,7 +372,8 @@ impl Explain for UnitError {
                 help = "set it in the `var_files` of a `states` block; if it is a secret, set KEYHOST_VAR_{variable} wherever tofu runs"
             ),
             Self::UnclearCommand { subject, cause } => message!(
-                "the key depends on the {subject}, and keyhost cannot tell which one this command uses\n  {cause}",
+                "the key depends on the {subject}, and keyhost cannot tell which one this command uses",
+                cause = cause,
                 help = "correct or remove that part of the command line or of TF_CLI_ARGS; a newer tofu may need a newer keyhost"
             ),
             Self::OtherStateFile { subject, option } => message!(
@@ -380,7 +400,8 @@ impl Explain for UnitError {
                 help = "remove it from the source, and put the configuration beside terragrunt.stack.hcl"
             ),
             Self::SavedPlan(cause) => message!(
-                "cannot confirm that the plan belongs to the location that the module is initialized with\n  {cause}",
+                "cannot confirm that the plan belongs to the location that the module is initialized with",
+                cause = cause,
                 help = "run `tofu init` with the plan's backend configuration; if it is the same, run `keyhost rekey` and plan again"
             ),
             Self::WorkspaceMigration => message!(
@@ -393,9 +414,13 @@ impl Explain for UnitError {
                 other,
                 cause,
             } => message!(
-                "refusing to encrypt with the value given for the variable {variable} of {}\n  {} has a variable of that name with another `command` or `file`\n  {cause}",
+                "refusing to encrypt with the value given for the variable {variable} of {}",
                 shown(config),
-                shown(other),
+                cause = format!(
+                    "{} has a variable of that name with another `command` or `file`",
+                    shown(other)
+                ),
+                cause = cause,
                 help = "give the variables different names, and set KEYHOST_VAR_NAME for each"
             ),
             Self::OwnBlock {
@@ -403,8 +428,9 @@ impl Explain for UnitError {
                 method,
                 cause,
             } => message!(
-                "the `encryption` block in {} could not decrypt the state after this command\n  {cause}",
+                "the `encryption` block in {} could not decrypt the state after this command",
                 module_name(module),
+                cause = cause,
                 help = "delete that block or regenerate it with `keyhost init --print hcl`, or pass `--migrate-from {}` to stop using it",
                 sanitize(method)
             ),
@@ -420,12 +446,15 @@ impl Explain for UnitError {
             )
             .help(USE_SHIM),
             Self::PlaintextBackend { kind } => message!(
-                "the `{kind}` backend is not protected\n  tofu also uploads {} to it in plain text",
-                if kind == "cloud" {
-                    "the whole state"
-                } else {
-                    "all outputs, including sensitive ones,"
-                },
+                "the `{kind}` backend is not protected",
+                cause = format!(
+                    "tofu also uploads {} to it in plain text",
+                    if kind == "cloud" {
+                        "the whole state"
+                    } else {
+                        "all outputs, including sensitive ones,"
+                    }
+                ),
                 help = "move the state to another backend"
             ),
             Self::DifferentInputs(message) => message.clone(),
@@ -434,7 +463,8 @@ impl Explain for UnitError {
                 help = "run `keyhost exec` again"
             ),
             Self::UnknownDependency => message!(
-                "cannot tell whether a dependency has a team key\n  with TG_DOWNLOAD_DIR, Terragrunt does not name a dependency that is not initialized",
+                "cannot tell whether a dependency has a team key",
+                cause = "with TG_DOWNLOAD_DIR, Terragrunt does not name a dependency that is not initialized",
                 help = "initialize the dependency first, or unset TG_DOWNLOAD_DIR"
             ),
             Self::ReaderChange(changes) => message!(

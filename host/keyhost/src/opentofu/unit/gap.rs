@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use glob::Pattern;
 use keyhost_config::lookup::{FILE_NAME, relative_to};
 use keyhost_config::template;
-use keyhost_secrets::message::{Explain, Message};
+use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::shown_text::sanitize;
 
 use super::lookup::Declared;
@@ -120,40 +120,50 @@ impl Gap {
         matches!(self.sign, Sign::EmptyLocation { .. }) && !self.is_mistake()
     }
 
-    /// What is missing, with the cause on an indented line.
-    fn description(&self) -> String {
+    /// What is missing, and why.
+    fn description(&self) -> Message {
         let module = module_name(&self.module);
         match &self.sign {
-            Sign::OtherLocations { covered, cause, .. } => format!(
-                "{module} may have other states; keyhost covers only {}\n  {cause}",
-                covered.join(" and ")
+            Sign::OtherLocations { covered, cause, .. } => message!(
+                "{module} may have other states; keyhost covers only {}",
+                covered.join(" and "),
+                cause = cause
             ),
-            Sign::UnusedFile { file, .. } => format!(
-                "{module} {} a location that is not declared\n  none of its declarations uses {}",
+            Sign::UnusedFile { file, .. } => message!(
+                "{module} {} a location that is not declared",
                 if self.is_mistake() { "has" } else { "may have" },
-                shown(file)
+                cause = format!("none of its declarations uses {}", shown(file))
             ),
-            Sign::NoBackend(_) => format!(
-                "{module} may have a state that keyhost cannot find\n  it is set up for encryption, but has no backend and no local state"
+            Sign::NoBackend(_) => message!(
+                "{module} may have a state that keyhost cannot find",
+                cause = "it is set up for encryption, but has no backend and no local state"
             ),
-            Sign::NoLocalState { path, .. } => format!(
-                "{module} may have a state that keyhost cannot find\n  its backend is local, and this checkout lacks {}",
-                shown(path)
+            Sign::NoLocalState { path, .. } => message!(
+                "{module} may have a state that keyhost cannot find",
+                cause = format!(
+                    "its backend is local, and this checkout lacks {}",
+                    shown(path)
+                )
             ),
             Sign::EmptyLocation {
                 location,
                 has_wildcard: true,
-            } => format!(
-                "{module} has no state in {location}\n  in `backend_config`, `*` is a pattern only in a file name, and not in NAME=VALUE"
+            } => message!(
+                "{module} has no state in {location}",
+                cause = "in `backend_config`, `*` is a pattern only in a file name, and not in NAME=VALUE"
             ),
             Sign::EmptyLocation { location, .. } => {
-                format!("{module} has no state in the declared location {location}")
+                message!("{module} has no state in the declared location {location}")
             }
             Sign::UnreadableFile(file, _) => {
-                format!("{module} may have a state that keyhost cannot find\n  {file}")
+                message!(
+                    "{module} may have a state that keyhost cannot find",
+                    cause = file.to_string()
+                )
             }
-            Sign::EmptyStack(_) => format!(
-                "{module} may have states that keyhost cannot find\n  Terragrunt generated no unit for its stack"
+            Sign::EmptyStack(_) => message!(
+                "{module} may have states that keyhost cannot find",
+                cause = "Terragrunt generated no unit for its stack"
             ),
             Sign::SharedLocation {
                 other,
@@ -168,13 +178,18 @@ impl Gap {
                 let origin = variable
                     .map(|name| format!(", from {name}"))
                     .unwrap_or_default();
-                format!("{module} has the same location as {other}\n  {location}{origin}")
+                message!(
+                    "{module} has the same location as {other}",
+                    cause = format!("{location}{origin}")
+                )
             }
-            Sign::UnlistedWorkspaces => format!(
-                "{module} may have other workspaces; keyhost covers only the default and the selected one\n  the credentials may not list the bucket"
+            Sign::UnlistedWorkspaces => message!(
+                "{module} may have other workspaces; keyhost covers only the default and the selected one",
+                cause = "the credentials may not list the bucket"
             ),
-            Sign::Overridden => format!(
-                "{module} was not examined with its own configuration\n  TF_ENCRYPTION replaces its settings"
+            Sign::Overridden => message!(
+                "{module} was not examined with its own configuration",
+                cause = "TF_ENCRYPTION replaces its settings"
             ),
         }
     }
@@ -230,9 +245,7 @@ impl fmt::Display for Gap {
 
 impl Explain for Gap {
     fn explain(&self) -> Message {
-        self.advice()
-            .iter()
-            .fold(Message::new(self.description()), Message::help)
+        self.advice().iter().fold(self.description(), Message::help)
     }
 }
 

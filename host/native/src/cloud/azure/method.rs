@@ -108,10 +108,10 @@ impl Method {
         }
 
         if inputs.flag("use_cli") == Some(false) {
-            let causes: String = warnings.iter().flat_map(|cause| ["\n  ", cause]).collect();
             return Err(Error::Configuration(
                 message!(
-                    "no Azure credentials are configured, and use_cli is false{causes}",
+                    "no Azure credentials are configured, and use_cli is false",
+                    causes = warnings.iter(),
                     help = "set client_secret, use_oidc, use_msi or use_aks_workload_identity"
                 )
                 .to_string(),

@@ -113,10 +113,9 @@ impl Credentials {
     }
 
     fn from_json(json: &Secret, origin: &str) -> Result<Self> {
-        let invalid = |reason| {
-            Error::Configuration(format!(
-                "invalid Google credentials in {origin}\n  {reason}"
-            ))
+        let invalid = |reason: String| {
+            let message = message!("invalid Google credentials in {origin}", cause = reason);
+            Error::Configuration(message.to_string())
         };
         // The error is safe to show, because JSON syntax errors give a position and quote no input.
         let file: Value =

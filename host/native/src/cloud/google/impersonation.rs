@@ -113,10 +113,10 @@ impl TokenSource for Impersonation {
                 }
                 _ => Err(Error::Failed(
                     message!(
-                        "failed to impersonate {} with {}\n  {}",
+                        "failed to impersonate {} with {}",
                         self.account,
                         self.source.identity(),
-                        response.summary(),
+                        cause = response.summary(),
                         help =
                             "the caller needs roles/iam.serviceAccountTokenCreator on that account"
                     )

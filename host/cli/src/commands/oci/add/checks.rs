@@ -124,13 +124,13 @@ fn note_simulation(command: &Add, component: &Described) -> anyhow::Result<()> {
 }
 
 /// What went wrong in a finding, followed by the block if it is a generated one.
-fn with_block(finding: &Finding) -> Option<String> {
-    if !finding.case.contains('\n') {
-        return None;
-    }
-
-    let block = finding.case.replace('\n', "\n    ");
-    Some(format!("{}\n    {block}", finding.actual))
+fn with_block(finding: &Finding) -> Option<Message> {
+    let is_generated = finding.case.contains('\n');
+    is_generated.then(|| {
+        Message::new(&finding.actual)
+            .causes(finding.case.lines())
+            .nested()
+    })
 }
 
 fn report(report: &Report) -> anyhow::Result<String> {
@@ -430,22 +430,21 @@ fn judge_upgrade(
             Ok(())
         }
         Outcome::Failed(findings) | Outcome::Warned(findings) => {
-            let causes: String = findings
-                .iter()
-                .map(|finding| match with_block(finding) {
-                    Some(text) => format!("\n  {text}"),
-                    None => format!("\n  {}: {}", finding.case, finding.actual),
-                })
-                .collect();
+            let causes = findings.iter().map(|finding| {
+                with_block(finding)
+                    .unwrap_or_else(|| message!("{}: {}", finding.case, finding.actual))
+            });
 
             if is_resource {
                 bail!(message!(
-                    "the new release changes a deterministic output, so nothing was added{causes}",
+                    "the new release changes a deterministic output, so nothing was added",
+                    causes = causes,
                     help = "to undo an upgrade, run `git revert` on its commit; if nothing depends on the old value, pass --skip-upgrade-check"
                 ));
             }
             bail!(message!(
-                "this release cannot read the metadata of the installed one, so nothing was added{causes}",
+                "this release cannot read the metadata of the installed one, so nothing was added",
+                causes = causes,
                 help = "to undo an upgrade that has not encrypted anything yet, run `git revert` on its commit",
                 help = "otherwise add this release with another --name, keep \"{name}\" as a fallback and run `keyhost rekey`; see docs/reference/components.md#rolling-back"
             ))
@@ -459,7 +458,8 @@ fn judge_upgrade(
 
             if is_used && !command.skip_compliance {
                 bail!(message!(
-                    "{message}, so nothing was added\n  {reason}",
+                    "{message}, so nothing was added",
+                    cause = reason,
                     help = "pass --skip-upgrade-check, then run `keyhost status` before you commit"
                 ));
             }

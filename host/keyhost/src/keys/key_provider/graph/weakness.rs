@@ -153,10 +153,11 @@ impl Explain for KeyError {
                 message!("cannot combine keys of {one} and {two} bytes: the lengths must be equal")
             }
             Self::Zeros => message!("cannot combine two equal keys: the result would be all zeros"),
-            Self::Weak(weakness) => {
-                message!("a secret output uses a key that may not encrypt new data\n  {weakness}")
-                    .or_help((*weakness == Weakness::Concealed).then_some(GRANT_CHOOSE_KEYS))
-            }
+            Self::Weak(weakness) => message!(
+                "a secret output uses a key that may not encrypt new data",
+                cause = weakness.to_string()
+            )
+            .or_help((*weakness == Weakness::Concealed).then_some(GRANT_CHOOSE_KEYS)),
             Self::Hmac { needed, found } => {
                 message!(
                     "a {needed}-byte HMAC requires a key at least as long, but the key has {found} bytes"
