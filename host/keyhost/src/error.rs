@@ -1,5 +1,9 @@
 //! The library's error type, with its causes, messages and general help.
 
+pub(crate) mod rekey;
+pub(crate) mod tofu;
+pub(crate) mod unit;
+
 use keyhost_config::reference::Address;
 use keyhost_config::source::ConfigError;
 use keyhost_policy::host_name::HostName;
@@ -11,9 +15,10 @@ use crate::keys::ephemeral::given::AttributeError;
 use crate::keys::key_provider::graph::weakness::{GRANT_CHOOSE_KEYS, KeyError, Weakness};
 use crate::keys::key_provider::metadata::{MetadataError, listed};
 use crate::keys::team::error::TeamError;
-use crate::opentofu::rekey::RekeyError;
-use crate::opentofu::runner::error::TofuError;
-use crate::opentofu::unit::UnitError;
+
+pub(crate) use rekey::RekeyError;
+pub(crate) use tofu::TofuError;
+pub(crate) use unit::UnitError;
 
 pub use keyhost_config::reference::ParseAddressError;
 pub use keyhost_policy::descriptor::InvalidDescriptor;

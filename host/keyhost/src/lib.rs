@@ -265,6 +265,7 @@ mod built_in;
 mod keys;
 mod kms;
 mod opentofu;
+mod paths;
 
 pub use envelope::{Contents, Kind};
 pub use error::{Error, Result};

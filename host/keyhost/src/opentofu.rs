@@ -17,7 +17,6 @@ pub(crate) mod unit;
 mod agent;
 mod encryption;
 mod git;
-mod paths;
 mod safeguards;
 mod server;
 mod status;

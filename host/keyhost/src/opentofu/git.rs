@@ -9,8 +9,8 @@ use keyhost_config::module::is_module_file;
 use keyhost_secrets::env_path;
 use keyhost_secrets::message::{Message, message};
 
-use super::paths::{canonical, directory_of, repository};
 use crate::keys::git::output;
+use crate::paths::{canonical, directory_of, repository};
 
 /// Reads one side of a file's conflict from the index: stage 2 is ours, and 3 is theirs. Returns
 /// `None` if the file has no conflict.

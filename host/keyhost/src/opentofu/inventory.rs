@@ -28,7 +28,6 @@ use keyhost_config::{Context, workspace};
 
 use super::agent::{Agent, Options};
 use super::encryption::Encryption;
-use super::paths::identity;
 use super::runner::module::Module;
 use super::runner::{Launch, Runner};
 use super::server::Server;
@@ -39,6 +38,7 @@ use super::unit::site::{self, Site};
 use crate::error::{Error, Result};
 use crate::keys::key_provider::key_version::CurrentVersions;
 use crate::keys::migration::Migration;
+use crate::paths::identity;
 use users::{SelectedFile, Use};
 
 pub use super::unit::gap::Gap;

@@ -25,6 +25,8 @@ pub mod agent {
 #[doc = include_str!("../../examples/custom_provider.rs")]
 /// ```
 pub mod tofu {
+    pub use crate::error::rekey::RekeyError;
+    pub use crate::error::tofu::TofuError;
     pub use crate::keys::migration::{Migration, OtherMethod};
     #[doc(hidden)]
     pub use crate::keys::team::versions::MemberVersion;
@@ -36,8 +38,7 @@ pub mod tofu {
     #[doc(hidden)]
     pub use crate::opentofu::fuzzing;
     pub use crate::opentofu::inventory::root_modules::{find_modules, find_root_modules};
-    pub use crate::opentofu::rekey::{RekeyError, Rekeyed};
-    pub use crate::opentofu::runner::error::TofuError;
+    pub use crate::opentofu::rekey::Rekeyed;
     pub use crate::opentofu::runner::module::Module;
     #[doc(hidden)]
     pub use crate::opentofu::runner::scratch::clean_up_before;
@@ -54,11 +55,11 @@ pub mod tofu {
 /// The commands share this logic, so the readers of a state do not depend on how `tofu` was
 /// started. Any ambiguity is a [`UnitError`](unit::UnitError).
 pub mod unit {
+    pub use crate::error::unit::UnitError;
     #[doc(hidden)]
     pub use crate::opentofu::git::{is_git_unavailable, is_listed_by_git};
     #[doc(hidden)]
     pub use crate::opentofu::inventory::environments::{Evaluated, environments};
-    pub use crate::opentofu::unit::UnitError;
     #[doc(hidden)]
     pub use crate::opentofu::unit::standalone::{
         check_printed_values, enclosing_config, find_config, find_config_for_tofu,

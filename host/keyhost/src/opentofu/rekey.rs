@@ -11,7 +11,6 @@
 //! `state pull` followed by `state push` is not safe. No lock is held in between, and `push` skips
 //! its serial check if the stored state is empty, so it would undo a concurrent `destroy`.
 
-mod error;
 mod local_copy;
 mod snapshot;
 mod spare_copy;
@@ -32,8 +31,6 @@ use super::agent::journal::Watch;
 use super::agent::readers::{access_changes, context_changes};
 use super::encryption::{Access, Encryption};
 use super::git;
-use super::paths::shown;
-use super::runner::error::TofuError;
 use super::runner::first_keys::{FirstKeys, KeyDescription};
 use super::runner::messages::NO_MATCH;
 use super::runner::module::Module;
@@ -42,7 +39,7 @@ use super::server::proof::Proof;
 use super::server::rewrites::{Run, check_rekey};
 use super::unit::loader::Loaded;
 use super::unit::resolver::Unit;
-use crate::error::{Error, Result, failure};
+use crate::error::{Error, RekeyError, Result, TofuError, failure};
 use crate::keys::decision::{Circumstances, Key, decide};
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::StoredMetadata;
@@ -57,11 +54,10 @@ use crate::keys::team::file::KeyFile;
 use crate::keys::team::recovery::unrecoverable;
 use crate::keys::team::versions::{MemberVersion, member_versions};
 use crate::keys::team::{Team, require_own_access};
+use crate::paths::shown;
 use local_copy::LocalCopy;
 use snapshot::{Snapshot, take_snapshot};
 use spare_copy::SpareCopy;
-
-pub use error::RekeyError;
 
 /// The maximum number of attempts to rewrite a state. More than one may be needed, because an apply
 /// can replace the state between the write and its verification.

@@ -3,7 +3,6 @@
 pub(super) mod alias;
 pub(super) mod command;
 pub(super) mod damage;
-pub(crate) mod error;
 pub(crate) mod first_keys;
 pub(super) mod lock_wait;
 pub(super) mod messages;

@@ -18,7 +18,6 @@ use serde::Serialize;
 
 use super::agent::Session;
 use super::encryption::Access;
-use super::paths::canonical;
 use super::runner::module::Module;
 use super::runner::process::Observed;
 use super::safeguards::guard;
@@ -40,6 +39,7 @@ use crate::keys::state::fallbacks;
 use crate::keys::team::versions::{MemberVersion, member_versions};
 use crate::keys::team::{Team, require_own_access};
 use crate::kms::accepts_earlier_keys;
+use crate::paths::canonical;
 use added_fields::has_added_fields;
 
 /// The encryption of one state.

@@ -11,7 +11,6 @@ pub(super) mod command_line;
 pub(super) mod download;
 pub(super) mod enclosing;
 pub(super) mod environment;
-pub(super) mod error;
 pub(super) mod gap;
 pub(super) mod loader;
 pub(super) mod lookup;
@@ -27,5 +26,3 @@ pub(super) mod unreadable;
 
 mod fallback;
 mod sparse;
-
-pub use error::UnitError;

@@ -6,15 +6,22 @@ use std::path::{Path, PathBuf};
 
 #[test]
 fn each_tree_uses_only_those_before_it() {
-    // The root's other names are re-exports, which would hide the tree that an item comes from.
-    let shared = ["error", "Error", "Result", "built_in"];
-    check_layers("keyhost", "", &["keys", "kms", "opentofu"], &shared);
+    check_layers("keyhost", "", &["paths"], &[]);
+
+    // `Error` wraps the errors of `keys`, so those two are one layer. The root's other names are
+    // re-exports, which would hide the tree that an item comes from.
+    let shared = ["paths", "keys", "Error", "Result", "built_in"];
+    check_layers(
+        "keyhost",
+        "",
+        &["error", "keys", "kms", "opentofu"],
+        &shared,
+    );
 }
 
 #[test]
 fn each_module_of_opentofu_uses_only_those_before_it() {
     let layers = [
-        "paths",
         "git",
         "unit",
         "defaults",

@@ -24,9 +24,9 @@ use zeroize::Zeroizing;
 use crate::error::{Blame, Error, Result, failure, plain_failure};
 use crate::keys::credentials::action::CredentialsAction;
 use crate::keys::key_provider::metadata::StoredMetadata;
-use crate::opentofu::paths::canonical;
 use crate::opentofu::unit::caller::Caller;
 use crate::opentofu::unit::loader::Variant;
+use crate::paths::canonical;
 
 /// The protocol version. Requests from keyhost 0.1.0 have no version field and count as version 0,
 /// which is a subset of this version.
@@ -47,7 +47,7 @@ const OPTION: &str = "--keyhost-call";
 pub(crate) struct Request {
     #[serde(default)]
     pub(crate) version: u32,
-    /// The [identity](crate::opentofu::paths::identity) of the caller's configuration.
+    /// The [identity](crate::paths::identity) of the caller's configuration.
     pub(crate) config: PathBuf,
     #[serde(default)]
     pub(crate) caller: Caller,

@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::Agent;
 use super::protocol::Call;
-use crate::error::Result;
+use crate::error::{Result, UnitError};
 use crate::keys::envelope::{Contents, Envelope};
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::StoredMetadata;
@@ -19,7 +19,6 @@ use crate::keys::readers::Readers;
 use crate::keys::state::drift::CONTEXTS;
 use crate::keys::team::Team;
 use crate::keys::team::error::TeamError;
-use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::backend::MAXIMUM_STATE_SIZE;
 use crate::opentofu::unit::caller::Caller;
 use crate::opentofu::unit::command_line::CommandLine;

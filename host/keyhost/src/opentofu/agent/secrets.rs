@@ -14,12 +14,11 @@ use keyhost_config::outline::lacks_value;
 use keyhost_secrets::message::message;
 
 use super::Agent;
-use crate::error::Result;
-use crate::opentofu::paths::module_name;
-use crate::opentofu::unit::UnitError;
+use crate::error::{Result, UnitError};
 use crate::opentofu::unit::command_line::CommandLine;
 use crate::opentofu::unit::enclosing::Enclosing;
 use crate::opentofu::unit::environment::Environment;
+use crate::paths::module_name;
 
 /// Removes the variables that hold keyhost's secrets from a command's environment.
 pub fn remove_secrets(config: &Config, child: &mut Command) {

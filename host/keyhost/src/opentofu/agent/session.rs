@@ -8,12 +8,11 @@ use keyhost_config::Config;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, UnitError};
 use crate::keys::decision::{Circumstances, Decision, decide};
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::migration::Migration;
-use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::loader::Loaded;
 
 self_cell::self_cell!(

@@ -7,10 +7,10 @@ use keyhost_config::Context;
 use keyhost_config::lookup::relative_to;
 
 use super::discovery::Candidate;
-use crate::opentofu::paths::absolute;
 use crate::opentofu::unit::backend::{is_any_option, is_ever_required};
 use crate::opentofu::unit::tree::Listing;
 use crate::opentofu::unit::unreadable::Unreadable;
+use crate::paths::absolute;
 
 /// Leaves each module with the backend files that none of its declarations uses or excludes. Besides
 /// its own `*.tfbackend` files, those are the files beside a declared one that look like it. Only

@@ -11,17 +11,16 @@ use keyhost_config::outline::Outline;
 use keyhost_config::states::States;
 
 use super::backend_files;
-use crate::error::{Error, Result};
-use crate::opentofu::paths::{canonical, directory_of};
+use crate::error::{Error, Result, UnitError};
 use crate::opentofu::runner::Runner;
 use crate::opentofu::runner::terragrunt::Terragrunt;
 use crate::opentofu::unit::backend::{Backend, STATE_FILE};
 use crate::opentofu::unit::download::to_logical_path;
 use crate::opentofu::unit::environment::Environment;
-use crate::opentofu::unit::error::UnitError;
 use crate::opentofu::unit::lookup::{Declared, Lookup};
 use crate::opentofu::unit::tree::Listing;
 use crate::opentofu::unit::unreadable::Unreadable;
+use crate::paths::{canonical, directory_of};
 
 /// Why keyhost skips a directory when it searches for states.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -11,7 +11,6 @@ use keyhost_config::{Config, Context, workspace};
 
 use super::discovery::{Found, search};
 use crate::error::Result;
-use crate::opentofu::paths::identity;
 use crate::opentofu::unit::backend::Backend;
 use crate::opentofu::unit::enclosing::Enclosing;
 use crate::opentofu::unit::environment::Environment;
@@ -19,6 +18,7 @@ use crate::opentofu::unit::loader::prepare;
 use crate::opentofu::unit::lookup::Lookup;
 use crate::opentofu::unit::site::StateVariables;
 use crate::opentofu::unit::tree::Listing;
+use crate::paths::identity;
 
 /// A configuration with the variables and the workspace of some of its states.
 #[doc(hidden)]

@@ -13,16 +13,15 @@ use keyhost_secrets::message::Explain;
 use keyhost_secrets::shown_text::sanitize;
 
 use super::backend_files::siblings;
-use crate::error::{Error, Result};
-use crate::opentofu::paths::{absolute, directory_of, shown};
+use crate::error::{Error, Result, UnitError};
 use crate::opentofu::unit::backend::{Backend, STATE_FILE};
 use crate::opentofu::unit::command_line::CommandLine;
 use crate::opentofu::unit::environment::Environment;
-use crate::opentofu::unit::error::UnitError;
 use crate::opentofu::unit::gap::{Block, FileKind, Gap, Sign, Suggestion, pattern_of};
 use crate::opentofu::unit::lookup::{Declared, Origin};
 use crate::opentofu::unit::site::{Location, Module, Site, StateVariables};
 use crate::opentofu::unit::unreadable::Unreadable;
+use crate::paths::{absolute, directory_of, shown};
 
 /// Stands for a file that keyhost cannot name.
 const PLACEHOLDER: &str = "FILE";

@@ -6,20 +6,19 @@ use keyhost_config::inputs::Inputs;
 
 use super::discovery::Candidate;
 use super::evidence::Evidence;
-use crate::error::Result;
+use crate::error::{Result, UnitError};
 use crate::keys::key_provider::key_version::CurrentVersions;
 use crate::keys::migration::Migration;
 use crate::opentofu::encryption::Encryption;
-use crate::opentofu::paths::canonical;
 use crate::opentofu::runner::module::Module;
 use crate::opentofu::runner::terragrunt::{Outputs, Rendered};
 use crate::opentofu::runner::{Launch, Runner};
 use crate::opentofu::server::Server;
-use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::command_line::CommandLine;
 use crate::opentofu::unit::gap::Gap;
 use crate::opentofu::unit::site::{self, Location};
 use crate::opentofu::unit::tree::Listing;
+use crate::paths::canonical;
 
 pub(super) struct Located {
     pub(super) locations: Vec<Location>,

@@ -7,12 +7,11 @@ use keyhost_secrets::file;
 use memchr::memmem;
 
 use super::discovery::{Candidate, Found, search};
-use crate::error::{Error, Result};
-use crate::opentofu::paths::canonical;
+use crate::error::{Error, Result, UnitError};
 use crate::opentofu::unit::environment::Environment;
-use crate::opentofu::unit::error::UnitError;
 use crate::opentofu::unit::lookup::Lookup;
 use crate::opentofu::unit::tree::{Listing, Tree, UNIT_FILES};
+use crate::paths::canonical;
 
 /// The limit for a file that is searched for `source` arguments.
 const MAXIMUM_FILE_SIZE: usize = 16 << 20;

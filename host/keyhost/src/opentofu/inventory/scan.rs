@@ -11,17 +11,16 @@ use super::locate::{self, Located};
 use super::units::{self, Evaluated};
 use super::users::{SelectedFile, Use};
 use super::{Entry, Gap, Inventory, Location, Skipped, Verdict};
-use crate::error::Result;
+use crate::error::{Result, UnitError};
 use crate::keys::cache::lock;
-use crate::opentofu::paths::{canonical, identity};
 use crate::opentofu::runner::terragrunt::Outputs;
 use crate::opentofu::runner::variables::evaluated_variables;
-use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::gap::{Sign, Suggestion};
 use crate::opentofu::unit::lookup::Lookup;
 use crate::opentofu::unit::resolver::Unit;
 use crate::opentofu::unit::tree::STACK_DIRECTORY;
+use crate::paths::{canonical, identity};
 
 /// The result of searching one directory.
 struct Searched<'a> {

@@ -16,9 +16,9 @@ use super::Skipped;
 use super::discovery::Candidate;
 use super::locate::{self, Located};
 use crate::error::Result;
-use crate::opentofu::paths::canonical;
 use crate::opentofu::runner::Runner;
 use crate::opentofu::runner::terragrunt::{Listed, Outputs};
+use crate::paths::canonical;
 
 pub(super) struct Unit<'a> {
     pub(super) runner: Runner<'a>,

@@ -13,10 +13,9 @@ use keyhost_secrets::threads;
 
 use super::users::{SelectedFile, Use};
 use super::{Entry, Gap, Inventory, Location, Verdict};
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, TofuError};
 use crate::keys::cache::lock;
 use crate::opentofu::runner::Runner;
-use crate::opentofu::runner::error::TofuError;
 use crate::opentofu::runner::first_keys::FirstKeys;
 use crate::opentofu::runner::module::{Coverage, Module};
 

@@ -10,13 +10,12 @@ use std::time::Duration;
 
 use keyhost_secrets::message::{Explain, message};
 
-use crate::error::Result;
+use crate::error::{Result, TofuError};
 use crate::keys::file::{Access, LockedFile};
 use crate::opentofu::encryption::Encryption;
-use crate::opentofu::paths::shown;
-use crate::opentofu::runner::error::TofuError;
 use crate::opentofu::runner::lock_wait::LockWait;
 use crate::opentofu::runner::module::Module;
+use crate::paths::shown;
 
 const LOCK_RETRY_DELAY: Duration = Duration::from_millis(100);
 

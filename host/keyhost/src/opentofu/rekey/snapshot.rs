@@ -9,20 +9,18 @@ use keyhost_secrets::secret::Secret;
 use keyhost_secrets::{file, shown_text};
 use serde_json::json;
 
-use super::RekeyError;
-use crate::error::Result;
+use crate::error::{RekeyError, Result, TofuError};
 use crate::keys::envelope::Contents;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::state::fields::Fields;
 use crate::opentofu::agent::journal::Watch;
 use crate::opentofu::agent::protocol::MAXIMUM_SIZE;
 use crate::opentofu::encryption::Encryption;
-use crate::opentofu::paths::module_name;
-use crate::opentofu::runner::error::TofuError;
 use crate::opentofu::runner::messages::find_state;
 use crate::opentofu::runner::module::Module;
 use crate::opentofu::runner::process::Observed;
 use crate::opentofu::runner::version::warn_about_other_version;
+use crate::paths::module_name;
 
 const READ_FAILED: &str = "tofu failed to read the state";
 

@@ -9,14 +9,12 @@ use std::time::Duration;
 use keyhost_config::target::TargetName;
 use tempfile::TempDir;
 
-use super::RekeyError;
 use super::snapshot::{Snapshot, pull, refuse_loss};
-use crate::error::Result;
+use crate::error::{RekeyError, Result, TofuError};
 use crate::keys::key_provider::output::Output;
 use crate::keys::state::StateEncryption;
 use crate::opentofu::agent::Session;
 use crate::opentofu::encryption::Encryption;
-use crate::opentofu::runner::error::TofuError;
 use crate::opentofu::runner::module::Module;
 use crate::opentofu::runner::process::{self, Observed};
 use crate::opentofu::runner::scratch::private_directory;

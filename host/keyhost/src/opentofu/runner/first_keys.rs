@@ -8,17 +8,16 @@ use keyhost_config::reference::Address;
 use keyhost_secrets::message::message;
 use serde_json::Value;
 
-use super::error::TofuError;
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, TofuError};
 use crate::keys::cache::lock;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::team::Team;
 use crate::keys::team::contents::Contents;
 use crate::keys::team::file::KeyFile;
 use crate::opentofu::agent::readers::access_changes;
-use crate::opentofu::paths::canonical;
 use crate::opentofu::unit::loader::Variant;
 use crate::opentofu::unit::lookup::Lookup;
+use crate::paths::canonical;
 
 /// What identifies a new key and its readers.
 #[derive(Clone)]

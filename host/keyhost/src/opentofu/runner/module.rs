@@ -19,7 +19,6 @@ use zeroize::Zeroizing;
 
 use super::command::{self, start_quickly};
 use super::damage;
-use super::error::TofuError;
 use super::lock_wait::LockWait;
 use super::messages::{
     self, LISTING_DENIED, NO_PROVIDERS, NO_WORKSPACES, NOT_INITIALIZED, UNLOCK_FAILED,
@@ -29,7 +28,7 @@ use super::scratch::{OVERRIDE_FILE, Scratch};
 use super::variables::Variables;
 use super::version::warn_about_other_version;
 use super::{Launch, Runner};
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, TofuError, UnitError};
 use crate::keys::cache::lock;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::migration::{Migration, OtherMethod};
@@ -37,13 +36,12 @@ use crate::opentofu::agent::BackendType;
 use crate::opentofu::agent::journal::{EventKind, Refusals};
 use crate::opentofu::agent::protocol::Expected;
 use crate::opentofu::encryption::{Access, Encryption, Scope};
-use crate::opentofu::paths::module_name;
-use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::backend::Backend;
 use crate::opentofu::unit::gap::{Gap, Sign};
 use crate::opentofu::unit::neighbour;
 use crate::opentofu::unit::resolver::Unit;
 use crate::opentofu::unit::site::Location;
+use crate::paths::module_name;
 
 const LIST_WORKSPACES: [&str; 3] = ["workspace", "list", "-no-color"];
 

@@ -12,11 +12,11 @@ use keyhost_secrets::shown_text::{self, Redactions};
 use rustix::process::{Pid, Signal, kill_process};
 use zeroize::Zeroizing;
 
-use super::error::TofuError;
 use super::messages::{
     ERROR_STARTS, INTERRUPTED, LOCK_ADVICE, LOCK_IS_HELD, LOCKED_ON_OPENING, NO_STATE,
     QUOTED_VERSION, UNENCRYPTED, is_source_snippet, is_stderr_frame,
 };
+use crate::error::TofuError;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::opentofu::agent::journal::Refusals;
 

@@ -20,9 +20,8 @@ use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 
 use super::command::{GO_GC, RARE_GO_GC};
-use super::error::TofuError;
 use super::process::{self, Finished};
-use crate::error::{Result, failure};
+use crate::error::{Result, TofuError, failure};
 use crate::opentofu::agent::protocol::{self, Callback, Payload, Response, SOCKET_NAME, listen};
 use crate::opentofu::encryption::Encryption;
 use crate::opentofu::unit::command_line::CommandLine;

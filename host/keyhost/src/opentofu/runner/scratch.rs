@@ -17,14 +17,12 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use zeroize::Zeroizing;
 
-use super::error::TofuError;
 use super::messages::BACKEND_FILE;
-use crate::error::Result;
+use crate::error::{Result, TofuError, UnitError};
 use crate::keys::cache::lock;
-use crate::opentofu::paths::canonical;
-use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::backend::{Backend, STATE_FILE};
 use crate::opentofu::unit::site::Site;
+use crate::paths::canonical;
 
 /// The file that gives a mirror its backend. `tofu` applies override files in the order of their
 /// names, so this one comes last.

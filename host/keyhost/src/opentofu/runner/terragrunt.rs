@@ -21,20 +21,19 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::command::{self, start_quickly};
-use super::error::TofuError;
 use super::messages::{self, NO_OUTPUTS, NO_VALUES, NOT_INITIALIZED, UNKNOWN_VARIABLE};
 use super::module::Module;
 use super::process::{self, Finished};
 use super::relay::{Call, FINAL_CALL, PROGRAM, Relay};
 use super::{Launch, Runner};
-use crate::error::{Error, Result, failure};
+use crate::error::{Error, Result, TofuError, failure};
 use crate::keys::cache::lock;
 use crate::opentofu::agent::protocol::Payload;
 use crate::opentofu::encryption::Access;
-use crate::opentofu::paths::{canonical, shown};
 use crate::opentofu::unit::caller::Caller;
 use crate::opentofu::unit::site::{self, Location, Site, StateVariables};
 use crate::opentofu::unit::tree::{STACK_DIRECTORY, STACK_FILE, UNIT_FILES};
+use crate::paths::{canonical, shown};
 
 /// Terragrunt removes this file after it has initialized a unit whose source changed.
 const INIT_REQUIRED: &str = ".terragrunt-init-required";

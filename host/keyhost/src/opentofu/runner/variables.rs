@@ -14,15 +14,14 @@ use keyhost_secrets::shown_text::{Redactions, sanitize};
 use serde_json::{Map, Value};
 use tempfile::TempDir;
 
-use super::error::TofuError;
 use super::module::Module;
 use super::scratch::disposable_directory;
-use crate::error::{Result, failure};
+use crate::error::{Result, TofuError, failure};
 use crate::keys::key_provider::selection::is_secret;
 use crate::keys::migration::Migration;
-use crate::opentofu::paths::module_name;
 use crate::opentofu::unit::command_line::CommandLine;
 use crate::opentofu::unit::site;
+use crate::paths::module_name;
 
 const FILE_NAME: &str = "keyhost.tfvars.json";
 

@@ -8,7 +8,7 @@ use keyhost_secrets::shown_text::sanitize;
 use super::module::Module;
 use super::scratch::Scratch;
 use super::{command, process};
-use crate::opentofu::paths::module_name;
+use crate::paths::module_name;
 
 /// Warns if the two versions differ. This starts `tofu` twice, so call it only if something
 /// suggests a difference.

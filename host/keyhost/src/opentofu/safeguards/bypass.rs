@@ -16,20 +16,19 @@ use serde_json::Value;
 
 use super::diagnosis::{self, Finding};
 use super::{guard, remote};
-use crate::error::Result;
+use crate::error::{Result, TofuError};
 use crate::keys::cache::lock;
 use crate::keys::envelope::Contents;
 use crate::keys::external_key_provider::metadata::unwrap;
 use crate::keys::migration::Migration;
 use crate::opentofu::agent::Agent;
 use crate::opentofu::agent::invocation::{Invocation, Mode};
-use crate::opentofu::paths::{canonical, module_name, shown};
-use crate::opentofu::runner::error::TofuError;
 use crate::opentofu::server::Server;
 use crate::opentofu::unit::backend::{Backend, MAXIMUM_STATE_SIZE, STATE_FILE, is_file_encrypted};
 use crate::opentofu::unit::download::{MARKER, directory_option};
 use crate::opentofu::unit::tree::{Listing, Tree};
 use crate::opentofu::unit::unreadable::Unreadable;
+use crate::paths::{canonical, module_name, shown};
 
 /// The words with which a command asks Terragrunt or `tofu` to write a state.
 const WRITING_WORDS: [&str; 5] = ["apply", "destroy", "import", "push", "refresh"];

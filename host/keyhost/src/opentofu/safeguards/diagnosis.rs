@@ -16,15 +16,14 @@ use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::{file, shown_text, terminal};
 
 use super::{guard, remote};
+use crate::error::UnitError;
 use crate::keys::cache::lock;
 use crate::keys::envelope::Contents;
 use crate::keys::migration::{Migration, OtherMethod};
 use crate::opentofu::agent::invocation::Invocation;
 use crate::opentofu::agent::{Agent, Session};
-use crate::opentofu::paths::{canonical, module_name, shown};
 use crate::opentofu::runner::{damage, messages};
 use crate::opentofu::server::decrypt::decrypt_local;
-use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::backend::{self, Backend};
 use crate::opentofu::unit::download::CACHE;
 use crate::opentofu::unit::environment::Environment;
@@ -33,6 +32,7 @@ use crate::opentofu::unit::passed_over::PassedOver;
 use crate::opentofu::unit::site::Site;
 use crate::opentofu::unit::standalone::find_config;
 use crate::opentofu::unit::tree::{Listing, STACK_FILE, Tree};
+use crate::paths::{canonical, module_name, shown};
 
 /// The first OpenTofu release with external key providers.
 pub const MINIMUM_VERSION: (u32, u32) = (1, 10);

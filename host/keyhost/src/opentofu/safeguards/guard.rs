@@ -11,8 +11,8 @@ use keyhost_secrets::file;
 use memchr::memmem;
 
 use crate::opentofu::git;
-use crate::opentofu::paths::{canonical, repository};
 use crate::opentofu::unit::tree::{Listing, STACK_DIRECTORY, Tree};
+use crate::paths::{canonical, repository};
 
 #[doc(hidden)]
 pub use super::terraform::refuse_terraform;

@@ -12,13 +12,12 @@ use std::{env, io, iter};
 use keyhost_secrets::message::message;
 
 use super::guard;
-use crate::error::Result;
+use crate::error::{Result, TofuError};
 use crate::opentofu::agent::invocation::Invocation;
-use crate::opentofu::paths::shown;
-use crate::opentofu::runner::error::TofuError;
 use crate::opentofu::runner::{messages, process};
 use crate::opentofu::server::Server;
 use crate::opentofu::unit::program;
+use crate::paths::shown;
 
 /// The name of the program, and of the link to keyhost that stands in for it.
 pub const NAME: &str = "terraform";

@@ -10,19 +10,18 @@ use keyhost_secrets::message::message;
 
 use super::proof::Proof;
 use super::writes::writes;
-use crate::error::Result;
+use crate::error::{Result, UnitError};
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::selection::writer;
 use crate::opentofu::agent::protocol::{Call, NewPlans, Plaintext, RemoteDefault, Role};
 use crate::opentofu::agent::readers::access_changes;
 use crate::opentofu::agent::{Agent, Session};
-use crate::opentofu::paths::shown;
-use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::caller::Caller;
 use crate::opentofu::unit::loader::Loaded;
 use crate::opentofu::unit::lookup::Origin;
 use crate::opentofu::unit::resolver::{Unit, module_suffix};
 use crate::opentofu::unit::survey::Survey;
+use crate::paths::shown;
 
 /// Refuses to read the state of an unidentified Terragrunt dependency if the configuration
 /// chosen for it has no team key, but another loaded configuration has one. The dependency

@@ -36,10 +36,10 @@ use crate::opentofu::agent::journal::EventKind;
 use crate::opentofu::agent::protocol::{Call, Keys, Plaintext, Role};
 use crate::opentofu::agent::relatives::{Relatives, relatives_among};
 use crate::opentofu::agent::{Agent, Session};
-use crate::opentofu::paths::{canonical, shown};
 use crate::opentofu::unit::lookup::Origin;
 use crate::opentofu::unit::neighbour;
 use crate::opentofu::unit::resolver::{Unit, module_suffix, state_metadata};
+use crate::paths::{canonical, shown};
 
 /// Decrypts the ciphertext of a module's local state, with the same keys that the agent would
 /// try for `tofu`.

@@ -16,10 +16,10 @@ use crate::keys::key_provider::selection::{
 use crate::keys::overridden::replaced_attribute;
 use crate::keys::team::branch::{self, Outdated};
 use crate::opentofu::agent::difference::{Comparison, SharedVariable, Tofu, effective};
-use crate::opentofu::paths::module_name;
 use crate::opentofu::runner::alias::is_same_key;
 use crate::opentofu::runner::module::Coverage;
 use crate::opentofu::unit::passed_over::PassedOver;
+use crate::paths::module_name;
 
 const OTHER_ENVIRONMENT: &str = "this command may give a state another environment's key";
 

@@ -13,6 +13,7 @@ use super::checks::{check_backend, check_own_block};
 use super::decrypt::other_key;
 use super::plan_location;
 use super::request::Resolved;
+use crate::error::unit::USE_SHIM;
 use crate::error::{Error, Result, failure, plain_failure};
 use crate::keys::cache::lock;
 use crate::keys::decision::Key;
@@ -23,7 +24,6 @@ use crate::opentofu::agent::protocol::{Call, Decryption, HexKey, Keys, Response,
 use crate::opentofu::agent::readers::{check_readers, check_saved_plan, warn_about_readers};
 use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::unit::caller::Caller;
-use crate::opentofu::unit::error::USE_SHIM;
 
 /// How many sets of stored metadata are kept per directory and workspace. One is not enough,
 /// because `tofu` reads remote states in parallel.

@@ -22,7 +22,7 @@ use super::plan_location;
 use super::provide::provide;
 use super::same_key::{check_first_call, check_inputs};
 use super::writes::writes;
-use crate::error::{Error, Result, failure, plain_failure};
+use crate::error::{Error, Result, UnitError, failure, plain_failure};
 use crate::keys::cache::lock;
 use crate::keys::credentials::action::CredentialsAction;
 use crate::keys::credentials::{Credentials, helper_address};
@@ -34,14 +34,13 @@ use crate::opentofu::agent::protocol::{Call, HexKey, Operation, Payload, Request
 use crate::opentofu::agent::running::Run;
 use crate::opentofu::agent::secrets::{check_hidden, enclosing};
 use crate::opentofu::agent::{Agent, Client, Session};
-use crate::opentofu::paths::{identity, shown};
-use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::caller::Caller;
 use crate::opentofu::unit::command_check::check_command;
 use crate::opentofu::unit::loader::Loaded;
 use crate::opentofu::unit::lookup::Lookup;
 use crate::opentofu::unit::resolver::Unit;
 use crate::opentofu::unit::site::StateVariables;
+use crate::paths::{identity, shown};
 
 /// The error with which [`Role::Encrypt`] fails.
 const READ_ONLY: &str = "keyhost started this command with read-only access to the state";

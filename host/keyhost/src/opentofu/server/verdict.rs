@@ -5,8 +5,7 @@ use keyhost_secrets::message::Message;
 
 use super::doubts::{Doubt, Doubts, Kind};
 use super::proof::{Evidence, Proof};
-use crate::error::{Result, strictly};
-use crate::opentofu::unit::UnitError;
+use crate::error::{Result, UnitError, strictly};
 use Verdict::{Allow, Refuse, Warn};
 
 /// What a command does with the key.

@@ -14,14 +14,12 @@ use keyhost_secrets::shown_text::sanitize;
 use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
-use crate::error::Result;
+use crate::error::{Result, TofuError, UnitError};
 use crate::keys::envelope;
 use crate::opentofu::agent::protocol::MAXIMUM_SIZE;
-use crate::opentofu::runner::error::TofuError;
 use crate::opentofu::runner::module::Module;
 use crate::opentofu::runner::scratch::disposable_directory;
 use crate::opentofu::runner::{command, process, terragrunt};
-use crate::opentofu::unit::UnitError;
 
 /// A Terragrunt unit that counts the outputs of the unit in its subdirectory.
 const READER: &str = r#"

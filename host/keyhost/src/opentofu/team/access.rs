@@ -29,7 +29,6 @@ use crate::opentofu::agent::relatives::relatives_among;
 use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::inventory::root_modules::{find_root_modules, find_unused_modules};
 use crate::opentofu::inventory::{Gap, Inventory};
-use crate::opentofu::paths::{canonical, directory_of, identity, repository, shown};
 use crate::opentofu::runner::module::Module;
 use crate::opentofu::status::Status;
 use crate::opentofu::unit::environment::Environment;
@@ -37,6 +36,7 @@ use crate::opentofu::unit::gap::Sign;
 use crate::opentofu::unit::lookup::Lookup;
 use crate::opentofu::unit::neighbour::is_neighbour;
 use crate::opentofu::unit::site::StateVariables;
+use crate::paths::{canonical, directory_of, identity, repository, shown};
 
 pub use person::Who;
 pub use report::{AccessReport, Step};

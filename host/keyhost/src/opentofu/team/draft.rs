@@ -19,7 +19,7 @@ use crate::keys::team::member::{Holder, Member, NamedKey, describe_services};
 use crate::keys::team::metadata::GenerationRef;
 use crate::keys::team::secrets::{self, Secrets};
 use crate::keys::team::{Effort, copies};
-use crate::opentofu::paths::canonical;
+use crate::paths::canonical;
 
 /// A bound on how much two recovery entries for the same keys differ, in bytes. age adds a stanza of
 /// random length to each.

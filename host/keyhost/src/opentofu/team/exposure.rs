@@ -16,8 +16,8 @@ use crate::keys::team::contents::Contents;
 use crate::keys::team::file::KeyFile;
 use crate::keys::team::member::{Holder, Member};
 use crate::opentofu::git;
-use crate::opentofu::paths::{canonical, directory_of, shown};
 use crate::opentofu::status::TeamStatus;
+use crate::paths::{canonical, directory_of, shown};
 
 /// Compares the key files of states with the others in their repository, which it searches once.
 #[derive(Default)]

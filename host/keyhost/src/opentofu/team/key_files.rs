@@ -11,15 +11,14 @@ use keyhost_config::lookup::{FILE_NAME, relative};
 use keyhost_secrets::message::{Explain, Message, message};
 use memchr::memmem;
 
-use crate::error::Error;
+use crate::error::{Error, UnitError};
 use crate::keys::team::contents::Contents;
 use crate::keys::team::copies;
 use crate::keys::team::file::{HEADER, KeyFile};
-use crate::opentofu::paths::{canonical, repository};
-use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::lookup::Lookup;
 use crate::opentofu::unit::tree::Listing;
+use crate::paths::{canonical, repository};
 
 /// Leaves room for a byte order mark or a conflict marker before the header.
 const HEAD_LENGTH: u64 = 64;

@@ -22,7 +22,6 @@ use crate::opentofu::agent::Session;
 use crate::opentofu::git;
 use crate::opentofu::inventory::users::{SelectedFile, Use};
 use crate::opentofu::inventory::{Entry, Gap, Inventory, Location, Verdict};
-use crate::opentofu::paths::{canonical, directory_of, identity, module_name, repository, shown};
 use crate::opentofu::runner::module::Module;
 use crate::opentofu::status::{Status, own_block};
 use crate::opentofu::unit::environment::Environment;
@@ -32,6 +31,7 @@ use crate::opentofu::unit::neighbour::is_neighbour;
 use crate::opentofu::unit::resolver::file_metadata;
 use crate::opentofu::unit::state_paths::StatePaths;
 use crate::opentofu::unit::unreadable::Unreadable;
+use crate::paths::{canonical, directory_of, identity, module_name, repository, shown};
 
 /// A retirement in progress. It holds the key file's write lock.
 pub struct Retirement<'a> {

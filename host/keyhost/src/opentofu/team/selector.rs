@@ -9,8 +9,8 @@ use keyhost_config::workspace;
 use keyhost_secrets::message::shell_word;
 
 use crate::opentofu::agent::{Agent, Session};
-use crate::opentofu::paths::shown;
 use crate::opentofu::runner::module::Module;
+use crate::paths::shown;
 
 /// The inputs that select a key file.
 #[derive(Clone, PartialEq)]

@@ -18,9 +18,9 @@ use crate::keys::team::error::refused;
 use crate::keys::team::file::KeyFile;
 use crate::keys::team::member::{Holder, Member};
 use crate::keys::team::recovery;
-use crate::opentofu::paths::{canonical, identity, shown};
 use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::lookup::Lookup;
+use crate::paths::{canonical, identity, shown};
 
 impl TeamKey<'_> {
     /// Finds the repository's other configurations that encrypt states with this key file, given the

@@ -14,12 +14,12 @@ use serde_json::Value;
 use url::Url;
 
 use super::environment::Environment;
-use super::unreadable::{Unreadable, is_absent};
+use super::unreadable::Unreadable;
 use crate::error::{Result, failure};
 use crate::keys::envelope::{Contents, is_encrypted};
 use crate::keys::file::{Access, replace};
 use crate::keys::key_provider::metadata::StoredMetadata;
-use crate::opentofu::paths::{absolute, canonical, shown};
+use crate::paths::{absolute, canonical, is_absent, shown};
 
 pub(crate) const STATE_FILE: &str = "terraform.tfstate";
 const WORKSPACE_DIRECTORY: &str = "terraform.tfstate.d";

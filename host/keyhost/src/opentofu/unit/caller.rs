@@ -14,7 +14,7 @@ use super::command_line::CommandLine;
 use super::download::is_in_shared_download;
 use super::environment::Environment;
 use super::program;
-use crate::opentofu::paths::canonical;
+use crate::paths::canonical;
 
 /// A process that needs a key. The default value represents a process that works on no module.
 #[derive(Clone, Default, Serialize, Deserialize)]

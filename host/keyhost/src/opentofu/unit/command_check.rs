@@ -5,12 +5,11 @@ use keyhost_config::method::Method;
 use keyhost_config::target::TargetName;
 
 use super::caller::Caller;
-use super::error::UnitError;
 use super::lookup::Lookup;
 use super::site::Site;
 use super::state_paths::{StatePaths, Subject};
-use crate::error::Result;
-use crate::opentofu::paths::absolute;
+use crate::error::{Result, UnitError};
+use crate::paths::absolute;
 
 /// `tofu` requests one key per command, and does not say which state it encrypts with it. If the
 /// key depends on the workspace or the backend location, the command therefore has to be known to

@@ -17,7 +17,7 @@ use super::ancestors::ancestors;
 use super::caller::Caller;
 use super::environment::Environment;
 use super::tree::{Listing, UNIT_FILES};
-use crate::opentofu::paths::canonical;
+use crate::paths::canonical;
 
 /// The file that Terragrunt writes into the top directory of its copy of a unit.
 pub(crate) const MARKER: &str = ".terragrunt-source-version";

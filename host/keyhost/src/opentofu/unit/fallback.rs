@@ -6,13 +6,12 @@ use std::path::{Path, PathBuf};
 use keyhost_config::lookup::FILE_NAME;
 use keyhost_secrets::env_path;
 
-use super::error::UnitError;
 use super::loader::Loaded;
 use super::lookup::{Lookup, Origin};
 use super::site::Site;
 use super::tree::Tree;
-use crate::error::Result;
-use crate::opentofu::paths::{canonical, identity, repository, shown};
+use crate::error::{Result, UnitError};
+use crate::paths::{canonical, identity, repository, shown};
 
 /// Succeeds only if the same key would apply wherever the command had started: `start` is the only
 /// configuration near the site, and no repository boundary hides the site from it.

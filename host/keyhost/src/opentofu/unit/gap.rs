@@ -12,7 +12,7 @@ use keyhost_secrets::shown_text::sanitize;
 use super::lookup::Declared;
 use super::unreadable::Unreadable;
 use crate::keys::overridden;
-use crate::opentofu::paths::{canonical, directory_of, module_name, shown};
+use crate::paths::{canonical, directory_of, module_name, shown};
 
 /// A reason why a scan is incomplete. It displays as a summary, a cause and `help:` lines.
 #[derive(Clone, Debug)]

@@ -19,7 +19,7 @@ use super::lookup::Lookup;
 use super::site::StateVariables;
 use crate::error::Result;
 use crate::keys::cache::lock;
-use crate::opentofu::paths::identity;
+use crate::paths::identity;
 
 /// A configuration, evaluated with one set of variables.
 pub(crate) struct Loaded {

@@ -16,13 +16,13 @@ use super::caller::Caller;
 use super::command_line::CommandLine;
 use super::download::{Download, is_unnamed_dependency, to_logical_path};
 use super::environment::Environment;
-use super::error::UnitError;
 use super::site::Module;
 use super::sparse::{self, Omitted};
-use super::tree::{CUT_OFF, STACK_DIRECTORY, Tree};
-use crate::error::{Error, Result};
+use super::tree::{STACK_DIRECTORY, Tree};
+use crate::error::unit::CUT_OFF;
+use crate::error::{Error, Result, UnitError};
 use crate::keys::cache::lock;
-use crate::opentofu::paths::{canonical, directory_of, identity, module_name, repository, shown};
+use crate::paths::{canonical, directory_of, identity, module_name, repository, shown};
 
 /// The source of a working directory.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -14,7 +14,7 @@ use keyhost_config::outline::Outline;
 use super::lookup::{Lookup, Origin};
 use super::site::Site;
 use super::tree::may_have_module;
-use crate::opentofu::paths::{directory_of, module_name, repository};
+use crate::paths::{directory_of, module_name, repository};
 
 /// Whether the module in the absolute directory `source` has no configuration at or above it, no
 /// guard file and no committed block.

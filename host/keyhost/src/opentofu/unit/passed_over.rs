@@ -20,7 +20,7 @@ use crate::keys::key_provider::selection::{
     before_rekey, command_variable, plain_variables, writer,
 };
 use crate::keys::team::{self, Team};
-use crate::opentofu::paths::{canonical, module_name, repository, shown};
+use crate::paths::{canonical, module_name, repository, shown};
 
 /// What lies between a module and the configuration that encrypts its state.
 pub(crate) struct PassedOver {

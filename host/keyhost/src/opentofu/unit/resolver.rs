@@ -23,7 +23,7 @@ use crate::error::Result;
 use crate::keys::cache::lock;
 use crate::keys::external_key_provider::metadata::unwrap;
 use crate::keys::key_provider::metadata::StoredMetadata;
-use crate::opentofu::paths::{canonical, directory_of, identity, repository, shown};
+use crate::paths::{canonical, directory_of, identity, repository, shown};
 
 const MAXIMUM_CONFIG_SIZE: usize = 16 << 20;
 

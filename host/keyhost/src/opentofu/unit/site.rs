@@ -21,7 +21,7 @@ use super::gap::{Gap, Suggestion};
 use super::lookup::{Lookup, Origin};
 use super::tree::UNIT_FILES;
 use crate::error::Result;
-use crate::opentofu::paths::{canonical, module_name};
+use crate::paths::{canonical, module_name};
 
 fn undeclared() -> Message {
     message!(

@@ -9,10 +9,10 @@ use std::time::SystemTime;
 use keyhost_config::lookup::FILE_NAME;
 use keyhost_secrets::file;
 
-use super::error::UnitError;
+use crate::error::UnitError;
 use crate::keys::cache::lock;
 use crate::opentofu::git;
-use crate::opentofu::paths::repository;
+use crate::paths::repository;
 
 const MAXIMUM_FILE_SIZE: usize = 1 << 20;
 

@@ -12,15 +12,14 @@ use super::caller::Caller;
 use super::command_check::check_command;
 use super::enclosing::Enclosing;
 use super::environment::Environment;
-use super::error::UnitError;
 use super::fallback;
 use super::loader::{Loader, prepare};
 use super::lookup::{Lookup, Origin, refuse_copy};
 use super::resolver::Resolver;
 use super::site::Site;
 use super::tree::{Listing, Tree};
-use crate::error::Result;
-use crate::opentofu::paths::{canonical, directory_of, identity, repository};
+use crate::error::{Result, UnitError};
+use crate::paths::{canonical, directory_of, identity, repository};
 
 /// Finds the nearest configuration for the module or Terragrunt unit in `directory`. If
 /// `directory` is Terragrunt's copy of a unit, the search starts at the original.

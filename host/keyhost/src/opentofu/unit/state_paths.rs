@@ -17,7 +17,7 @@ use super::lookup::Lookup;
 use super::site::{Module, Site, StateVariables};
 use super::tree::Listing;
 use crate::error::{Result, failure};
-use crate::opentofu::paths::{canonical, directory_of, module_name, shown, target};
+use crate::paths::{canonical, directory_of, module_name, shown, target};
 
 /// The local backends of a repository's modules.
 pub struct StatePaths {

@@ -10,8 +10,8 @@ use keyhost_config::module::{GUARD_FILE, is_module_file};
 use keyhost_secrets::file;
 
 use super::download::MARKER;
-use super::unreadable::{Unreadable, is_absent};
-use crate::opentofu::paths::{canonical, repository};
+use super::unreadable::Unreadable;
+use crate::paths::{canonical, is_absent, repository};
 
 pub(crate) const UNIT_FILES: [&str; 2] = ["terragrunt.hcl", "terragrunt.hcl.json"];
 pub(crate) const STACK_FILE: &str = "terragrunt.stack.hcl";
@@ -23,10 +23,6 @@ const DOWNLOADS: [&str; 3] = [".git", ".terraform", "node_modules"];
 /// Outside Git, nothing marks where a project ends, and a [`Tree`] might cover the whole disk. So it
 /// stops there after this many directory entries.
 const MAXIMUM_ENTRIES: usize = 100_000;
-
-/// Why a [`Tree`] is cut off.
-pub(super) const CUT_OFF: &str =
-    "outside a Git repository, keyhost stops after 100,000 files and directories";
 
 /// The names in one directory, sorted.
 #[derive(Clone, Default)]

@@ -2,10 +2,10 @@
 //! could not look.
 
 use std::fs::{self, File};
-use std::io::{self, ErrorKind, Read};
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
-use crate::opentofu::paths::shown;
+use crate::paths::{is_absent, shown};
 
 /// A file or directory that may exist, but cannot be read.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -29,10 +29,6 @@ impl Unreadable {
         let path = path.as_ref();
         Self::new(path, &try_read(path).err()?)
     }
-}
-
-pub(super) fn is_absent(error: &io::Error) -> bool {
-    matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory)
 }
 
 fn try_read(path: &Path) -> io::Result<()> {

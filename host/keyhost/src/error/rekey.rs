@@ -101,7 +101,7 @@ impl RekeyError {
         Self::UnreadableCopy(without_help(&cause))
     }
 
-    pub(super) fn unconfirmed(cause: &Error, copy: &Path, location: String) -> Self {
+    pub(crate) fn unconfirmed(cause: &Error, copy: &Path, location: String) -> Self {
         Self::Unconfirmed {
             cause: without_help(cause),
             copy: shown_text::path(copy),

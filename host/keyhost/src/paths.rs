@@ -1,5 +1,6 @@
 //! Compares paths, and names them in messages.
 
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use keyhost_config::lookup::relative;
@@ -21,6 +22,11 @@ pub(crate) fn repository(directory: &Path) -> Option<&Path> {
     directory
         .ancestors()
         .find(|parent| parent.join(".git").exists())
+}
+
+/// Whether an error says that a path does not exist.
+pub(crate) fn is_absent(error: &io::Error) -> bool {
+    matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory)
 }
 
 /// A path for a message, relative to the working directory unless their only common ancestor is

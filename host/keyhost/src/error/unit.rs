@@ -5,12 +5,15 @@ use std::path::{Path, PathBuf};
 use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::shown_text::sanitize;
 
-use super::{tree, unreadable};
 use crate::error::Blame;
-use crate::opentofu::paths::{module_name, shown};
+use crate::paths::{is_absent, module_name, shown};
 
 /// The advice for modules that cannot share one `TF_ENCRYPTION`.
 pub(crate) const USE_SHIM: &str = "if one command needs both modules, put keyhost's `tofu` shim first in PATH, and run it without `exec`";
+
+/// Why the search of a directory tree stops early.
+pub(crate) const CUT_OFF: &str =
+    "outside a Git repository, keyhost stops after 100,000 files and directories";
 
 /// keyhost cannot tell where a state is, or which key it must have.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -214,7 +217,7 @@ impl UnitError {
         Self::Unreadable {
             directory: directory.to_owned(),
             cause: cause.to_string(),
-            is_absent: unreadable::is_absent(cause),
+            is_absent: is_absent(cause),
         }
     }
 
@@ -290,7 +293,7 @@ impl Explain for UnitError {
                 "cannot tell which keyhost.hcl applies to {}",
                 shown(directory),
                 cause = "no parent directory has one, and the search for others is incomplete",
-                cause = tree::CUT_OFF,
+                cause = CUT_OFF,
                 help = "add a keyhost.hcl to the module, or pass --config"
             ),
             Self::UnknownConfiguration(directory) => message!(
