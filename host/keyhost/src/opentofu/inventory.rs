@@ -16,7 +16,6 @@ mod locate;
 mod scan;
 mod units;
 mod visit;
-mod wildcard;
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;

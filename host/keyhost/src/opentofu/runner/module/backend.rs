@@ -1,0 +1,113 @@
+//! Initializes a module's backend, and confirms that `tofu` uses the intended location.
+
+use std::process::Stdio;
+
+use keyhost_config::workspace;
+use keyhost_secrets::message::message;
+
+use super::{LIST_WORKSPACES, Module};
+use crate::error::{Result, TofuError, UnitError};
+use crate::opentofu::runner::messages::{NO_PROVIDERS, NO_WORKSPACES, NOT_INITIALIZED};
+use crate::opentofu::runner::process;
+use crate::opentofu::runner::scratch::OVERRIDE_FILE;
+use crate::opentofu::runner::variables::Variables;
+use crate::opentofu::runner::version::warn_about_other_version;
+use crate::opentofu::unit::backend::Backend;
+
+impl Module<'_> {
+    /// Fails if the `backend` block has changed since `tofu init`. Only `tofu` can detect that, so
+    /// this runs `tofu workspace list` in the module.
+    pub(super) fn confirm_saved_backend(&self) -> Result<()> {
+        // The module's own values come first, because `tofu init` may not have had keyhost's.
+        let result = self.open_saved_backend(&self.variables);
+        if result.is_ok() || self.runs_in_place() {
+            return result;
+        }
+        self.open_saved_backend(&Variables::of(self)?)
+    }
+
+    pub(super) fn open_saved_backend(&self, variables: &Variables) -> Result<()> {
+        let site = &self.location.site;
+        let workspace = workspace::DEFAULT;
+        let mut command = self.command_in(None, workspace, self.read_only())?;
+        command.args(LIST_WORKSPACES).args(variables.option());
+
+        let list = process::run(&mut command, Stdio::null())?.redacting(&variables.secrets);
+        self.take_refusals(&site.working, workspace)?;
+
+        if list.failed_with(NOT_INITIALIZED) {
+            let location = site.backend.describe(workspace, &self.launch.environment);
+            return Err(UnitError::StaleBackend { location }.into());
+        }
+        if list.succeeded || list.failed_with(NO_WORKSPACES) || list.failed_with_any(&NO_PROVIDERS)
+        {
+            return Ok(());
+        }
+        Err(list
+            .error("tofu failed to confirm the module's backend")
+            .into())
+    }
+
+    pub(super) fn warn_if_unconfirmed(&self) {
+        if let Some(unconfirmed) = &self.unconfirmed {
+            self.runner.agent().warn_once(&unconfirmed.to_string());
+        }
+    }
+
+    pub(super) fn initialize(&self) -> Result<()> {
+        let Some(scratch) = &self.scratch else {
+            return self.initialize_in_place();
+        };
+
+        let mut command = self.backend_command(&["init", "-no-color", "-get=false"])?;
+        command.arg("-plugin-dir").arg(scratch.empty_directory());
+        // The exit status is ignored: `tofu init` configures the backend, and then fails to read
+        // the state if there is one.
+        let init = self.run_for_backend(&mut command, Stdio::null())?;
+
+        match scratch.saved_backend() {
+            None => {
+                self.warn_if_unconfirmed();
+                warn_about_other_version(self);
+                Err(init.error("tofu failed to configure the backend").into())
+            }
+            Some(saved) if scratch.is_mirror && !saved.covers(&self.location.site.backend) => {
+                let cause = message!(
+                    "an override file of the module, or a wrapper of tofu, replaces the temporary backend",
+                    help = "rename that file, so that it sorts before {OVERRIDE_FILE}, or set KEYHOST_TOFU to the real tofu"
+                );
+                Err(TofuError::failed("cannot rewrite a copy of the state", cause).into())
+            }
+            Some(saved) => self.check_backend(&saved),
+        }
+    }
+
+    fn initialize_in_place(&self) -> Result<()> {
+        let site = &self.location.site;
+        if site
+            .backend
+            .covers(&Backend::current(&self.launch.environment, &site.working))
+        {
+            return Ok(());
+        }
+
+        let arguments = self.launch.init.as_ref().ok_or(TofuError::NotInitialized)?;
+        let arguments: Vec<_> = arguments.arguments().iter().map(String::as_str).collect();
+        let mut command = self.command(workspace::DEFAULT, &self.read_only(), &arguments)?;
+        let init = self.run_for_backend(&mut command, Stdio::null())?;
+        if !init.succeeded {
+            return Err(init.error("tofu failed to initialize the unit").into());
+        }
+
+        self.check_backend(&Backend::current(&self.launch.environment, &site.working))
+    }
+
+    /// Fails unless `tofu init` saved this location. A wrapper may add settings, such as
+    /// credentials, because it adds them to the user's commands too.
+    fn check_backend(&self, saved: &Backend) -> Result<()> {
+        if !self.location.site.backend.is_part_of(saved) {
+            return Err(self.overridden("the backend, perhaps with TF_CLI_ARGS_init"));
+        }
+        Ok(())
+    }
+}

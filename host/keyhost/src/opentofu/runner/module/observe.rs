@@ -1,0 +1,239 @@
+//! Runs `tofu` on one state, and collects what the agent saw of it.
+
+use std::fs;
+use std::process::Stdio;
+use std::time::Duration;
+
+use keyhost_config::target::TargetName;
+use keyhost_secrets::message::message;
+use keyhost_secrets::shown_text;
+use zeroize::Zeroizing;
+
+use super::Module;
+use crate::error::{Result, TofuError};
+use crate::keys::cache::lock;
+use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::keys::migration::OtherMethod;
+use crate::opentofu::agent::journal::EventKind;
+use crate::opentofu::encryption::Encryption;
+use crate::opentofu::runner::command::start_quickly;
+use crate::opentofu::runner::damage;
+use crate::opentofu::runner::lock_wait::LockWait;
+use crate::opentofu::runner::messages::UNLOCK_FAILED;
+use crate::opentofu::runner::process::{self, Finished, Observed};
+use crate::opentofu::unit::neighbour;
+use crate::paths::module_name;
+
+/// The delay between attempts to lock a state doubles, because each one starts `tofu`.
+const FIRST_LOCK_DELAY: Duration = Duration::from_secs(1);
+const MAXIMUM_LOCK_DELAY: Duration = Duration::from_secs(8);
+
+/// Up to this size in bytes, a state adds little to the memory that `tofu` needs to start.
+const SMALL_STATE: u64 = 1 << 20;
+
+impl Module<'_> {
+    /// Reads a state without writing it. Fails if it is damaged.
+    pub(crate) fn read(&self, workspace: &str, encryption: &Encryption) -> Result<Observed> {
+        let read = self.observe(
+            workspace,
+            encryption,
+            &["state", "list", "-no-color"],
+            self.lock_timeout,
+        )?;
+        // The holder of a lock may be in the middle of a write.
+        if read.process.succeeded || read.reached_agent() || read.process.was_locked() {
+            return Ok(read);
+        }
+
+        let damage = match self.location.site.backend.state_path(workspace) {
+            Some(path) => damage::of_file(&path),
+            None => damage::in_backend(&read.process),
+        };
+        match damage {
+            Some(damage) => Err(TofuError::failed("tofu failed to read the state", damage).into()),
+            None => Ok(read),
+        }
+    }
+
+    /// The result of `tofu output -json`.
+    pub(in crate::opentofu::runner) fn outputs(
+        &self,
+        workspace: &str,
+    ) -> Result<Zeroizing<Vec<u8>>> {
+        let read = self.observe(
+            workspace,
+            &self.read_only(),
+            &["output", "-json", "-no-color"],
+            self.lock_timeout,
+        )?;
+
+        if read.process.succeeded {
+            return Ok(read.process.stdout);
+        }
+        if read.has_no_state() {
+            return Ok(b"{}".to_vec().into());
+        }
+        Err(read
+            .error("tofu failed to read the outputs of a dependency")
+            .into())
+    }
+
+    pub(crate) fn observe(
+        &self,
+        workspace: &str,
+        encryption: &Encryption,
+        arguments: &[&str],
+        lock_timeout: Duration,
+    ) -> Result<Observed> {
+        let process = self.run_with_retries(workspace, encryption, arguments, lock_timeout)?;
+        if process.printed(UNLOCK_FAILED) {
+            self.warn_about_lock(workspace);
+        }
+
+        let mut observed = Observed {
+            process: process.redacting(self.secrets()),
+            has_other_method: matches!(
+                encryption.migration.method(),
+                Some(OtherMethod::OpenTofu | OtherMethod::Module(_))
+            ),
+            stored: StoredMetadata::new(),
+            method: None,
+            failure: None,
+            instead_of_migration: None,
+            refusals: self.take_refusals(&self.directory(), workspace)?,
+        };
+
+        let journal = &self.runner.agent().journal;
+        for event in journal.take_events_of(&self.directory(), workspace) {
+            if event.target != TargetName::State {
+                continue;
+            }
+            match event.kind {
+                EventKind::Stored(metadata) if !metadata.is_empty() => observed.stored = metadata,
+                EventKind::Decrypted {
+                    method, is_current, ..
+                } => {
+                    observed.method = Some((method, is_current));
+                }
+                EventKind::Failed(reason) => observed.failure = Some(reason),
+                _ => {}
+            }
+        }
+
+        let is_unreadable = observed.failure.is_some() || observed.has_unencrypted_state();
+        if self.runner.has_dropped_migration && is_unreadable {
+            return Err(TofuError::NotInitialized.into());
+        }
+
+        if !observed.process.succeeded {
+            self.check_failed_read(&observed)?;
+        }
+        if observed.has_unencrypted_state() && self.is_neighbour() {
+            observed.instead_of_migration = Some(neighbour::advice(self.location.site.source()));
+        }
+        Ok(observed)
+    }
+
+    /// Keeps a failed read from counting as "no state", because a server may hide a state from a
+    /// client that lacks the saved credentials. A backend that lists other workspaces does not.
+    fn check_failed_read(&self, read: &Observed) -> Result<()> {
+        let Some(unconfirmed) = &self.unconfirmed else {
+            return Ok(());
+        };
+        if read.reached_agent() || read.has_unencrypted_state() {
+            return Ok(());
+        }
+        if !read.has_no_state() {
+            self.warn_if_unconfirmed();
+            return Ok(());
+        }
+
+        if self.lists_other_workspaces()? {
+            return Ok(());
+        }
+        let cause = unconfirmed.clone().or_help(Some(
+            "give keyhost the module's variables with --var-file, and check that `keyhost exec -- tofu init` works there",
+        ));
+        Err(TofuError::failed("cannot tell whether the state exists", cause).into())
+    }
+
+    fn warn_about_lock(&self, workspace: &str) {
+        let warning = message!(
+            "tofu could not release the lock on the state in {}",
+            self.location(workspace),
+            help = "if the next plan in {} reports that lock, pass its ID to `keyhost exec -- tofu force-unlock`",
+            module_name(self.location.site.source())
+        );
+        self.runner.agent().warn_once(&warning.to_string());
+    }
+
+    /// Runs a command, and repeats it after an interrupt or while the workspace is locked. The
+    /// journal then has only the events of the last attempt.
+    fn run_with_retries(
+        &self,
+        workspace: &str,
+        encryption: &Encryption,
+        arguments: &[&str],
+        lock_timeout: Duration,
+    ) -> Result<Finished> {
+        let mut command = self.command(workspace, encryption, arguments)?;
+        if self
+            .state_size(workspace)
+            .is_some_and(|size| size <= SMALL_STATE)
+        {
+            start_quickly(&mut command);
+        }
+
+        let journal = &self.runner.agent().journal;
+        let mut wait = LockWait::new(self, workspace, lock_timeout);
+        let mut delay = FIRST_LOCK_DELAY;
+        let mut is_repeated = false;
+        loop {
+            journal.take_events_of(&self.directory(), workspace);
+            self.take_refusals(&self.directory(), workspace)?;
+
+            // Other commands may write the state, and a broken pipe could kill them midway if this
+            // process died first.
+            let stdout = match arguments {
+                ["output", ..] | ["state", "pull", ..] => Stdio::piped(),
+                _ => Stdio::null(),
+            };
+            let process = process::run(&mut command, stdout)?;
+
+            // Ctrl-C reaches the whole process group, but work on a state that has already begun
+            // must finish, so an interrupted command is retried once. A separate process group is
+            // not an option, because `tofu` could not prompt for a backend's credentials there.
+            if process.was_interrupted() && !is_repeated {
+                is_repeated = true;
+                continue;
+            }
+
+            if !process.was_locked() || !wait.pause(delay) {
+                return Ok(process);
+            }
+            delay = (delay * 2).min(MAXIMUM_LOCK_DELAY);
+        }
+    }
+
+    /// The size of a state, if it is a local file or the agent has already decrypted it.
+    fn state_size(&self, workspace: &str) -> Option<u64> {
+        if let Some(path) = self.location.site.backend.state_path(workspace) {
+            return Some(fs::metadata(path).ok()?.len());
+        }
+
+        let activity = lock(&self.runner.agent().journal.activity);
+        activity
+            .get(&(self.directory(), workspace.to_owned()))?
+            .state_size
+    }
+
+    /// Fails if the program has run in a workspace without calling the agent.
+    pub(crate) fn require_key_request(&self, workspace: &str) -> Result<()> {
+        let key = (self.directory(), workspace.to_owned());
+        if !lock(&self.runner.agent().journal.activity).contains_key(&key) {
+            let program = shown_text::path(self.launch.program.as_ref());
+            return Err(TofuError::NoKeyRequested(program).into());
+        }
+        Ok(())
+    }
+}

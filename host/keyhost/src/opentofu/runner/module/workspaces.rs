@@ -1,0 +1,193 @@
+//! Lists a location's workspaces, and notices a declared location that has no state.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+use std::process::Stdio;
+
+use keyhost_config::workspace;
+use memchr::memmem;
+
+use super::{LIST_WORKSPACES, Module};
+use crate::error::Result;
+use crate::keys::cache::lock;
+use crate::opentofu::agent::BackendType;
+use crate::opentofu::runner::messages::{self, LISTING_DENIED, NO_WORKSPACES};
+use crate::opentofu::unit::gap::{Gap, Sign};
+
+/// Stands for any workspace but the default one.
+const PLACEHOLDER: &str = "WORKSPACE";
+
+/// The result of `tofu workspace list`.
+struct WorkspaceList {
+    names: Vec<String>,
+    /// Whether the bucket refused to list any others.
+    is_denied: bool,
+}
+
+impl Module<'_> {
+    /// The names of all workspaces: those that the backend lists, and those that the `states` block
+    /// declares.
+    ///
+    /// # Errors
+    /// If the backend cannot be reached.
+    pub fn workspaces(&self) -> Result<Vec<String>> {
+        let (names, gap) = self.list_workspaces()?;
+        if let Some(gap) = gap {
+            self.runner.agent().warn_once(&gap.to_string());
+        }
+        Ok(names)
+    }
+
+    /// Like [`Module::workspaces`], but returns the gap of an incomplete list or an absent state.
+    pub(crate) fn list_workspaces(&self) -> Result<(Vec<String>, Option<Gap>)> {
+        let default = vec![workspace::DEFAULT.to_owned()];
+        let directory = self.location.site.backend.workspace_directory();
+        let listing = match directory.map(Path::try_exists) {
+            // The local backend's other workspaces are entries of that directory.
+            Some(Ok(false)) => Some(WorkspaceList {
+                names: default.clone(),
+                is_denied: false,
+            }),
+            _ => self.ask_for_workspaces()?,
+        };
+        let Some(list) = listing else {
+            self.expect_state();
+            return Ok((default, self.location.gap.clone()));
+        };
+
+        // A remote backend lists another workspace only if that has a state.
+        if directory.is_some() || list.names.len() == 1 && !list.is_denied {
+            self.expect_state();
+        }
+
+        let mut names = list.names;
+        for name in self.unlisted_workspaces() {
+            if !names.contains(&name) {
+                names.push(name);
+            }
+        }
+
+        let gap = if list.is_denied && self.location.workspaces.is_empty() {
+            Some(Gap::new(
+                self.location.site.source(),
+                Sign::UnlistedWorkspaces,
+            ))
+        } else {
+            self.location.gap.clone()
+        };
+        Ok((names, gap))
+    }
+
+    /// A declared location should have a state. A missing local state has a gap of its own, unless a
+    /// wildcard explains it.
+    fn expect_state(&self) {
+        let location = &self.location;
+        if location.has_wildcard || location.is_declared && !location.site.backend.is_local() {
+            *lock(&self.empty) = Some(BTreeSet::new());
+        }
+    }
+
+    /// Records that a workspace has no state.
+    pub(crate) fn note_empty(&self, workspace: &str) {
+        if let Some(empty) = &mut *lock(&self.empty) {
+            empty.insert(workspace.to_owned());
+        }
+    }
+
+    /// Returns a gap, only once, if none of the `workspaces` that a command covers has the state that
+    /// a declared location should have.
+    pub(crate) fn take_empty_gap(&self, workspaces: &[String]) -> Option<Gap> {
+        let first = workspaces.first()?;
+        lock(&self.empty).take_if(|empty| workspaces.iter().all(|name| empty.contains(name)))?;
+
+        let sign = Sign::EmptyLocation {
+            location: self.location(first),
+            has_wildcard: self.location.has_wildcard,
+        };
+        Some(Gap::new(self.location.site.source(), sign))
+    }
+
+    /// Those of `workspaces` whose state would show that the location is declared correctly. A
+    /// setting with a `*`, such as `workspace_dir`, may apply to only some of them.
+    pub(crate) fn telling_workspaces(&self, workspaces: &[String]) -> Vec<String> {
+        workspaces
+            .iter()
+            .filter(|name| !self.location.has_wildcard || self.location(name).contains('*'))
+            .cloned()
+            .collect()
+    }
+
+    /// The gap of a `*` that is in the location of none of the `listed` workspaces.
+    pub(crate) fn wildcard_gap(&self, listed: &[String]) -> Option<Gap> {
+        if !self.location.has_wildcard || !self.telling_workspaces(listed).is_empty() {
+            return None;
+        }
+
+        let sign = Sign::EmptyLocation {
+            location: self.location(PLACEHOLDER),
+            has_wildcard: true,
+        };
+        Some(Gap::new(self.location.site.source(), sign))
+    }
+
+    pub(super) fn lists_other_workspaces(&self) -> Result<bool> {
+        let listed = self.ask_for_workspaces()?;
+        Ok(listed.is_some_and(|list| list.names.len() > 1))
+    }
+
+    /// Returns `None` if the backend does not support workspaces.
+    fn ask_for_workspaces(&self) -> Result<Option<WorkspaceList>> {
+        let known = &self.runner.agent().without_workspaces;
+        let backend_type = self.backend_type();
+        if lock(known).contains(&backend_type) {
+            return Ok(None);
+        }
+
+        let mut command = self.backend_command(&LIST_WORKSPACES)?;
+        let log = match &self.scratch {
+            Some(scratch) if self.location.site.backend.kind == "s3" => Some(scratch.log()),
+            _ => None,
+        };
+        if let Some(path) = &log {
+            command.env("TF_LOG", "debug").env("TF_LOG_PATH", path);
+        }
+
+        let list = self.run_for_backend(&mut command, Stdio::piped())?;
+        if list.failed_with(NO_WORKSPACES) {
+            lock(known).insert(backend_type);
+            return Ok(None);
+        }
+
+        let names = messages::workspaces(&String::from_utf8_lossy(&list.stdout));
+        if !list.succeeded || names.is_empty() {
+            self.warn_if_unconfirmed();
+            return Err(list.error("tofu failed to list the workspaces").into());
+        }
+
+        let log = log.and_then(|path| fs::read(path).ok()).unwrap_or_default();
+        let is_denied = memmem::find(&log, LISTING_DENIED.as_bytes()).is_some();
+        Ok(Some(WorkspaceList { names, is_denied }))
+    }
+
+    fn backend_type(&self) -> BackendType {
+        let backend = &self.location.site.backend;
+        BackendType {
+            program: self.launch.program.clone(),
+            kind: backend.kind.clone(),
+            settings: backend.settings.keys().cloned().collect(),
+        }
+    }
+
+    /// The workspaces that may have a state although the backend does not list them.
+    pub(crate) fn unlisted_workspaces(&self) -> Vec<String> {
+        let site = &self.location.site;
+        let selected = self.launch.environment.workspace(&site.working);
+
+        let mut names = self.location.workspaces.clone();
+        if site.backend.kind == "s3" && selected != workspace::DEFAULT {
+            names.push(selected);
+        }
+        names
+    }
+}
