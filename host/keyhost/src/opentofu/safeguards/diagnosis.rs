@@ -1,9 +1,11 @@
 //! Explains why `tofu` cannot use a module's state. `keyhost exec` and `keyhost doctor` share it.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod failures;
+mod finding;
+
+use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use keyhost_config::backend::BackendBlock;
@@ -12,16 +14,15 @@ use keyhost_config::lookup;
 use keyhost_config::method::Method;
 use keyhost_config::outline::{Outline, lacks_value};
 use keyhost_config::target::TargetName;
-use keyhost_secrets::message::{Explain, Message, message};
-use keyhost_secrets::{file, shown_text, terminal};
+use keyhost_secrets::message::Explain;
+use keyhost_secrets::{file, shown_text};
 
 use super::{guard, remote};
-use crate::error::UnitError;
 use crate::keys::cache::lock;
 use crate::keys::envelope::Contents;
 use crate::keys::migration::{Migration, OtherMethod};
+use crate::opentofu::agent::Agent;
 use crate::opentofu::agent::invocation::Invocation;
-use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::runner::{damage, messages};
 use crate::opentofu::server::decrypt::decrypt_local;
 use crate::opentofu::unit::backend::{self, Backend};
@@ -30,216 +31,18 @@ use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::neighbour;
 use crate::opentofu::unit::passed_over::PassedOver;
 use crate::opentofu::unit::site::Site;
-use crate::opentofu::unit::standalone::find_config;
-use crate::opentofu::unit::tree::{Listing, STACK_FILE, Tree};
-use crate::paths::{canonical, module_name, shown};
+use crate::opentofu::unit::tree::{Listing, Tree};
+use crate::paths::canonical;
+
+#[doc(hidden)]
+pub use failures::{failures, failures_with_sessions};
+pub use finding::Finding;
 
 /// The first OpenTofu release with external key providers.
 pub const MINIMUM_VERSION: (u32, u32) = (1, 10);
 
 /// The total timeout for checking backends after a failed command.
 const BACKEND_TIMEOUT: Duration = Duration::from_secs(15);
-
-/// A problem with a module that the user should know about.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Finding {
-    /// This local state is not encrypted, although the configuration says it should be.
-    UnencryptedState(PathBuf),
-    /// `tofu` failed in this directory, and a separate `tofu init` then reported that the state in
-    /// the backend is not encrypted.
-    PossiblyUnencryptedBackend(PathBuf),
-    /// This backup is not encrypted.
-    UnencryptedBackup(PathBuf),
-    /// A state or plan cannot be decrypted, for the given reason.
-    Unreadable(String),
-    /// `tofu` left an encrypted `errored.tfstate` in this directory.
-    ErroredState(PathBuf),
-    /// The module's own `encryption` block has this fallback, which applies under keyhost too.
-    ModuleFallback(String),
-    /// This [guard] file does not exist.
-    MissingGuard(PathBuf),
-    /// The units of the Terragrunt stack in this directory are not known to get a [guard] file.
-    UnguardedStack(PathBuf),
-    /// This [guard] file still exists after a migration away from keyhost.
-    LeftoverGuard(PathBuf),
-    /// The module has a backend of this type, to which `tofu` uploads the state or its outputs in
-    /// plaintext, even with encryption.
-    PlaintextBackend(String),
-    /// The module requires this variable, and `keyhost exec` hid its `TF_VAR_…` value from `tofu`.
-    HiddenVariable(String),
-    /// The `terraform_remote_state` data source of this name rejects its unencrypted state.
-    #[deprecated(note = "no longer reported, because `tofu` names the data source")]
-    UnencryptedRemoteState(String),
-    /// `tofu test` saved the resources that it could not destroy in this file.
-    UnencryptedTestState(PathBuf),
-    /// The command reached the unencrypted state of this module, which does not use keyhost.
-    UnencryptedNeighbour(PathBuf),
-    /// `tofu` failed because a state is truncated or has conflict markers, as this message says.
-    DamagedState(String),
-    /// An encrypted file has to be pushed: `tofu state push` was given it, or it is an
-    /// `errored.tfstate` that must replace a damaged state.
-    #[non_exhaustive]
-    EncryptedPush {
-        /// The module's directory.
-        directory: PathBuf,
-        /// The file, relative to that directory.
-        file: PathBuf,
-        /// Whether the command had the option `-force`.
-        is_forced: bool,
-        /// The local state, relative to that directory, if it is damaged and so cannot be replaced.
-        damaged: Option<PathBuf>,
-    },
-}
-
-impl Finding {
-    /// Describes the finding and its remedy. The argument `keyhost` is the prefix of
-    /// suggested keyhost commands, and `quote` turns a path into a shell word.
-    pub fn message(&self, keyhost: &str, quote: fn(&Path) -> String) -> String {
-        match self {
-            // Only a configuration that is found by lookup depends on the working directory.
-            Self::ErroredState(directory) | Self::EncryptedPush { directory, .. }
-                if keyhost == "keyhost"
-                    && !directory.as_os_str().is_empty()
-                    && matches!(find_config(directory), Ok(Some(_))) =>
-            {
-                let change = format!("run `cd {} && ", quote(directory));
-                self.plain_message(true, quote)
-                    .replacen("run `", &change, 1)
-            }
-            _ => self.text(keyhost, false, quote),
-        }
-    }
-
-    /// Like [`Finding::message`], for a caller that completes the commands itself. `is_beside` says
-    /// that they will run in the directory of the finding's file.
-    #[doc(hidden)]
-    pub fn plain_message(&self, is_beside: bool, quote: fn(&Path) -> String) -> String {
-        self.text("keyhost", is_beside, quote)
-    }
-
-    fn text(&self, keyhost: &str, is_beside: bool, quote: fn(&Path) -> String) -> String {
-        let shown = shown_text::path;
-        let file = |path: &Path| match path.file_name() {
-            Some(name) if is_beside => quote(Path::new(name)),
-            _ => quote(path),
-        };
-        let tofu = |directory: &Path| {
-            if is_beside || directory.as_os_str().is_empty() {
-                "tofu".to_owned()
-            } else {
-                format!("tofu -chdir={}", quote(directory))
-            }
-        };
-
-        let message = match self {
-            Self::UnencryptedState(path) => {
-                message!(
-                    "{} is not encrypted yet",
-                    shown(path),
-                    help = "encrypt it with `{keyhost} rekey --migrate-from unencrypted`"
-                )
-            }
-            Self::PossiblyUnencryptedBackend(_) => message!(
-                "the state in the backend is not encrypted",
-                help = "if it has never been encrypted, run `{keyhost} rekey --migrate-from unencrypted`; with Terragrunt, do so for its dependencies too"
-            ),
-            Self::UnencryptedBackup(path) => message!(
-                "{} is still unencrypted",
-                shown(path),
-                help = "delete it, or run `{keyhost} state encrypt --in-place {}`",
-                file(path)
-            ),
-            Self::UnencryptedTestState(path) => message!(
-                "{} is not encrypted, because `tofu test` ignores all encryption settings",
-                shown(path),
-                help = "destroy the resources that it lists, and delete it; do not commit or upload it"
-            ),
-            Self::UnencryptedNeighbour(module) => {
-                message!("the state in {} is not encrypted", module_name(module))
-                    .help(neighbour::advice(module))
-            }
-            Self::Unreadable(text) | Self::DamagedState(text) => return text.clone(),
-            Self::PlaintextBackend(kind) => {
-                return UnitError::PlaintextBackend { kind: kind.clone() }.to_string();
-            }
-            Self::ErroredState(directory) => {
-                let path = directory.join(ERRORED_STATE);
-                let file = file(&path);
-                let tofu = tofu(directory);
-                message!(
-                    "{} is encrypted, and `tofu state push` accepts only unencrypted input",
-                    shown(&path),
-                    help = "once the backend works again, run `{keyhost} state decrypt {file} | {keyhost} exec -- {tofu} state push -`"
-                )
-            }
-            Self::EncryptedPush {
-                directory,
-                file,
-                is_forced,
-                damaged,
-            } => {
-                let word = |file: &Path| {
-                    if is_beside {
-                        return quote(file);
-                    }
-                    quote(&directory.join(file))
-                };
-                let move_aside = damaged.as_ref().map_or_else(String::new, |state| {
-                    let mut aside = state.clone();
-                    aside.as_mut_os_string().push(".damaged");
-                    format!("mv {} {} && ", word(state), word(&aside))
-                });
-
-                let path = directory.join(file);
-                let file = word(file);
-                let tofu = tofu(directory);
-                let force = if *is_forced { " -force" } else { "" };
-                message!(
-                    "{} is encrypted, and `tofu state push` accepts only unencrypted input",
-                    shown(&path),
-                    help = "run `{move_aside}{keyhost} state decrypt {file} | {keyhost} exec -- {tofu} state push{force} -`"
-                )
-            }
-            Self::ModuleFallback(method) => message!(
-                "the module's own `encryption` block has the fallback {method}, which tofu also uses under `keyhost exec`",
-                help = "remove the fallback once every workspace is migrated"
-            ),
-            Self::MissingGuard(path) => message!(
-                "tofu writes an unencrypted state here if it runs without `keyhost exec`",
-                help = "run `keyhost init --print guard > {}`",
-                quote(path)
-            ),
-            Self::UnguardedStack(directory) => message!(
-                "the units of {} are generated, and have no guard unless their sources do",
-                shown(&directory.join(STACK_FILE)),
-                help = "add this block to a file that they include, such as root.hcl:\n  \
-                        generate \"keyhost_guard\" {{\n    \
-                          path      = \"{}\"\n    \
-                          if_exists = \"skip\"\n    \
-                          contents  = run_cmd(\"--terragrunt-quiet\", \"keyhost\", \"init\", \"--print\", \"guard\")\n  \
-                        }}",
-                guard::FILE_NAME
-            ),
-            Self::LeftoverGuard(path) => message!(
-                "{} still stops tofu from running without keyhost",
-                shown(path),
-                help = "delete it once every workspace is migrated"
-            ),
-            #[allow(deprecated)]
-            Self::UnencryptedRemoteState(name) => message!(
-                "the state that data.terraform_remote_state.{name} reads is not encrypted",
-                help = "encrypt that state, or see docs/reference/troubleshooting.md#an-unencrypted-remote-state"
-            ),
-            Self::HiddenVariable(name) => message!(
-                "the module requires the variable {name}, but tofu did not get TF_VAR_{name}",
-                cause = "keyhost's configuration has a sensitive variable of that name, so keyhost hides its value",
-                help = "if the module no longer uses the variable, delete it from the module; otherwise rename one of the two variables"
-            ),
-        };
-        message.to_string()
-    }
-}
 
 const ERRORED_STATE: &str = "errored.tfstate";
 
@@ -387,67 +190,6 @@ fn unless_neighbour(agent: &Agent, directory: &Path, finding: Finding) -> Findin
         }
         _ => finding,
     }
-}
-
-/// Why `tofu`'s requests failed, with one message for all modules that share a reason. It includes
-/// each [`Finding::Unreadable`] of [`after_command`].
-#[doc(hidden)]
-pub fn failures(agent: &Agent) -> Vec<Message> {
-    failures_with_sessions(agent)
-        .into_iter()
-        .map(|(failure, _)| failure)
-        .collect()
-}
-
-/// Like [`failures`], with the configuration of the first module that had each failure.
-#[doc(hidden)]
-pub fn failures_with_sessions(agent: &Agent) -> Vec<(Message, Option<Arc<Session>>)> {
-    // The user of an interactive shell saw each failure when it happened, perhaps hours ago.
-    if !agent.options.defers_errors && terminal::is_released() {
-        return Vec::new();
-    }
-
-    let mut reasons = BTreeMap::<_, BTreeMap<_, _>>::new();
-    let mut places = BTreeMap::<Message, (PathBuf, String)>::new();
-    for ((directory, workspace), activity) in lock(&agent.journal.activity).iter() {
-        let module = shown(activity.source.as_ref().unwrap_or(directory));
-        // `tofu` quotes a refusal well, but buries a failed decryption in an error about locking.
-        let is_needed = agent.options.defers_errors || activity.failure.is_some();
-        for error in &activity.errors {
-            // A `team` command in that quotation works only in the module's directory.
-            let is_needed = is_needed || error.may_suggest_team_command && module != ".";
-
-            let reason = error
-                .message
-                .clone()
-                .without_suffix(&format!(" of {module}"))
-                .without_suffix(&format!(" in {module}"));
-            places
-                .entry(reason.clone())
-                .or_insert_with(|| (directory.clone(), workspace.clone()));
-            let modules = reasons.entry(reason).or_default();
-            modules.insert(module.clone(), is_needed.then(|| error.message.clone()));
-        }
-    }
-
-    let mut failures = Vec::new();
-    for (reason, modules) in reasons {
-        let (directory, workspace) = &places[&reason];
-        let caller = agent.caller(directory).in_workspace(workspace);
-        let session = agent
-            .resolve(&caller)
-            .ok()
-            .map(|unit| agent.session(&unit.loaded));
-
-        let failure = if modules.len() == 1 {
-            modules.into_values().flatten().next()
-        } else {
-            let names: Vec<_> = modules.into_keys().collect();
-            Some(reason.cause(&format!("in the modules {}", names.join(", "))))
-        };
-        failures.extend(failure.map(|failure| (failure, session)));
-    }
-    failures
 }
 
 /// Reports the variables for which `tofu` has no value because `exec` hides their `TF_VAR_…`.
