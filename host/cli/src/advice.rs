@@ -20,12 +20,12 @@ use keyhost_config::inputs::OWN_PREFIX;
 use keyhost_config::lookup::relative_to;
 use keyhost_config::paths::{canonical, identity};
 use keyhost_config::workspace;
-use keyhost_secrets::message::help_line;
+use keyhost_secrets::message::Message;
 use serde::{Deserialize, Serialize};
 
 use crate::cli::team::PROVIDER;
 use crate::operands::{in_shell, parent};
-use suggested::{Suggested, replace_commands};
+use suggested::{count_commands, replace_commands};
 
 pub(crate) use running::{add_config, current, keep_exported, pass_on, start, use_key};
 
@@ -207,7 +207,7 @@ impl Advice {
     }
 
     /// The message for a finding. A command that needs a module's key runs in that module.
-    pub(crate) fn describe(mut self, finding: &Finding) -> String {
+    pub(crate) fn describe(mut self, finding: &Finding) -> Message {
         match finding {
             Finding::ErroredState(module)
             | Finding::EncryptedPush {
@@ -221,7 +221,7 @@ impl Advice {
             _ => {}
         }
 
-        self.complete_help(&finding.plain_message(self.entered.is_some(), in_shell))
+        self.complete_help(&finding.explain_with(self.entered.is_some(), in_shell))
     }
 
     /// Like [`Self::describe`], but suggests no `rekey` that could give `module` the wrong key.
@@ -230,15 +230,14 @@ impl Advice {
         finding: &Finding,
         providers: &KeyProviders<'_>,
         module: &Path,
-    ) -> String {
-        let text = self.describe(finding);
+    ) -> Message {
+        let message = self.describe(finding);
         if let Finding::UnencryptedState(_) | Finding::PossiblyUnencryptedBackend(_) = finding
             && let Some(advice) = providers.advice_before_rekey(module)
-            && let Some(summary) = text.lines().next()
         {
-            return format!("{summary}\n{}", help_line(&advice));
+            return message.without_help().help(advice);
         }
-        text
+        message
     }
 
     /// The variables that commands get from the environment.
@@ -280,23 +279,19 @@ impl Advice {
 
     /// Completes each command that is in backquotes, or indented on a line of its own.
     pub(crate) fn complete(&self, text: &str) -> String {
-        self.complete_lines(text, |_| true)
+        let advice = self.clone().among(count_commands(text));
+        replace_commands(text, |plain| advice.command(plain))
     }
 
-    /// Completes the commands in a message's advice. Its other lines only mention commands.
-    pub(crate) fn complete_help(&self, text: &str) -> String {
-        self.complete_lines(text, |line| line.trim_start().starts_with(&help_line("")))
-    }
-
-    fn complete_lines(&self, text: &str, is_selected: impl Fn(&str) -> bool) -> String {
-        let mut count = 0;
-        replace_commands(text, &is_selected, |plain| {
-            count += usize::from(Suggested::pipeline(plain).is_some());
-            String::new()
-        });
-
+    /// Completes the commands in a message's advice. Its summary and causes only mention commands.
+    pub(crate) fn complete_help(&self, message: &Message) -> Message {
+        let count = message
+            .advice()
+            .iter()
+            .map(|text| count_commands(text))
+            .sum();
         let advice = self.clone().among(count);
-        replace_commands(text, &is_selected, |plain| advice.command(plain))
+        message.clone().map_advice(|text| advice.complete(text))
     }
 }
 

@@ -160,6 +160,11 @@ pub(crate) fn explain(error: &anyhow::Error) -> Message {
     explain_one(&**error).causes(error.chain().skip(1).map(explain_one))
 }
 
+/// The message behind a released interface of the library that has only a `String` for it.
+pub(crate) fn from_text(text: &str) -> Message {
+    Message::parse(text)
+}
+
 /// Like [`explain`], with general advice if no cause has any.
 pub(crate) fn with_help(error: &anyhow::Error) -> Message {
     explain(error).or_help(general_help(error))

@@ -108,7 +108,7 @@ fn write(path: &Path, content: Content<'_>, access: Access) -> io::Result<()> {
 /// Prints the warnings from replacing a file.
 pub(crate) fn warn(path: &Path, warnings: &[Warning]) {
     for warning in warnings {
-        stderr::warning(&format!("{} {warning}", shown(path)));
+        stderr::warning(&message!("{} ", shown(path), then = warning));
     }
 }
 

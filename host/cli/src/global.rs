@@ -32,6 +32,7 @@ use serde_json::{Map, Value};
 
 use crate::cli::values::variable;
 use crate::cli::{Global, Search};
+use crate::error::from_text;
 use crate::stderr::{self, StderrLog};
 use crate::{advice, files};
 
@@ -215,7 +216,7 @@ impl Global {
 
         advice::add_config(&config, &self.var);
         for warning in config.warnings() {
-            stderr::warning(warning);
+            stderr::warning(&from_text(warning));
         }
         Ok(config)
     }
@@ -427,7 +428,11 @@ struct Terminal;
 
 impl Callbacks for Terminal {
     fn warn(&self, message: &str) {
-        stderr::warning(message);
+        stderr::warning(&from_text(message));
+    }
+
+    fn warn_message(&self, warning: &Message) {
+        stderr::warning(warning);
     }
 
     fn announce_wait(&self, message: &str) {

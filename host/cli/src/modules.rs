@@ -9,7 +9,7 @@ use keyhost::inventory::{Entry, Gap, Inventory, Location, Schedule, Skipped, Ver
 use keyhost::team::Selector;
 use keyhost::tofu::{Encryption, Migration, Module};
 use keyhost_config::workspace;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Explain, message};
 use keyhost_secrets::shown_text::sanitize;
 use keyhost_secrets::terminal;
 
@@ -289,7 +289,7 @@ impl Gaps {
             Purpose::Prove => !gap.may_be_undeployed(),
         };
         if !is_error {
-            stderr::warning(&gap);
+            stderr::warning(&gap.explain());
             return;
         }
 

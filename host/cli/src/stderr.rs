@@ -3,18 +3,19 @@
 mod relay;
 
 use std::collections::BTreeSet;
-use std::fmt::Display;
 use std::io::{IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use keyhost::log_file;
 use keyhost_policy::log::{Crash, Level, LogSink};
+use keyhost_secrets::message::{Message, help_line, message};
 use keyhost_secrets::{shown_text, terminal};
 
 use crate::advice::{self, Advice};
 use crate::cli::LogLevel;
 use crate::color::Color;
+use crate::error::{from_text, with_help};
 
 static COPIES_WARNINGS: AtomicBool = AtomicBool::new(false);
 static COPIES_ERRORS: AtomicBool = AtomicBool::new(false);
@@ -85,7 +86,7 @@ pub(crate) fn error(error: &anyhow::Error) {
 
 /// Prints an error whose commands need other options than the running one's.
 pub(crate) fn error_with(advice: &Advice, error: &anyhow::Error) {
-    let text = advice.complete_help(&crate::error::with_help(error).to_string());
+    let text = advice.complete_help(&with_help(error)).to_string();
     note(&log_and_label("error", Color::Red, &text));
 
     if COPIES_ERRORS.load(Ordering::Relaxed) {
@@ -94,8 +95,8 @@ pub(crate) fn error_with(advice: &Advice, error: &anyhow::Error) {
 }
 
 /// Prints a warning.
-pub(crate) fn warning(message: &(impl Display + ?Sized)) {
-    let text = advice::current().complete_help(&message.to_string());
+pub(crate) fn warning(message: &Message) {
+    let text = advice::current().complete_help(message).to_string();
     print_or_hold(log_and_label("warning", Color::Yellow, &text));
     copy_warning(&format!("warning: {text}"));
 }
@@ -109,15 +110,13 @@ pub(crate) fn warning_once(message: &str) {
         .unwrap_or_else(PoisonError::into_inner)
         .insert(message.to_owned());
     if is_new {
-        warning(message);
+        warning(&from_text(message));
     }
 }
 
 /// Prints advice after a command that succeeded.
 pub(crate) fn help(text: &str) {
-    note(&keyhost_secrets::message::help_line(
-        &advice::current().complete(text),
-    ));
+    note(&help_line(&advice::current().complete(text)));
 }
 
 /// Shows progress or a summary.
@@ -187,7 +186,7 @@ impl StderrLog {
 
 impl LogSink for StderrLog {
     fn warn(&self, subject: &str, message: &str) {
-        warning(&format!("{subject}: {message}"));
+        warning(&message!("{subject}: ", then = from_text(message)));
     }
 
     fn crash(&self, component: &str, crash: &Crash) {

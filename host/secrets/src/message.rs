@@ -116,6 +116,16 @@ impl Message {
         self
     }
 
+    /// Replaces each piece of advice.
+    #[must_use]
+    pub fn map_advice(mut self, replace: impl Fn(&str) -> String) -> Self {
+        let advice = mem::take(&mut self.advice);
+        advice
+            .iter()
+            .map(|line| replace(line))
+            .fold(self, Self::help)
+    }
+
     /// Removes `subject` from the start of the summary, for a caller that names the subject itself.
     #[must_use]
     pub fn without_subject(mut self, subject: &str) -> Self {

@@ -134,17 +134,21 @@ pub(super) fn is_unfinished(text: &str) -> bool {
             .is_err_and(|error| error.kind() == ErrorKind::MissingRequiredArgument)
 }
 
-/// In the selected lines, replaces each text in backquotes, and each indented command.
-pub(super) fn replace_commands(
-    text: &str,
-    is_selected: impl Fn(&str) -> bool,
-    mut replace: impl FnMut(&str) -> String,
-) -> String {
+/// How many commands in a text take options.
+pub(super) fn count_commands(text: &str) -> usize {
+    let mut count = 0;
+    replace_commands(text, |plain| {
+        count += usize::from(Suggested::pipeline(plain).is_some());
+        String::new()
+    });
+    count
+}
+
+/// Replaces each text in backquotes, and each indented command.
+pub(super) fn replace_commands(text: &str, mut replace: impl FnMut(&str) -> String) -> String {
     let mut lines = Vec::new();
     for line in text.split('\n') {
-        if !is_selected(line) {
-            lines.push(line.to_owned());
-        } else if let Some(command) = line.strip_prefix("  ")
+        if let Some(command) = line.strip_prefix("  ")
             && command.starts_with(PROGRAM)
         {
             lines.push(format!("  {}", replace(command)));

@@ -1,5 +1,4 @@
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Display;
 use std::io;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
@@ -26,7 +25,7 @@ use keyhost_config::reference::Address;
 use keyhost_config::target::{Target, TargetName};
 use keyhost_config::{Config, program};
 use keyhost_policy::kind::PluginKind;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 use keyhost_storage::{MemoryStorage, Storage};
@@ -62,23 +61,24 @@ struct Report {
 impl Report {
     fn add(&mut self, subject: &str, result: anyhow::Result<String>) {
         match result {
-            Ok(message) => self.row("ok", Color::Green, subject, &message),
+            Ok(message) => self.row("ok", Color::Green, subject, &Message::new(message)),
             Err(error) => {
                 self.exit_code.get_or_insert(exit_code(&error));
                 let message = error::explain(&error).without_subject(subject);
-                self.row("PROBLEM", Color::Red, subject, &message.to_string());
+                self.row("PROBLEM", Color::Red, subject, &message);
             }
         }
     }
 
     /// Adds a row that is neither a success nor a problem.
-    fn note(&mut self, subject: &str, message: &(impl Display + ?Sized)) {
-        self.row("-", Color::Yellow, subject, &message.to_string());
+    fn note(&mut self, subject: &str, message: &Message) {
+        self.row("-", Color::Yellow, subject, message);
     }
 
-    fn row(&mut self, mark: &str, color: Color, subject: &str, message: &str) {
+    fn row(&mut self, mark: &str, color: Color, subject: &str, message: &Message) {
         let message = advice::current()
             .complete_help(message)
+            .to_string()
             .replace('\n', "\n         ");
         self.text += &color.paint(&format!("{mark:7}"), &io::stdout());
         self.text += &shown_text::lines(&format!("  {subject}: {message}\n"));
@@ -124,7 +124,7 @@ fn check_clients(report: &mut Report) {
         };
         match real.filter(|real| program::is_installed(real)) {
             Some(real) => report.add(client, check_version(version(&real))),
-            None => report.note(client, "not installed"),
+            None => report.note(client, &message!("not installed")),
         }
     }
 }
@@ -197,7 +197,7 @@ fn check_key_providers(
         if providers.is_only_member(address) {
             report.note(
                 &address.to_string(),
-                "not checked, because it can only be a member of the team key",
+                &message!("not checked, because it can only be a member of the team key"),
             );
             continue;
         }
@@ -281,7 +281,7 @@ fn check_components(global: &Global, config: &Config, report: &mut Report) {
             report.add(&name, loaded.map(|_| "ready, but unused".to_owned()));
         } else if let Ok(lines) = loaded {
             for line in &lines {
-                report.note(&name, line);
+                report.note(&name, &Message::new(line));
             }
         }
     }
@@ -375,7 +375,7 @@ fn check_module(global: &Global, config: &Config, report: &mut Report) -> anyhow
         match finding {
             Finding::MissingGuard(_) | Finding::UnguardedStack(_) => report.note("guard", &message),
             Finding::UnencryptedBackup(_) => report.note("backup", &message),
-            _ => report.add("state", Err(anyhow::Error::msg(message))),
+            _ => report.add("state", Err(message.into())),
         }
     }
 
@@ -406,7 +406,7 @@ fn check_methods(global: &Global, config: &Config, report: &mut Report) {
     for name in [TargetName::State, TargetName::Plan, TargetName::Storage] {
         if !config.has_target(&name) {
             if name != TargetName::Storage && matches!(global.search, Search::States) {
-                let note = format!("not encrypted: there is no {name} block");
+                let note = message!("not encrypted: there is no {name} block");
                 report.note(&name.to_string(), &note);
             }
             continue;

@@ -356,14 +356,16 @@ fn wait_for_orphans(
         return;
     }
 
-    stderr::warning(&format!(
+    stderr::warning(&message!(
         "the command left tofu or terraform running; its leases stay open for up to {ORPHAN_MINUTES} minutes"
     ));
 
     let deadline = Instant::now() + Duration::from_secs(60 * ORPHAN_MINUTES);
     while !mark.clients().is_empty() {
         if Instant::now() >= deadline {
-            stderr::warning("closing the leases, although they may still be in use");
+            stderr::warning(&message!(
+                "closing the leases, although they may still be in use"
+            ));
             return;
         }
 

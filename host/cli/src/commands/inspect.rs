@@ -76,7 +76,7 @@ pub(crate) fn run(global: &Global, command: &Inspect) -> anyhow::Result<()> {
         }
         _ => {
             if matches!(config, Some(Err(_))) {
-                stderr::warning(&format!(
+                stderr::warning(&message!(
                     "the configuration does not load, so this is the bundled {shown}"
                 ));
             }

@@ -15,13 +15,13 @@ use keyhost_config::Config;
 use keyhost_config::lookup::relative;
 use keyhost_config::reference::Address;
 use keyhost_policy::kind::PluginKind;
-use keyhost_secrets::message::{message, shell_word};
+use keyhost_secrets::message::{Message, message, shell_word};
 use zeroize::Zeroizing;
 
 use crate::advice::{self, Advice};
 use crate::cli::team::{Revoked, Team, TeamAdd, TeamCommand, TeamRetire, search_for};
 use crate::cli::{Format, Global};
-use crate::error::UsageError;
+use crate::error::{UsageError, from_text};
 use crate::{files, modules, stderr};
 use editable::Editable;
 
@@ -68,7 +68,7 @@ pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
                 report(global, key, &outcome, COPIED_KEYS)?;
                 suggest_check(global, &names)?;
                 for warning in key.removed_but_listed_elsewhere() {
-                    stderr::warning(&warning);
+                    stderr::warning(&Message::new(warning));
                 }
                 Ok(())
             })
@@ -413,7 +413,7 @@ fn retire(global: &Global, key: &TeamKey<'_>, command: &TeamRetire) -> anyhow::R
         let advice = shared.clone().about(&entry.directory, None);
         let complete = |line: &str| advice.complete(line);
         if let Some(warning) = retirement.examine_with_advice(&mut inventory, entry, complete) {
-            stderr::warning(&warning);
+            stderr::warning(&from_text(&warning));
         }
         modules::check_interrupt()?;
     }

@@ -22,6 +22,12 @@ pub trait Callbacks: Send + Sync {
     /// Shows a warning. It contains no secret.
     fn warn(&self, _message: &str) {}
 
+    /// Shows a warning whose causes and advice are available as data. By default, this passes its text
+    /// to [`warn`](Self::warn), which also gets the warnings that have only a text.
+    fn warn_message(&self, warning: &Message) {
+        self.warn(&warning.to_string());
+    }
+
     /// Says what keyhost has begun to wait for, such as a state's lock.
     fn announce_wait(&self, _message: &str) {}
 
@@ -130,9 +136,8 @@ impl User {
 
     /// Shows a warning, unless it was shown before.
     pub(crate) fn warn_once(&self, warning: &Message) {
-        let text = warning.to_string();
-        if self.is_new_warning(text.clone()) {
-            self.callbacks.warn(&text);
+        if self.is_new_warning(warning.to_string()) {
+            self.callbacks.warn_message(warning);
         }
     }
 

@@ -286,7 +286,7 @@ impl<'a> KeyProviders<'a> {
             cause = reason,
             help = "test a recovery key with `keyhost status --recovery-identity FILE`"
         );
-        self.user.callbacks.warn(&warning.to_string());
+        self.user.callbacks.warn_message(&warning);
     }
 
     /// Refuses the metadata of a plan unless it uses the current generation of the team key. A

@@ -77,7 +77,7 @@ pub struct Agent {
     /// The backends for which `tofu` has reported that they have no workspaces.
     pub(crate) without_workspaces: Mutex<BTreeSet<BackendType>>,
     /// The warnings about the choice of a key, in order.
-    key_warnings: Mutex<Vec<String>>,
+    key_warnings: Mutex<Vec<Message>>,
     warnings: Mutex<BTreeSet<String>>,
 }
 
@@ -190,6 +190,13 @@ impl Agent {
         }
     }
 
+    /// Like [`Agent::warn_once`], and keeps the warning's advice as data.
+    pub fn warn(&self, warning: &Message) {
+        if lock(&self.warnings).insert(warning.to_string()) {
+            self.options.callbacks.warn_message(warning);
+        }
+    }
+
     pub(crate) fn announce_wait(&self, message: &str) {
         self.options.callbacks.announce_wait(message);
     }
@@ -199,20 +206,19 @@ impl Agent {
     pub fn warn_about_search(&self) {
         let lookup = &self.resolver.lookup;
         if let Some(warning) = lookup.used_tree().and_then(|tree| lookup.omissions(&tree)) {
-            self.warn_once(&warning.to_string());
+            self.warn(&warning);
         }
     }
 
     /// Shows a warning about the choice of a key once, and keeps it for the end of the command.
     pub(crate) fn warn_about_key(&self, warning: &Message) {
-        let text = warning.to_string();
         if !self.options.defers_key_warnings {
-            self.warn_once(&text);
+            self.warn(warning);
         }
 
         let mut kept = lock(&self.key_warnings);
-        if !kept.contains(&text) {
-            kept.push(text);
+        if !kept.contains(warning) {
+            kept.push(warning.clone());
         }
     }
 
@@ -221,7 +227,7 @@ impl Agent {
     pub fn repeat_key_warnings(&self) {
         let warnings = std::mem::take(&mut *lock(&self.key_warnings));
         for warning in warnings {
-            self.options.callbacks.warn(&warning);
+            self.options.callbacks.warn_message(&warning);
         }
     }
 
@@ -283,7 +289,7 @@ impl Agent {
                 sanitize(&unit.workspace),
                 help = "to work in another one, set TF_WORKSPACE instead of running `tofu workspace select`"
             );
-            self.warn_once(&message.to_string());
+            self.warn(&message);
         }
     }
 

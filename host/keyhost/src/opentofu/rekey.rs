@@ -375,7 +375,7 @@ impl Module<'_> {
         let key = agent.encryption_key(&session, address)?;
         require_own_access(providers, address)?;
         if let Some(warning) = uncommitted_generation(providers, address) {
-            agent.warn_once(&warning.to_string());
+            agent.warn(&warning);
         }
         Ok(Goal::Key(key))
     }

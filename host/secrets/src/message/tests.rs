@@ -28,6 +28,12 @@ fn the_causes_of_a_nested_message_stay_below_it() {
 }
 
 #[test]
+fn only_advice_is_replaced() {
+    let message = nested().map_advice(str::to_uppercase);
+    assert_eq!(message.one_line(), "failed: a: b: c: d: a; X; Y");
+}
+
+#[test]
 fn an_io_error_keeps_the_advice_of_its_message() {
     assert_eq!(io::Error::other(nested()).explain(), nested());
 }

@@ -199,7 +199,7 @@ impl Setup {
                     .is_some()
             {
                 let path = files::shown(self.module.path());
-                stderr::warning(&format!(
+                stderr::warning(&message!(
                     "{path} has no `state` block, so keyhost does not encrypt the state"
                 ));
                 return Ok(None);
@@ -293,7 +293,7 @@ pub(super) fn warn_before(command: &Exec, setup: &Setup) {
         (TargetName::Plan, setup.invocation.saves_plan),
     ] {
         if is_written && tofu::is_unencrypted(config, &name) {
-            stderr::warning(&format!("the {name} stays unencrypted, as configured"));
+            stderr::warning(&message!("the {name} stays unencrypted, as configured"));
         }
     }
 
@@ -314,9 +314,9 @@ pub(super) fn warn_after(command: &Exec, setup: &Setup, exit_code: u8) {
     let is_for_keys =
         setup.provides_keys() && command.addresses.is_empty() && command.migrate_to.is_none();
     if exit_code == 0 && is_unused && is_for_keys {
-        stderr::warning(
-            "the command requested no key; only tofu reads TF_ENCRYPTION, and a script must not replace it",
-        );
+        stderr::warning(&message!(
+            "the command requested no key; only tofu reads TF_ENCRYPTION, and a script must not replace it"
+        ));
     }
 
     // Exit code 2 counts as success, because `tofu plan -detailed-exitcode` uses it to report
@@ -345,7 +345,7 @@ pub(super) fn warn_after(command: &Exec, setup: &Setup, exit_code: u8) {
 
         let advice = advice::current().among(count);
         if succeeded {
-            stderr::warning(&advice.complete_help(&failure.to_string()));
+            stderr::warning(&advice.complete_help(&failure));
         } else {
             stderr::error_with(&advice, &failure.into());
         }
@@ -382,11 +382,11 @@ fn show(setup: &Setup, findings: impl IntoIterator<Item = Finding>) {
             };
         }
 
-        let text = advice.describe_in(
+        let warning = advice.describe_in(
             finding,
             setup.module.providers(),
             &setup.invocation.directory,
         );
-        setup.agent.warn_once(&text);
+        setup.agent.warn(&warning);
     }
 }

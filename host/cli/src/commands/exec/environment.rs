@@ -90,7 +90,7 @@ impl Values {
                 )
             );
             if text.is_empty() {
-                stderr::warning(&format!(
+                stderr::warning(&message!(
                     "the output {path} is empty, so {variable} is set to an empty string"
                 ));
             }

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use keyhost::clock::WallClock;
 use keyhost::ephemeral::leases::Leases;
 use keyhost_config::Config;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Explain, message};
 use serde_json::{Map, Value};
 
 use super::Event;
@@ -110,7 +110,7 @@ impl<'a> LeaseManager<'a> {
                 && self.expired.insert((lease.address.clone(), end))
             {
                 let user = lease.address.clone();
-                stderr::warning(&keyhost::Error::Ended { user }.to_string());
+                stderr::warning(&keyhost::Error::Ended { user }.explain());
             }
         }
     }
@@ -128,13 +128,13 @@ impl<'a> LeaseManager<'a> {
             .map(|lease| lease.address.as_str())
             .collect::<Vec<_>>()
             .join(", ");
-        stderr::warning(&format!(
+        stderr::warning(&message!(
             "the lease supervisor exited; taking over the leases of {names}"
         ));
 
         let mut leases = Leases::new(
             WallClock::system(),
-            Box::new(|error| stderr::warning(&error)),
+            Box::new(|error| stderr::warning(&error.explain())),
         );
         if let Err(error) = self.resume(&latest, &mut leases) {
             stderr::warning(&message!(
@@ -185,7 +185,7 @@ impl<'a> LeaseManager<'a> {
         };
         let errors = leases.close_all();
         for error in &errors {
-            stderr::warning(&error);
+            stderr::warning(&error.explain());
         }
         errors.is_empty() && !self.has_lost_lease
     }

@@ -18,6 +18,7 @@ use keyhost::ephemeral::leases::Leases;
 use keyhost_config::Config;
 use keyhost_config::reference::Address;
 use keyhost_sandbox::plugins::ephemeral_resource::Lease;
+use keyhost_secrets::message::Explain;
 use keyhost_storage::NowhereStorage;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -210,7 +211,7 @@ pub(super) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
 
     let errors = leases.close_all();
     for error in &errors {
-        stderr::warning(&error);
+        stderr::warning(&error.explain());
     }
     if !errors.is_empty() {
         return Err(CommandEnded(1).into());
@@ -253,7 +254,7 @@ fn watch_parent(timeout: Receiver<Duration>) -> anyhow::Result<Receiver<()>> {
 fn report(error: &keyhost::Error) {
     // The parent reports expired leases, so that they are reported even if this process hangs.
     if !matches!(error, keyhost::Error::Ended { .. }) {
-        stderr::warning(&error);
+        stderr::warning(&error.explain());
     }
 }
 

@@ -184,7 +184,7 @@ Terragrunt encrypts some states itself. To move them to keyhost, run once:
 }
 
 /// The notes about missing guards below `directory`, and about guards that Git ignores.
-pub(crate) fn notes_below(directory: &Path) -> Vec<String> {
+pub(crate) fn notes_below(directory: &Path) -> Vec<Message> {
     let mut roots = find_root_modules(directory).unwrap_or_default();
     roots.retain(|module| module != directory);
 
@@ -194,11 +194,11 @@ pub(crate) fn notes_below(directory: &Path) -> Vec<String> {
     let mut notes = Vec::new();
     let missing = report_missing(&roots) + &report_unused(&unused);
     if !missing.is_empty() {
-        notes.push(missing.trim_end().to_owned());
+        notes.push(Message::new(missing.trim_end()));
     }
 
     let modules = [roots, unused, vec![directory.to_owned()]].concat();
-    notes.extend(ignored_note(&modules).as_ref().map(Message::to_string));
+    notes.extend(ignored_note(&modules));
     notes
 }
 

@@ -80,7 +80,7 @@ pub(super) fn run(global: &Global, command: &Add) -> anyhow::Result<()> {
     }
 
     if command.skip_compliance {
-        stderr::warning("the compliance suite was skipped");
+        stderr::warning(&message!("the compliance suite was skipped"));
     } else {
         checks::run_suite(global, command, &mut artifact, &staged, &component, &grants)?;
     }

@@ -131,7 +131,10 @@ fn pull(global: &Global, config: &Config, names: &[String], prefix: &str) -> any
 #[cfg(feature = "compiler")]
 fn compile(global: &Global, component: &ComponentConfig) {
     if let Err(error) = crate::commands::precompile::ensure_cached(global, component) {
-        stderr::warning(&format!("\"{}\" was not compiled: {error}", component.name));
+        stderr::warning(&message!(
+            "\"{}\" was not compiled: {error}",
+            component.name
+        ));
     }
 }
 

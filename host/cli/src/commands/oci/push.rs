@@ -85,7 +85,7 @@ fn cases(command: &Push) -> anyhow::Result<Option<Vec<u8>>> {
     let path = command.cases.as_ref().unwrap_or(&beside);
     let name = files::shown(path);
     if command.cases.is_none() && !path.exists() {
-        stderr::warning(&format!(
+        stderr::warning(&message!(
             "{name} does not exist, so `keyhost add` will have no cases to test"
         ));
         return Ok(None);

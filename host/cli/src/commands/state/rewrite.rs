@@ -201,7 +201,7 @@ fn replace(
     if in_place && matches!(sealed, Sealed::Unencrypted(_)) {
         files::warn(path, &original.replace_with_plaintext(&content)?);
         if original.is_readable_by_others() {
-            stderr::warning(&format!(
+            stderr::warning(&message!(
                 "{name} is unencrypted and readable by other users"
             ));
         }
@@ -210,7 +210,7 @@ fn replace(
     }
 
     if in_place && original.has_hard_links() {
-        stderr::warning(&format!(
+        stderr::warning(&message!(
             "{name} has other hard links, which keep the old contents"
         ));
     }

@@ -7,12 +7,13 @@ use keyhost::TeamError;
 use keyhost::team::{Access, AccessReport, Retirement, Selector, Step};
 use keyhost::tofu::Status;
 use keyhost_config::lookup::relative;
-use keyhost_secrets::message::{Explain, help_line, shell_word};
+use keyhost_secrets::message::{Explain, Message, shell_word};
 use keyhost_secrets::shown_text;
 
 use crate::advice::{self, Advice};
 use crate::cli::{self, Global};
 use crate::color::Color;
+use crate::error::from_text;
 use crate::files;
 use crate::modules::Place;
 
@@ -69,7 +70,8 @@ impl Keys {
 
         let advice = place.advice();
         for problem in &status.problems {
-            text += &format_row("problem", &advice.complete_help(problem));
+            let problem = advice.complete_help(&from_text(problem));
+            text += &format_row("problem", &problem.to_string());
         }
         text
     }
@@ -108,10 +110,15 @@ pub(super) fn drop_retired_advice(status: &mut Status) {
         return;
     }
 
-    for advice in TeamError::Retired(team.generation).explain().advice() {
-        for problem in &mut status.problems {
-            *problem = problem.replace(&format!("\n{}", help_line(advice)), "");
-        }
+    let general = TeamError::Retired(team.generation).explain();
+    for problem in &mut status.problems {
+        let message = from_text(problem);
+        let mut advice = message.advice().to_vec();
+        advice.retain(|line| !general.advice().contains(line));
+        *problem = advice
+            .iter()
+            .fold(message.without_help(), Message::help)
+            .to_string();
     }
 }
 

@@ -283,12 +283,7 @@ pub(crate) fn refused(message: impl Explain) -> crate::Error {
 
 /// Makes the `team` commands in a message's advice act on the block `key`.
 fn for_key(message: Message, key: Option<&Address>) -> Message {
-    let advice: Vec<String> = message
-        .advice()
-        .iter()
-        .map(|line| with_key_option(line, key))
-        .collect();
-    with_advice(message.without_help(), &advice)
+    message.map_advice(|line| with_key_option(line, key))
 }
 
 /// Adds `--key` to each `team` command in backquotes.

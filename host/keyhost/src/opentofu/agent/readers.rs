@@ -80,7 +80,7 @@ pub(crate) fn warn_about_readers(
     if advice.is_some() {
         agent.warn_about_key(&warning);
     } else {
-        agent.warn_once(&warning.to_string());
+        agent.warn(&warning);
     }
 }
 

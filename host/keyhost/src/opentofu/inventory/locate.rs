@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use keyhost_config::inputs::Inputs;
+use keyhost_secrets::message::Explain;
 
 use super::discovery::Candidate;
 use super::evidence::Evidence;
@@ -140,7 +141,7 @@ impl<'a> Module<'a> {
             .try_into()
             .map_err(|_| UnitError::SeveralLocations)?;
         for gap in located.gaps {
-            server.agent().warn_once(&gap.to_string());
+            server.agent().warn(&gap.explain());
         }
         Self::at(runner, location, located.launch)
     }

@@ -104,7 +104,7 @@ impl<'m, 'a> LocalCopy<'m, 'a> {
 
         let agent = self.source.runner.agent();
         for warning in warnings {
-            agent.warn_once(&format!("{name} {warning}"));
+            agent.warn(&message!("{name} ", then = warning));
         }
         if original.has_hard_links() {
             agent.warn_once(&format!(

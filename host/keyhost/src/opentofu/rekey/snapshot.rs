@@ -158,7 +158,7 @@ fn check_required_version(module: &Module<'_>, workspace: &str) -> Result<()> {
             help =
                 "if the constraint is meant for OpenTofu, move `required_version` to a .tofu file"
         );
-        module.runner.agent().warn_once(&warning.to_string());
+        module.runner.agent().warn(&warning);
         return Ok(());
     }
 

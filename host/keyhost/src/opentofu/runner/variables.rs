@@ -223,7 +223,7 @@ fn check_defaults(module: &Module<'_>, values: &Map<String, Value>) -> Result<()
             module_name(site.source()),
             help = "if you run tofu with another value, declare its file in the `var_files` of a `states` block"
         );
-        agent.warn_once(&warning.to_string());
+        agent.warn(&warning);
     }
     Ok(())
 }

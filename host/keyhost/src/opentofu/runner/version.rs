@@ -26,7 +26,7 @@ pub(crate) fn warn_about_other_version(module: &Module<'_>) {
             help =
                 "set KEYHOST_TOFU (for Terragrunt, also TG_TF_PATH) to the path of OpenTofu {own}"
         );
-        module.runner.agent().warn_once(&warning.to_string());
+        module.runner.agent().warn(&warning);
     }
 }
 

@@ -124,7 +124,7 @@ impl Check {
             let warning = error
                 .explain()
                 .help("if that is intended, exclude the module in the `states` block");
-            agent.warn_once(&warning.to_string());
+            agent.warn(&warning);
         }
         match left_unencrypted(guarded) {
             Some(error) => Err(error.into()),
@@ -144,7 +144,7 @@ impl Check {
             && self.is_new(&path)
         {
             let finding = Finding::UnencryptedTestState(lookup::relative(&path));
-            agent.warn_once(&finding.plain_message(false, shown));
+            agent.warn(&finding.explain_with(false, shown));
         }
     }
 
@@ -174,7 +174,7 @@ impl Check {
             cause = "a script or wrapper may have replaced or unset TF_ENCRYPTION",
             help = "run `keyhost rekey --migrate-from method.TYPE.NAME {argument}` with the script's TF_ENCRYPTION and method, then stop the script from replacing that variable"
         );
-        agent.warn_once(&warning.to_string());
+        agent.warn(&warning);
     }
 
     /// Warns about a state or a saved backend that the command may have written as another user, as
@@ -240,7 +240,7 @@ impl Check {
         let mut modules = Vec::new();
         for tree in iter::once(repository).chain(others.map(|top| Tree::read(&top))) {
             if let Some(warning) = lookup.omissions(&tree) {
-                agent.warn_once(&warning.to_string());
+                agent.warn(&warning);
             }
             let listings = tree.listings.into_iter().filter(Listing::is_module);
             modules.extend(listings.map(|listing| listing.path));
@@ -339,7 +339,7 @@ fn warn_unchecked(agent: &Agent, directory: &Path, cause: &Message) {
         cause = cause,
         help = "run `keyhost status --check` with access to that state"
     );
-    agent.warn_once(&warning.to_string());
+    agent.warn(&warning);
 }
 
 fn has_leases(agent: &Agent) -> bool {

@@ -85,7 +85,7 @@ pub fn after_command(agent: &Agent, migration: &Migration, succeeded: bool) -> V
             if let Some(path) = state_path(agent, &directory, &workspace)
                 && let Some(damage) = damage::of_file(&path)
             {
-                findings.push(Finding::DamagedState(damage.to_string()));
+                findings.push(Finding::DamagedState(damage));
             }
             findings.extend(errored_state(agent, &directory, &workspace));
 
@@ -133,9 +133,7 @@ fn rejected_state(
         let finding = Finding::PossiblyUnencryptedBackend(directory.to_owned());
         return Some(unless_neighbour(agent, directory, finding));
     }
-    Some(Finding::DamagedState(
-        damage::in_backend(&tofu)?.to_string(),
-    ))
+    damage::in_backend(&tofu).map(Finding::DamagedState)
 }
 
 /// Reports the encrypted state that `tofu` left in `directory` after a failed write.

@@ -87,7 +87,7 @@ pub fn intercepting_path(server: &Server) -> Option<OsString> {
             "cannot keep Terraform from writing unencrypted states",
             cause = error
         );
-        server.agent().warn_once(&warning.to_string());
+        server.agent().warn(&warning);
     }
     intercepting.ok()
 }

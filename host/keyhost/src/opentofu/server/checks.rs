@@ -6,7 +6,7 @@ use keyhost_config::inputs::Inputs;
 use keyhost_config::outline::Outline;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Explain, message};
 
 use super::proof::Proof;
 use super::writes::writes;
@@ -99,7 +99,7 @@ pub(super) fn check_backend(agent: &Agent, unit: &Unit) -> Result<()> {
     if unit.loaded.config.target(&TargetName::State)?.enforced {
         return Err(error.into());
     }
-    agent.warn_once(&error.to_string());
+    agent.warn(&error.explain());
     Ok(())
 }
 
@@ -150,7 +150,7 @@ fn check_own_data(
             if session.has_team() {
                 return Err(error("has a team key for").into());
             }
-            agent.warn_once(&error("encrypts").to_string());
+            agent.warn(&error("encrypts").explain());
         }
     }
     Ok(())
@@ -173,7 +173,7 @@ fn check_remote_states(agent: &Agent, session: &Session, unit: &Unit, call: &Cal
             if is_exception || session.has_team() || decision.team.is_some() {
                 return Err(error.into());
             }
-            agent.warn_once(&error.to_string());
+            agent.warn(&error.explain());
         }
     }
     Ok(())

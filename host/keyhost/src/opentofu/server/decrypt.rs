@@ -240,13 +240,10 @@ fn warn_about_relative(agent: &Agent, resolved: &Resolved<'_>, session: &Session
         "an earlier secret".to_owned()
     };
 
-    agent.warn_once(
-        &message!(
-            "{subject} was encrypted with the key of {owner}",
-            help = "the next write re-encrypts it with its own key from {config}"
-        )
-        .to_string(),
-    );
+    agent.warn(&message!(
+        "{subject} was encrypted with the key of {owner}",
+        help = "the next write re-encrypts it with its own key from {config}"
+    ));
 }
 
 /// Returns the first key that another configuration recovers from the `stored` metadata.

@@ -419,7 +419,7 @@ fn selects_other_keys(agent: &Agent, loaded: &Arc<Loaded>, caller: &Caller) -> b
             "an inner keyhost command selects another key, so it does not get the variables of this `exec`",
             help = "give it those variables too"
         );
-        agent.warn_once(&warning.to_string());
+        agent.warn(&warning);
     }
     differs
 }
@@ -441,14 +441,11 @@ fn needs_agent_inputs(agent: &Agent, loaded: &Loaded, is_helper: bool) -> bool {
 fn report_change(agent: &Agent, config: &Path) -> Option<PathBuf> {
     let file = identity(&agent.resolver.loader.changed_file(config)?);
     if lock(&agent.outdated).insert(identity(config)) {
-        agent.options.callbacks.warn(
-            &message!(
-                "{} changed after `keyhost exec` started, so keyhost may prompt for each key",
-                shown(&file),
-                help = "{RESTART}"
-            )
-            .to_string(),
-        );
+        agent.options.callbacks.warn_message(&message!(
+            "{} changed after `keyhost exec` started, so keyhost may prompt for each key",
+            shown(&file),
+            help = "{RESTART}"
+        ));
     }
     Some(file)
 }

@@ -184,7 +184,7 @@ fn warn_if_unlisted(agent: &Agent, unit: &Unit, command: &CommandLine) {
         && agent.session(&unit.loaded).has_team()
         && let Some(warning) = unit.site.unlisted_unit(&agent.resolver.lookup)
     {
-        agent.warn_once(&warning.to_string());
+        agent.warn(&warning);
     }
 }
 

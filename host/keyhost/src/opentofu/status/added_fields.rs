@@ -84,7 +84,7 @@ fn has_plain_outputs(module: &Module<'_>, bucket: &Value) -> Result<bool> {
             "cannot check {location} for forged outputs, because Terragrunt failed to read it from the bucket",
             help = "wherever Terragrunt runs outside `keyhost exec`, set TG_NO_DEPENDENCY_FETCH_OUTPUT_FROM_STATE=true"
         );
-        module.runner.agent().warn_once(&warning.to_string());
+        module.runner.agent().warn(&warning);
     }
     Ok(count.is_some_and(|count| count > 0))
 }

@@ -154,8 +154,7 @@ impl Retirement<'_> {
         let mut blockers: Vec<_> = gaps.iter().map(Gap::explain).collect();
         if let Some(error) = failure {
             let plain = message!("{name}: ", then = error).or_help(error.help());
-            let advice: Vec<_> = plain.advice().iter().map(|line| complete(line)).collect();
-            let mut blocker = advice.iter().fold(plain.without_help(), Message::help);
+            let mut blocker = plain.map_advice(complete);
             // The error may be about another key file than this command's options select.
             if error.may_suggest_team_command() {
                 let module = shell_word(&shown(&source));

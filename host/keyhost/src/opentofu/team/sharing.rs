@@ -129,7 +129,7 @@ impl TeamKey<'_> {
                         key.address,
                         help = "check that it has the new passphrase or key"
                     );
-                    self.providers.user.callbacks.warn(&warning.to_string());
+                    self.providers.user.callbacks.warn_message(&warning);
                 }
             }
         }

@@ -302,7 +302,9 @@ pub(super) fn check_metadata(
         return Ok(());
     }
     if command.skip_upgrade_check {
-        stderr::warning("the upgrade check was skipped; run `keyhost status` before you commit");
+        stderr::warning(&message!(
+            "the upgrade check was skipped; run `keyhost status` before you commit"
+        ));
         return Ok(());
     }
 
@@ -371,7 +373,7 @@ fn compare_releases(
         (environments, previous),
     );
     for note in &notes {
-        stderr::warning(&note.text);
+        stderr::warning(&Message::new(&note.text));
     }
     Ok(outcome)
 }
@@ -424,7 +426,7 @@ fn judge_upgrade(
         // Only warn: the operator is switching to a different provider, and passed
         // `--skip-compliance`.
         Outcome::Failed(_) if command.skip_compliance && !is_same_provider => {
-            stderr::warning(&format!(
+            stderr::warning(&message!(
                 "this is another provider, and cannot read data that \"{name}\" encrypted"
             ));
             Ok(())
@@ -463,7 +465,7 @@ fn judge_upgrade(
                     help = "pass --skip-upgrade-check, then run `keyhost status` before you commit"
                 ));
             }
-            stderr::warning(&format!("{message}: {reason}"));
+            stderr::warning(&message!("{message}: {reason}"));
             Ok(())
         }
     }

@@ -50,7 +50,7 @@ impl Module<'_> {
 
     pub(super) fn warn_if_unconfirmed(&self) {
         if let Some(unconfirmed) = &self.unconfirmed {
-            self.runner.agent().warn_once(&unconfirmed.to_string());
+            self.runner.agent().warn(unconfirmed);
         }
     }
 

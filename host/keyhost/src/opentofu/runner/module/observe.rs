@@ -164,7 +164,7 @@ impl Module<'_> {
             help = "if the next plan in {} reports that lock, pass its ID to `keyhost exec -- tofu force-unlock`",
             module_name(self.location.site.source())
         );
-        self.runner.agent().warn_once(&warning.to_string());
+        self.runner.agent().warn(&warning);
     }
 
     /// Runs a command, and repeats it after an interrupt or while the workspace is locked. The

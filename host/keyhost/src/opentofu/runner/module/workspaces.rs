@@ -6,6 +6,7 @@ use std::path::Path;
 use std::process::Stdio;
 
 use keyhost_config::workspace;
+use keyhost_secrets::message::Explain;
 use memchr::memmem;
 
 use super::{LIST_WORKSPACES, Module};
@@ -34,7 +35,7 @@ impl Module<'_> {
     pub fn workspaces(&self) -> Result<Vec<String>> {
         let (names, gap) = self.list_workspaces()?;
         if let Some(gap) = gap {
-            self.runner.agent().warn_once(&gap.to_string());
+            self.runner.agent().warn(&gap.explain());
         }
         Ok(names)
     }

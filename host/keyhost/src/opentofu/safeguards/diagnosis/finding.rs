@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::shown_text;
 
 use super::ERRORED_STATE;
@@ -49,7 +49,7 @@ pub enum Finding {
     /// The command reached the unencrypted state of this module, which does not use keyhost.
     UnencryptedNeighbour(PathBuf),
     /// `tofu` failed because a state is truncated or has conflict markers, as this message says.
-    DamagedState(String),
+    DamagedState(Message),
     /// An encrypted file has to be pushed: `tofu state push` was given it, or it is an
     /// `errored.tfstate` that must replace a damaged state.
     #[non_exhaustive]
@@ -69,29 +69,44 @@ impl Finding {
     /// Describes the finding and its remedy. The argument `keyhost` is the prefix of
     /// suggested keyhost commands, and `quote` turns a path into a shell word.
     pub fn message(&self, keyhost: &str, quote: fn(&Path) -> String) -> String {
-        match self {
+        let entered = match self {
             // Only a configuration that is found by lookup depends on the working directory.
             Self::ErroredState(directory) | Self::EncryptedPush { directory, .. }
                 if keyhost == "keyhost"
                     && !directory.as_os_str().is_empty()
                     && matches!(find_config(directory), Ok(Some(_))) =>
             {
-                let change = format!("run `cd {} && ", quote(directory));
-                self.plain_message(true, quote)
-                    .replacen("run `", &change, 1)
+                Some(directory)
             }
-            _ => self.text(keyhost, false, quote),
-        }
+            _ => None,
+        };
+
+        let cd = entered.map_or_else(String::new, |path| format!("cd {} && ", quote(path)));
+        self.compose(&cd, keyhost, entered.is_some(), quote)
+            .to_string()
     }
 
     /// Like [`Finding::message`], for a caller that completes the commands itself. `is_beside` says
     /// that they will run in the directory of the finding's file.
     #[doc(hidden)]
-    pub fn plain_message(&self, is_beside: bool, quote: fn(&Path) -> String) -> String {
-        self.text("keyhost", is_beside, quote)
+    pub fn explain_with(&self, is_beside: bool, quote: fn(&Path) -> String) -> Message {
+        self.compose("", "keyhost", is_beside, quote)
     }
 
-    fn text(&self, keyhost: &str, is_beside: bool, quote: fn(&Path) -> String) -> String {
+    /// The text of [`Finding::explain_with`].
+    #[doc(hidden)]
+    pub fn plain_message(&self, is_beside: bool, quote: fn(&Path) -> String) -> String {
+        self.explain_with(is_beside, quote).to_string()
+    }
+
+    /// `cd` precedes the command that pushes a state.
+    fn compose(
+        &self,
+        cd: &str,
+        keyhost: &str,
+        is_beside: bool,
+        quote: fn(&Path) -> String,
+    ) -> Message {
         let shown = shown_text::path;
         let file = |path: &Path| match path.file_name() {
             Some(name) if is_beside => quote(Path::new(name)),
@@ -105,7 +120,7 @@ impl Finding {
             }
         };
 
-        let message = match self {
+        match self {
             Self::UnencryptedState(path) => {
                 message!(
                     "{} is not encrypted yet",
@@ -132,9 +147,10 @@ impl Finding {
                 message!("the state in {} is not encrypted", module_name(module))
                     .help(neighbour::advice(module))
             }
-            Self::Unreadable(text) | Self::DamagedState(text) => return text.clone(),
+            Self::Unreadable(text) => Message::parse(text),
+            Self::DamagedState(message) => message.clone(),
             Self::PlaintextBackend(kind) => {
-                return UnitError::PlaintextBackend { kind: kind.clone() }.to_string();
+                UnitError::PlaintextBackend { kind: kind.clone() }.explain()
             }
             Self::ErroredState(directory) => {
                 let path = directory.join(ERRORED_STATE);
@@ -143,7 +159,7 @@ impl Finding {
                 message!(
                     "{} is encrypted, and `tofu state push` accepts only unencrypted input",
                     shown(&path),
-                    help = "once the backend works again, run `{keyhost} state decrypt {file} | {keyhost} exec -- {tofu} state push -`"
+                    help = "once the backend works again, run `{cd}{keyhost} state decrypt {file} | {keyhost} exec -- {tofu} state push -`"
                 )
             }
             Self::EncryptedPush {
@@ -171,7 +187,7 @@ impl Finding {
                 message!(
                     "{} is encrypted, and `tofu state push` accepts only unencrypted input",
                     shown(&path),
-                    help = "run `{move_aside}{keyhost} state decrypt {file} | {keyhost} exec -- {tofu} state push{force} -`"
+                    help = "run `{cd}{move_aside}{keyhost} state decrypt {file} | {keyhost} exec -- {tofu} state push{force} -`"
                 )
             }
             Self::ModuleFallback(method) => message!(
@@ -209,7 +225,6 @@ impl Finding {
                 cause = "keyhost's configuration has a sensitive variable of that name, so keyhost hides its value",
                 help = "if the module no longer uses the variable, delete it from the module; otherwise rename one of the two variables"
             ),
-        };
-        message.to_string()
+        }
     }
 }
