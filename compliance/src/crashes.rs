@@ -3,20 +3,21 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use keyhost_policy::log::Crash;
+use keyhost_sandbox::fault::Fault;
 
 /// The maximum number of different traps that are kept.
 const MAXIMUM_TRAPS: usize = 64;
 
 /// Checks share the results of calls and tolerate some crashes, so a crash belongs to the check
-/// whose result names it.
+/// whose result quotes the error of its call. The public `Finding` can hold nothing but that text.
 #[derive(Default)]
 pub(crate) struct Crashes(Mutex<State>);
 
 #[derive(Default)]
 struct State {
     running_check: &'static str,
-    /// The first trap for each reason and innermost function.
-    traps: Vec<Crash>,
+    /// The first trap for each error.
+    traps: Vec<(Fault, Crash)>,
     /// The first exceeded limit of each check. Their errors name no function to tell them apart.
     limits: Vec<(&'static str, Crash)>,
 }
@@ -27,12 +28,14 @@ impl Crashes {
     }
 
     pub(crate) fn record(&self, crash: &Crash) {
+        let fault = Fault::Trap {
+            reason: crash.reason.clone(),
+            function: crash.backtrace.first().cloned(),
+        };
+
         let traps = &mut self.state().traps;
-        let is_new = !traps
-            .iter()
-            .any(|known| identity(known).eq(identity(crash)));
-        if is_new && traps.len() < MAXIMUM_TRAPS {
-            traps.push(crash.clone());
+        if traps.len() < MAXIMUM_TRAPS && traps.iter().all(|(known, _)| *known != fault) {
+            traps.push((fault, crash.clone()));
         }
     }
 
@@ -50,7 +53,8 @@ impl Crashes {
         let trap = state
             .traps
             .iter()
-            .find(|crash| identity(crash).all(|part| result.contains(part)));
+            .find(|(fault, _)| result.contains(&fault.to_string()))
+            .map(|(_, crash)| crash);
         let limit = state
             .limits
             .iter()
@@ -63,11 +67,6 @@ impl Crashes {
     fn state(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
-
-/// The parts of a trap that the error of its call shows.
-fn identity(crash: &Crash) -> impl Iterator<Item = &String> {
-    [&crash.reason].into_iter().chain(crash.backtrace.first())
 }
 
 /// The `test.sh` of generated projects reads the first line, and the lines of the log. Every line

@@ -160,11 +160,6 @@ pub(crate) fn explain(error: &anyhow::Error) -> Message {
     explain_one(&**error).causes(error.chain().skip(1).map(explain_one))
 }
 
-/// The message behind a released interface of the library that has only a `String` for it.
-pub(crate) fn from_text(text: &str) -> Message {
-    Message::parse(text)
-}
-
 /// Like [`explain`], with general advice if no cause has any.
 pub(crate) fn with_help(error: &anyhow::Error) -> Message {
     explain(error).or_help(general_help(error))
@@ -175,7 +170,8 @@ pub(crate) fn one_line(error: &anyhow::Error) -> String {
     explain(error).one_line()
 }
 
-/// `anyhow` erases the type of an error, so this lists the types with advice that commands return.
+/// `anyhow` erases the type of an error, so this lists the types with advice that commands
+/// can get. The `source` test checks that the list is complete.
 fn explain_one(error: &(dyn Error + 'static)) -> Message {
     macro_rules! try_types {
         ($($kind:ty),* $(,)?) => {
@@ -192,7 +188,8 @@ fn explain_one(error: &(dyn Error + 'static)) -> Message {
         io::Error,
         keyhost::Error,
         keyhost::TeamError,
-        keyhost::ProviderError,
+        keyhost_native::Error,
+        keyhost::key_provider::KeyError,
         keyhost::inventory::Gap,
         keyhost::tofu::RekeyError,
         keyhost::tofu::TofuError,
@@ -204,6 +201,9 @@ fn explain_one(error: &(dyn Error + 'static)) -> Message {
         keyhost_policy::limits::LimitExceeded,
         keyhost_sandbox::component::imports::InterfaceError,
         keyhost_sandbox::plugins::error::CallError,
+        keyhost_sandbox::fault::Fault,
+        keyhost_secrets::crypto::CryptoError,
+        keyhost_secrets::crypto::kdf::BudgetError,
         keyhost_storage::StorageError,
         ConfigError,
         EnvelopeError,

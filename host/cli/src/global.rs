@@ -32,7 +32,6 @@ use serde_json::{Map, Value};
 
 use crate::cli::values::variable;
 use crate::cli::{Global, Search};
-use crate::error::from_text;
 use crate::stderr::{self, StderrLog};
 use crate::{advice, files};
 
@@ -216,7 +215,7 @@ impl Global {
 
         advice::add_config(&config, &self.var);
         for warning in config.warnings() {
-            stderr::warning(&from_text(warning));
+            stderr::warning(&Message::parse(warning));
         }
         Ok(config)
     }
@@ -428,7 +427,7 @@ struct Terminal;
 
 impl Callbacks for Terminal {
     fn warn(&self, message: &str) {
-        stderr::warning(&from_text(message));
+        stderr::warning(&Message::parse(message));
     }
 
     fn warn_message(&self, warning: &Message) {

@@ -15,7 +15,7 @@ use keyhost_secrets::{shown_text, terminal};
 use crate::advice::{self, Advice};
 use crate::cli::LogLevel;
 use crate::color::Color;
-use crate::error::{from_text, with_help};
+use crate::error::with_help;
 
 static COPIES_WARNINGS: AtomicBool = AtomicBool::new(false);
 static COPIES_ERRORS: AtomicBool = AtomicBool::new(false);
@@ -110,7 +110,7 @@ pub(crate) fn warning_once(message: &str) {
         .unwrap_or_else(PoisonError::into_inner)
         .insert(message.to_owned());
     if is_new {
-        warning(&from_text(message));
+        warning(&Message::parse(message));
     }
 }
 
@@ -186,7 +186,7 @@ impl StderrLog {
 
 impl LogSink for StderrLog {
     fn warn(&self, subject: &str, message: &str) {
-        warning(&message!("{subject}: ", then = from_text(message)));
+        warning(&message!("{subject}: ", then = Message::parse(message)));
     }
 
     fn crash(&self, component: &str, crash: &Crash) {

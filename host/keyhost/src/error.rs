@@ -6,6 +6,7 @@ pub(crate) mod unit;
 
 use keyhost_config::reference::Address;
 use keyhost_config::source::ConfigError;
+use keyhost_native::RESTART_AFTER_LOGIN;
 use keyhost_policy::host_name::HostName;
 use keyhost_secrets::message::message;
 use serde::{Deserialize, Serialize};
@@ -294,6 +295,29 @@ impl Error {
         }
     }
 
+    /// Whether a login is missing, has expired or was rejected.
+    pub(crate) fn needs_login(&self) -> bool {
+        // A provider's error holds only a `String`, and an agent's only a message, so this shared
+        // piece of advice stands for the cause.
+        let message = self.explain();
+        message
+            .advice()
+            .iter()
+            .any(|help| help == RESTART_AFTER_LOGIN)
+    }
+
+    /// Whether the grant `choose_keys` would make the host accept the key.
+    fn lacks_choose_keys(&self) -> bool {
+        match self {
+            Self::Weak { weakness, .. } => *weakness == Weakness::Concealed,
+            Self::NoKey { cause, .. } => cause.lacks_choose_keys(),
+            Self::Closed { attempts, .. } => {
+                matches!(&attempts[..], [(_, cause)] if cause.lacks_choose_keys())
+            }
+            _ => false,
+        }
+    }
+
     /// The advice if a provider or its service failed to decrypt, which is no sign of a wrong
     /// passphrase.
     pub(crate) fn provider_help(&self) -> Option<&'static str> {
@@ -314,7 +338,7 @@ impl Error {
     pub fn help(&self) -> Option<&'static str> {
         Some(match self {
             // Someone else may have planted the store's key, which the grant would then accept.
-            Self::StorageKey(cause) if cause.help() == Some(GRANT_CHOOSE_KEYS) => CHECK_SETTINGS,
+            Self::StorageKey(cause) if cause.lacks_choose_keys() => CHECK_SETTINGS,
             Self::NoKey { cause, .. } | Self::StorageKey(cause) => return cause.help(),
             _ if self.blame() != Blame::Other => return self.blame().help(),
             Self::Unusable { cause, .. } | Self::Call { cause, .. } => match cause {

@@ -116,9 +116,7 @@ impl Fault {
     /// Reports to the log where a limit stopped the guest, if it was running.
     fn limit(exceeded: LimitExceeded, error: &wasmtime::Error, store: &mut Store<State>) -> Self {
         if error.is::<WasmBacktrace>() {
-            let message = exceeded.to_string();
-            let reason = message.lines().next().unwrap_or_default();
-            let crash = crash(reason, error, store.data_mut());
+            let crash = crash(exceeded.explain().summary(), error, store.data_mut());
             let sandbox = &store.data().sandbox;
             sandbox.log.limit_exceeded(&sandbox.component, &crash);
         }

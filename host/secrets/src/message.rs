@@ -26,6 +26,9 @@ pub struct Message {
     summary: String,
     causes: Vec<String>,
     advice: Vec<String>,
+    /// How many bytes at the end of the summary are its place, from `at`.
+    #[serde(skip)]
+    place_length: usize,
 }
 
 impl std::error::Error for Message {}
@@ -85,6 +88,10 @@ impl Message {
     #[must_use]
     pub fn then(mut self, rest: &(impl Explain + ?Sized)) -> Self {
         let rest = rest.explain();
+        if self.causes.is_empty() {
+            self.place_length = rest.place_length;
+        }
+
         *self.last_line() += &rest.summary;
         self.causes.extend(rest.causes);
         rest.advice.into_iter().fold(self, Self::help)
@@ -117,6 +124,7 @@ impl Message {
     }
 
     /// Replaces each piece of advice.
+    #[doc(hidden)]
     #[must_use]
     pub fn map_advice(mut self, replace: impl Fn(&str) -> String) -> Self {
         let advice = mem::take(&mut self.advice);
@@ -129,6 +137,7 @@ impl Message {
     /// Removes `subject` from the start of the summary, for a caller that names the subject itself.
     #[must_use]
     pub fn without_subject(mut self, subject: &str) -> Self {
+        self.place_length = 0;
         let summary = mem::take(&mut self.summary);
         let rest = summary.strip_prefix(&format!("{subject}: "));
         self.summary = rest.unwrap_or(&summary).to_owned();
@@ -140,6 +149,25 @@ impl Message {
     #[must_use]
     pub fn without_suffix(mut self, suffix: &str) -> Self {
         self.summary = self.summary.trim_end_matches(suffix).to_owned();
+        self.place_length = 0;
+        self
+    }
+
+    /// Ends the summary with words that only say where the failure happened, such as ` in app`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn at(mut self, place: &str) -> Self {
+        self.summary += place;
+        self.place_length = place.len();
+        self
+    }
+
+    /// Drops what [`Message::at`] added, so that one failure compares equal in several places.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn without_place(mut self) -> Self {
+        let length = mem::take(&mut self.place_length);
+        self.summary.truncate(self.summary.len() - length);
         self
     }
 

@@ -21,7 +21,7 @@ use zeroize::Zeroizing;
 use crate::advice::{self, Advice};
 use crate::cli::team::{Revoked, Team, TeamAdd, TeamCommand, TeamRetire, search_for};
 use crate::cli::{Format, Global};
-use crate::error::{UsageError, from_text};
+use crate::error::UsageError;
 use crate::{files, modules, stderr};
 use editable::Editable;
 
@@ -413,7 +413,7 @@ fn retire(global: &Global, key: &TeamKey<'_>, command: &TeamRetire) -> anyhow::R
         let advice = shared.clone().about(&entry.directory, None);
         let complete = |line: &str| advice.complete(line);
         if let Some(warning) = retirement.examine_with_advice(&mut inventory, entry, complete) {
-            stderr::warning(&from_text(&warning));
+            stderr::warning(&Message::parse(&warning));
         }
         modules::check_interrupt()?;
     }

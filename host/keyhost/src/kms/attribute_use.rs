@@ -34,7 +34,8 @@ impl KmsComponent {
 
         // An optional attribute can legitimately have no effect: another attribute might override
         // its default, or its value might just be copied into the metadata as a label.
-        let is_label = stored.is_some_and(|stored| stored.contains(&value.to_string()));
+        let metadata = stored.and_then(|stored| serde_json::from_str(stored).ok());
+        let is_label = metadata.is_some_and(|metadata| has_copy(&metadata, value));
         let is_required = self.declared.attribute(name)?.required;
         let must_have_effect = is_required || !is_label && !self.is_default(name, value);
 
@@ -66,6 +67,20 @@ impl KmsComponent {
         }
 
         has_effect
+    }
+}
+
+/// Whether `metadata` has `value` at any depth, as a field's name or value, or as part of one.
+fn has_copy(metadata: &Value, value: &Value) -> bool {
+    match metadata {
+        _ if metadata == value => true,
+        Value::Number(number) => number.to_string().contains(&value.to_string()),
+        Value::String(text) => text.contains(&value.to_string()),
+        Value::Array(items) => items.iter().any(|item| has_copy(item, value)),
+        Value::Object(fields) => fields
+            .iter()
+            .any(|(name, field)| has_copy(&name.as_str().into(), value) || has_copy(field, value)),
+        _ => false,
     }
 }
 

@@ -191,6 +191,7 @@ impl Agent {
     }
 
     /// Like [`Agent::warn_once`], and keeps the warning's advice as data.
+    #[doc(hidden)]
     pub fn warn(&self, warning: &Message) {
         if lock(&self.warnings).insert(warning.to_string()) {
             self.options.callbacks.warn_message(warning);

@@ -10,10 +10,14 @@ const RENDERER: [&str; 2] = [
 ];
 
 /// The files that call `Message::parse`, because a released interface there has a whole message in a
-/// `String`. New interfaces take a `Message`, so this list must not grow.
-const ADAPTERS: [&str; 21] = [
+/// `String`. A new interface must take a `Message` instead.
+const ADAPTERS: [&str; 25] = [
     "compliance/src/untrusted.rs",
-    "host/cli/src/error.rs",
+    "host/cli/src/commands/state/rewrite.rs",
+    "host/cli/src/commands/status/text.rs",
+    "host/cli/src/commands/team.rs",
+    "host/cli/src/global.rs",
+    "host/cli/src/stderr.rs",
     "host/config/src/source.rs",
     "host/keyhost/src/error.rs",
     "host/keyhost/src/error/tofu.rs",
@@ -72,9 +76,13 @@ fn sources(directory: &Path) -> Vec<PathBuf> {
     files
 }
 
+fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
+}
+
 /// The files, other than the renderer, with a line of code for which `matches` is true.
 fn files_with(matches: fn(&str) -> bool) -> Vec<String> {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let root = root();
     let files = ["compliance", "host"].map(|it| sources(&root.join(it)));
     let mut found = Vec::new();
     for file in files.concat() {
@@ -116,6 +124,52 @@ fn no_error_spells_out_a_cause() {
 #[test]
 fn only_released_interfaces_parse_a_message() {
     assert_eq!(files_with(|line| line.contains("Message::parse")), ADAPTERS);
+}
+
+/// The names of a file's types that have this visibility, and implement `Explain`.
+fn explained_types<'a>(text: &'a str, visibility: &str) -> impl Iterator<Item = &'a str> {
+    text.lines()
+        .filter_map(|line| line.strip_prefix("impl Explain for ")?.strip_suffix(" {"))
+        .filter(move |name| {
+            text.contains(&format!("{visibility}enum {name} "))
+                || text.contains(&format!("{visibility}struct {name}"))
+        })
+}
+
+/// A type that is missing from that list would lose its advice in `anyhow`.
+#[test]
+fn the_program_explains_every_error_type() {
+    let mut expected = Vec::new();
+    for file in files_with(|line| line.starts_with("impl Explain for ")) {
+        // A `Warning` is no error, and the program does not depend on `keyhost-http`.
+        if !file.ends_with("file/warning.rs") && !file.starts_with("host/http/") {
+            // The program can get any type of its own.
+            let visibility = if file.starts_with("host/cli/") {
+                ""
+            } else {
+                "pub "
+            };
+            let text = fs::read_to_string(root().join(file)).expect("readable");
+            expected.extend(explained_types(&text, visibility).map(str::to_owned));
+        }
+    }
+    assert!(expected.len() > 10, "{expected:?}");
+
+    let program = fs::read_to_string(root().join("host/cli/src/error.rs")).expect("readable");
+    let mut listed: Vec<_> = program
+        .split("try_types!(")
+        .skip(1)
+        .filter_map(|rest| rest.split(')').next())
+        .flat_map(|list| list.split(',').map(str::trim))
+        .filter(|path| *path != "io::Error")
+        .filter_map(|path| path.rsplit("::").next())
+        .collect();
+
+    // Several crates have an `Error`, so each entry counts only once.
+    for name in expected {
+        let position = listed.iter().position(|other| *other == name);
+        listed.remove(position.unwrap_or_else(|| panic!("add {name} to `explain_one`")));
+    }
 }
 
 #[test]

@@ -34,6 +34,20 @@ fn only_advice_is_replaced() {
 }
 
 #[test]
+fn one_failure_in_two_places_is_equal_without_them() {
+    let failure = |place| message!("a: ", then = message!("b", help = "x").at(place));
+    assert_eq!(failure(" in é").summary(), "a: b in é");
+    assert_eq!(
+        failure(" in é").without_place(),
+        failure("").without_place()
+    );
+    assert_eq!(
+        failure(" in c").then("!").without_place().summary(),
+        "a: b in c!"
+    );
+}
+
+#[test]
 fn an_io_error_keeps_the_advice_of_its_message() {
     assert_eq!(io::Error::other(nested()).explain(), nested());
 }

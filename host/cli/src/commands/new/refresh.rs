@@ -19,7 +19,7 @@ const MAXIMUM_SIZE: usize = 1 << 20;
 /// as keyhost wrote them are replaced or removed. If any other is in the way, nothing changes.
 pub(super) fn update(directory: &Path) -> anyhow::Result<bool> {
     let shown = |name: &str| files::shown(&directory.join(name));
-    let manifest = read(directory, MANIFEST)?.with_context(|| {
+    let manifest = read(directory, MANIFEST)?.ok_or_else(|| {
         message!(
             "{} does not exist",
             shown(MANIFEST),
@@ -27,7 +27,7 @@ pub(super) fn update(directory: &Path) -> anyhow::Result<bool> {
             help = "a project from before {DIRECTORY} builds as it is; to update it, copy its sources and cases into a new one"
         )
     })?;
-    let (old, new) = parse(&manifest).with_context(|| {
+    let (old, new) = parse(&manifest).ok_or_else(|| {
         message!(
             "{} is damaged, or from a newer keyhost",
             shown(MANIFEST),

@@ -132,8 +132,9 @@ fn pull(global: &Global, config: &Config, names: &[String], prefix: &str) -> any
 fn compile(global: &Global, component: &ComponentConfig) {
     if let Err(error) = crate::commands::precompile::ensure_cached(global, component) {
         stderr::warning(&message!(
-            "\"{}\" was not compiled: {error}",
-            component.name
+            "\"{}\" was not compiled: ",
+            component.name,
+            then = explain(&error)
         ));
     }
 }

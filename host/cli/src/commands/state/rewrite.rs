@@ -12,7 +12,7 @@ use keyhost::key_provider::metadata::StoredMetadata;
 use keyhost::state::Sealed;
 use keyhost::unit::StatePaths;
 use keyhost_config::Config;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Message, message};
 
 use super::Targets;
 use super::batch::{Batch, Bytes, with_bytes};
@@ -143,7 +143,7 @@ fn check_encryption(
         let name = files::shown(replaced);
         stderr::warning(&message!(
             "replacing {name} with a file that you cannot decrypt",
-            cause = reason
+            cause = Message::parse(&reason)
         ));
     }
     Ok(())

@@ -13,7 +13,6 @@ use keyhost_secrets::shown_text;
 use crate::advice::{self, Advice};
 use crate::cli::{self, Global};
 use crate::color::Color;
-use crate::error::from_text;
 use crate::files;
 use crate::modules::Place;
 
@@ -70,7 +69,7 @@ impl Keys {
 
         let advice = place.advice();
         for problem in &status.problems {
-            let problem = advice.complete_help(&from_text(problem));
+            let problem = advice.complete_help(&Message::parse(problem));
             text += &format_row("problem", &problem.to_string());
         }
         text
@@ -112,7 +111,7 @@ pub(super) fn drop_retired_advice(status: &mut Status) {
 
     let general = TeamError::Retired(team.generation).explain();
     for problem in &mut status.problems {
-        let message = from_text(problem);
+        let message = Message::parse(problem);
         let mut advice = message.advice().to_vec();
         advice.retain(|line| !general.advice().contains(line));
         *problem = advice

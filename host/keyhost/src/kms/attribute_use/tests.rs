@@ -37,3 +37,23 @@ fn the_variations_of_a_string_change_its_last_middle_or_first_character() {
         ["xx-x-xa", "xx-a-xx", "ax-x-xx"]
     );
 }
+
+#[test]
+fn a_label_is_found_however_the_metadata_spells_it() {
+    let metadata =
+        serde_json::from_str(r#"{"a": [{"b": "caf\u00e9"}], "c": "aes-256", "d": 1, "v7": 45}"#)
+            .expect("JSON");
+    for label in [
+        json!("café"),
+        json!(256),
+        json!("d"),
+        json!(7),
+        json!(4),
+        json!([{"b": "café"}]),
+    ] {
+        assert!(has_copy(&metadata, &label), "{label}");
+    }
+    for other in [json!("aes"), json!(128), json!(true)] {
+        assert!(!has_copy(&metadata, &other), "{other}");
+    }
+}

@@ -14,8 +14,7 @@ use keyhost_config::outline::{Outline, OwnMethod};
 use keyhost_config::reference::Address;
 use keyhost_config::target::{NamedMethod, TargetName};
 use keyhost_config::template::quote;
-use keyhost_native::RESTART_AFTER_LOGIN;
-use keyhost_secrets::message::{Explain, Message, message, shell_word};
+use keyhost_secrets::message::{Message, message, shell_word};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text::{self, sanitize};
 
@@ -335,11 +334,14 @@ fn relatives(agent: &Agent, resolved: &Resolved<'_>) -> Relatives {
 }
 
 fn subject(unit: &Unit, target: &TargetName) -> String {
-    let kind = match target {
+    kind_of_data(target) + &module_suffix(unit)
+}
+
+fn kind_of_data(target: &TargetName) -> String {
+    match target {
         TargetName::Remote(_) => "a terraform_remote_state".to_owned(),
         other => format!("the {other}"),
-    };
-    kind + &module_suffix(unit)
+    }
 }
 
 /// An attempt to decrypt in which every key failed.
@@ -360,9 +362,9 @@ impl Undecryptable<'_> {
         let Resolved {
             call, caller, unit, ..
         } = self.resolved;
-        let subject = subject(unit, &call.target);
         let config = shown_text::path(self.session.path());
-        let message = self.describe(message!("{config} cannot decrypt {subject}"));
+        let summary = message!("{config} cannot decrypt {}", kind_of_data(&call.target));
+        let message = self.describe(summary.at(&module_suffix(unit)));
 
         agent
             .journal
@@ -432,11 +434,7 @@ impl Undecryptable<'_> {
                 TeamError::UnknownGeneration { .. } | TeamError::NewerGeneration { .. },
             ) => false,
             Error::Team(_) | Error::Config(_) => true,
-            other => other
-                .explain()
-                .advice()
-                .iter()
-                .any(|help| help == RESTART_AFTER_LOGIN),
+            other => other.needs_login(),
         })
     }
 
@@ -573,7 +571,6 @@ impl Undecryptable<'_> {
 
     /// For a state that has yet to be migrated. That it lacks keyhost's metadata explains nothing.
     fn for_migration(&self) -> Message {
-        let subject = subject(&self.resolved.unit, &TargetName::State);
         let providers = self
             .candidates
             .iter()
@@ -582,11 +579,12 @@ impl Undecryptable<'_> {
             .map(|names| format!("it was encrypted with {}", listed(&names)));
 
         message!(
-            "the migration's method cannot decrypt {subject}",
+            "the migration's method cannot decrypt the state",
             causes = providers,
             help = "check the old passphrase or key, and that `--migrate-from method.TYPE.NAME` names the method that encrypted the state",
             help = "if the state was written under `keyhost exec`, copy that method and its key provider into keyhost.hcl as a fallback, unset TF_ENCRYPTION, and rekey without the option"
         )
+        .at(&module_suffix(&self.resolved.unit))
     }
 
     /// The state's method in a block that Terragrunt has generated, where the user does not see it.

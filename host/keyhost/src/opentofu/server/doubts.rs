@@ -121,7 +121,7 @@ impl Doubts {
     /// The first line of a message about the inputs.
     pub(super) fn summary(&self) -> Message {
         let module = module_name(&self.module);
-        message!("keyhost and tofu may select different keys in {module}")
+        message!("keyhost and tofu may select different keys").at(&format!(" in {module}"))
     }
 
     /// Compares the inputs of the providers at `addresses` with those of `tofu`.

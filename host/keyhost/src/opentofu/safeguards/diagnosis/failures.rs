@@ -39,11 +39,7 @@ pub fn failures_with_sessions(agent: &Agent) -> Vec<(Message, Option<Arc<Session
             // A `team` command in that quotation works only in the module's directory.
             let is_needed = is_needed || error.may_suggest_team_command && module != ".";
 
-            let reason = error
-                .message
-                .clone()
-                .without_suffix(&format!(" of {module}"))
-                .without_suffix(&format!(" in {module}"));
+            let reason = error.message.clone().without_place();
             places
                 .entry(reason.clone())
                 .or_insert_with(|| (directory.clone(), workspace.clone()));
