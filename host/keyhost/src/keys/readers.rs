@@ -20,8 +20,8 @@ pub use keyhost_native::Recipient;
 /// The name of the metadata entry that holds the data key, encrypted to the recovery recipients.
 pub const RECOVERY_KEY: &str = "keyhost.recovery";
 
-/// The maximum number of metadata entries whose recipients are collected. This bounds the work and
-/// output that untrusted metadata can cause.
+/// The maximum number of metadata entries whose recipients are collected. This bounds the output
+/// that untrusted metadata can cause.
 const MAXIMUM_ENTRIES: usize = 16;
 /// The maximum total size of an envelope's metadata, in bytes. Larger metadata is not parsed, so no
 /// readers are reported for it.

@@ -1,4 +1,4 @@
-//! A record of `tofu`'s requests to the agent.
+//! A record of `tofu`'s requests to the agent, and the limits that `rekey` puts on them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;

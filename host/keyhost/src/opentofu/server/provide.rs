@@ -110,9 +110,8 @@ impl KeyRequest<'_> {
         let unused = Secret::new(random::bytes(32).map_err(failure)?);
 
         match &call.role {
-            // `Decryption::Never` means that an agent is rewriting the state, but that agent has
-            // stopped. This process lacks the agent's variables, so it could derive a different
-            // key.
+            // Only an agent that rewrites a state asks for `Decryption::Never`. If it has stopped,
+            // this process lacks its variables, and so could derive a different key.
             Role::Write {
                 decryption: Decryption::Never,
                 ..

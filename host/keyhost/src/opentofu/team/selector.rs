@@ -20,7 +20,7 @@ pub struct Selector {
     pub config: PathBuf,
     /// Whether variables or the workspace choose the file.
     pub varies: bool,
-    /// The workspace, if it chooses the file and is not the default one.
+    /// The workspace, if it may choose the file and is not the default one.
     pub workspace: Option<String>,
     /// The location's `var_files`, if they may choose the file.
     pub var_files: Vec<PathBuf>,
