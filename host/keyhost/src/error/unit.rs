@@ -289,37 +289,27 @@ impl Explain for UnitError {
                 "the module has states in several locations",
                 help = "use `keyhost::inventory::Inventory`"
             ),
-            Self::IncompleteSearch(directory) => message!(
-                "cannot tell which keyhost.hcl applies to {}",
-                shown(directory),
-                cause = "no parent directory has one, and the search for others is incomplete",
-                cause = CUT_OFF,
-                help = "add a keyhost.hcl to the module, or pass --config"
-            ),
-            Self::UnknownConfiguration(directory) => message!(
-                "cannot tell which keyhost.hcl applies to {}",
-                shown(directory),
-                cause = "no parent directory has one, and the repository has several",
-                help = "add a keyhost.hcl to the module or to a parent directory in its repository"
-            ),
-            Self::UnsearchedConfiguration { directory, config } => message!(
-                "cannot tell which keyhost.hcl applies to {}",
-                shown(directory),
-                cause = format!(
+            Self::IncompleteSearch(directory) => unclear_configuration(directory)
+                .cause("no parent directory has one, and the search for others is incomplete")
+                .cause(CUT_OFF)
+                .help("add a keyhost.hcl to the module, or pass --config"),
+            Self::UnknownConfiguration(directory) => unclear_configuration(directory)
+                .cause("no parent directory has one, and the repository has several")
+                .help("add a keyhost.hcl to the module or to a parent directory in its repository"),
+            Self::UnsearchedConfiguration { directory, config } => unclear_configuration(directory)
+                .cause(&format!(
                     "{} is above it, but parents are searched only inside a Git repository",
                     shown(config)
-                ),
-                help = "start keyhost in that file's directory, or run `git init` there"
-            ),
-            Self::NeighbouringConfiguration { directory, other } => message!(
-                "cannot tell which keyhost.hcl applies to {}",
-                shown(directory),
-                cause = format!(
-                    "no parent directory has one, and {} could apply as well",
-                    shown(other)
-                ),
-                help = "give the module its own keyhost.hcl"
-            ),
+                ))
+                .help("start keyhost in that file's directory, or run `git init` there"),
+            Self::NeighbouringConfiguration { directory, other } => {
+                unclear_configuration(directory)
+                    .cause(&format!(
+                        "no parent directory has one, and {} could apply as well",
+                        shown(other)
+                    ))
+                    .help("give the module its own keyhost.hcl")
+            }
             Self::OtherRepository {
                 directory,
                 repository,
@@ -332,15 +322,12 @@ impl Explain for UnitError {
                 ),
                 help = "add a keyhost.hcl to that repository"
             ),
-            Self::LinkedUnit { unit, config } => message!(
-                "cannot tell which keyhost.hcl applies to {}",
-                shown(unit),
-                cause = format!(
+            Self::LinkedUnit { unit, config } => unclear_configuration(unit)
+                .cause(&format!(
                     "it is below {}, but a symbolic link leads out of that directory",
                     shown(config)
-                ),
-                help = "replace the link with a unit whose terragrunt.hcl includes the shared one"
-            ),
+                ))
+                .help("replace the link with a unit whose terragrunt.hcl includes the shared one"),
             Self::OmittedConfiguration(config) => message!(
                 "the sparse checkout lacks {}, which chooses the key",
                 shown(config),
@@ -477,4 +464,11 @@ impl Explain for UnitError {
             ),
         }
     }
+}
+
+fn unclear_configuration(directory: &Path) -> Message {
+    message!(
+        "cannot tell which keyhost.hcl applies to {}",
+        shown(directory)
+    )
 }
