@@ -14,6 +14,7 @@ mod discovery;
 mod evidence;
 mod locate;
 mod scan;
+mod shared_locations;
 mod units;
 mod visit;
 

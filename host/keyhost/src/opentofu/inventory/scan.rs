@@ -10,7 +10,7 @@ use super::discovery::{Candidate, Found, search};
 use super::locate::{self, Located};
 use super::units::{self, Evaluated};
 use super::users::{SelectedFile, Use};
-use super::{Entry, Gap, Inventory, Location, Skipped, Verdict};
+use super::{Entry, Gap, Inventory, Location, Skipped, Verdict, shared_locations};
 use crate::error::{Result, UnitError};
 use crate::keys::cache::lock;
 use crate::opentofu::runner::terragrunt::Outputs;
@@ -18,7 +18,6 @@ use crate::opentofu::runner::variables::evaluated_variables;
 use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::gap::{Sign, Suggestion};
 use crate::opentofu::unit::lookup::Lookup;
-use crate::opentofu::unit::resolver::Unit;
 use crate::opentofu::unit::tree::STACK_DIRECTORY;
 use crate::paths::{canonical, identity};
 
@@ -63,7 +62,7 @@ impl Inventory<'_> {
         for server in &self.servers {
             lock(&server.agent().named).clone_from(&named);
         }
-        self.check_shared_locations(&mut entries);
+        shared_locations::check(self, &mut entries);
         self.skip_other_keys(&mut entries);
         entries
     }
@@ -298,43 +297,6 @@ impl Inventory<'_> {
         Judged { verdicts, gaps }
     }
 
-    /// Entries that share a location but not a configuration become unknown, because rekeying the
-    /// state for one would lock out the other. With one configuration, the later entry gets a gap,
-    /// because its real location may be another.
-    fn check_shared_locations(&self, entries: &mut [Entry]) {
-        let mut users: BTreeMap<String, Vec<User>> = BTreeMap::new();
-        for (position, entry) in entries.iter().enumerate() {
-            if let Verdict::Covered(location) = &entry.verdict
-                && let Ok(unit) = self.resolve(location)
-            {
-                users.entry(location.describe()).or_default().push(User {
-                    position,
-                    unit,
-                    is_declared: location.inner.is_declared,
-                });
-            }
-        }
-
-        for (location, users) in users {
-            for user in &users {
-                let entry = &mut entries[user.position];
-                let mut others = users.iter().filter(|other| user.shares_location(other));
-                let variant = &user.unit.loaded.variant;
-                if let Some(other) = others
-                    .clone()
-                    .find(|other| other.unit.loaded.variant != *variant)
-                {
-                    let other = other.unit.site.source().to_owned();
-                    let location = location.clone();
-                    let error = UnitError::SharedState { other, location };
-                    entry.verdict = Verdict::Unknown(error.into());
-                } else if let Some(first) = others.find(|other| other.position < user.position) {
-                    entry.gaps.extend(user.gap(first, &location));
-                }
-            }
-        }
-    }
-
     fn skip_other_keys(&mut self, entries: &mut [Entry]) {
         let Some(path) = self.key_file.clone() else {
             return;
@@ -446,36 +408,5 @@ impl Judged {
         self.gaps
             .push(Gap::new(&candidate.source, sign(suggestion)));
         self
-    }
-}
-
-/// A covered entry.
-struct User {
-    position: usize,
-    unit: Unit,
-    is_declared: bool,
-}
-
-impl User {
-    /// Both have the same description already.
-    fn shares_location(&self, other: &Self) -> bool {
-        let first = &self.unit.site.backend;
-        let second = &other.unit.site.backend;
-        // Local backends with the same `path` share the default workspace's state. `covers` would
-        // miss that if they differ in `workspace_dir`.
-        first.is_local() || first.covers(second) && second.covers(first)
-    }
-
-    /// Declarations settle a shared location, unless it comes from the environment, which may be
-    /// another one for each module.
-    fn gap(&self, other: &Self, location: &str) -> Option<Gap> {
-        let variable = self.unit.site.backend.location_variable();
-        let sign = Sign::SharedLocation {
-            other: other.unit.site.source().to_owned(),
-            location: location.to_owned(),
-            variable,
-        };
-        let is_settled = self.is_declared && other.is_declared && variable.is_none();
-        (!is_settled).then(|| Gap::new(self.unit.site.source(), sign))
     }
 }
