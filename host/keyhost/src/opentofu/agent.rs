@@ -9,6 +9,7 @@ pub(super) mod readers;
 pub(super) mod relatives;
 pub(super) mod running;
 pub(super) mod secrets;
+pub(super) mod watch;
 
 mod client;
 mod options;
@@ -50,6 +51,7 @@ use invocation::Invocation;
 use journal::{Event, Journal};
 use running::Running;
 use secrets::{enclosing, secret_variables};
+use watch::Watches;
 
 pub use client::Client;
 pub use options::Options;
@@ -70,6 +72,7 @@ pub struct Agent {
     /// command are meant for this configuration.
     pub(crate) named: Mutex<Option<PathBuf>>,
     pub(crate) journal: Journal,
+    pub(crate) watches: Watches,
     pub(super) running: Running,
     pub(super) was_used: AtomicBool,
     /// The configurations for which the agent has already warned that a file has changed.
@@ -111,6 +114,7 @@ impl Agent {
             callback_program: OnceLock::new(),
             named: Mutex::default(),
             journal: Journal::default(),
+            watches: Watches::default(),
             running: Running::default(),
             was_used: AtomicBool::new(false),
             outdated: Mutex::default(),

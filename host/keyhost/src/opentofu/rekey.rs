@@ -27,8 +27,8 @@ use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::terminal;
 
 use super::agent::Session;
-use super::agent::journal::Watch;
 use super::agent::readers::{access_changes, context_changes};
+use super::agent::watch::Watch;
 use super::encryption::{Access, Encryption};
 use super::git;
 use super::runner::first_keys::{FirstKeys, KeyDescription};
@@ -423,8 +423,8 @@ impl Module<'_> {
             loaded: Arc::clone(&intent.loaded),
         };
         let (write, _) = agent
-            .journal
-            .watching(&self.directory(), workspace, watch, || {
+            .watches
+            .apply(&self.directory(), workspace, watch, || {
                 self.observe(workspace, &writing, &arguments, lock_timeout)
             });
         let write = write?;

@@ -1,36 +1,25 @@
-//! A record of `tofu`'s requests to the agent, and the limits that `rekey` puts on them.
+//! A record of `tofu`'s requests to the agent.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Mutex;
 
 use keyhost_config::target::TargetName;
 use keyhost_secrets::message::Message;
-use keyhost_secrets::secret::Secret;
 
-use crate::error::{Result, failure};
 use crate::keys::cache::lock;
 use crate::keys::key_provider::metadata::StoredMetadata;
-use crate::keys::state::fields::Fields;
 use crate::opentofu::unit::caller::Caller;
-use crate::opentofu::unit::loader::Loaded;
 
 /// The maximum number of events kept. Beyond it, the oldest event is dropped.
 const MAXIMUM_EVENTS: usize = 4096;
-
-/// The error for a state that [`Watch::Allow`] does not allow.
-const NEW_FIELDS: &str = "the state has gained fields since keyhost checked it";
-
-/// The error for a configuration that [`Watch::Allow`] does not allow.
-const CHANGED_CONFIGURATION: &str = "the configuration has changed since keyhost checked the key";
 
 /// What `tofu` has requested, by directory and workspace.
 #[derive(Default)]
 pub(crate) struct Journal {
     pub(crate) activity: Mutex<BTreeMap<(PathBuf, String), Activity>>,
     pub(super) events: Mutex<Vec<Event>>,
-    watches: Mutex<BTreeMap<(PathBuf, String), Watch>>,
 }
 
 impl Journal {
@@ -75,71 +64,6 @@ impl Journal {
             .get_mut(&key)
             .map(|activity| mem::take(&mut activity.refusals))
             .unwrap_or_default()
-    }
-
-    /// Applies `watch` to the state of one directory and workspace while `run` runs. Also returns
-    /// the fields that were recorded.
-    pub(crate) fn watching<T>(
-        &self,
-        directory: &Path,
-        workspace: &str,
-        watch: Watch,
-        run: impl FnOnce() -> T,
-    ) -> (T, Option<Fields>) {
-        let key = (directory.to_owned(), workspace.to_owned());
-        lock(&self.watches).insert(key.clone(), watch);
-        let result = run();
-        match lock(&self.watches).remove(&key) {
-            Some(Watch::Record(fields)) => (result, fields),
-            _ => (result, None),
-        }
-    }
-
-    pub(crate) fn apply_watch(&self, caller: &Caller, state: &Secret) -> Result<()> {
-        let key = (caller.directory().to_owned(), caller.workspace().to_owned());
-        if !lock(&self.watches).contains_key(&key) {
-            return Ok(());
-        }
-        // `tofu` reports a state that is not JSON.
-        let Some(fields) = Fields::of(state.expose()) else {
-            return Ok(());
-        };
-
-        let is_withheld = match lock(&self.watches).get_mut(&key) {
-            Some(Watch::Record(recorded)) => {
-                *recorded = Some(fields);
-                false
-            }
-            Some(Watch::Allow { fields: kept, .. }) => !fields.are_among(kept),
-            None => false,
-        };
-        if is_withheld {
-            self.record(caller, |activity| activity.refusals.new_fields = true);
-            return Err(failure(NEW_FIELDS));
-        }
-        Ok(())
-    }
-
-    /// Fails if `rekey` has checked another configuration for the caller than `current`, which is
-    /// `None` if the configuration no longer loads.
-    pub(crate) fn check_configuration(
-        &self,
-        caller: &Caller,
-        current: Option<&Arc<Loaded>>,
-    ) -> Result<()> {
-        let key = (caller.directory().to_owned(), caller.workspace().to_owned());
-        let checked = match lock(&self.watches).get(&key) {
-            Some(Watch::Allow { loaded, .. }) => Arc::clone(loaded),
-            _ => return Ok(()),
-        };
-        if current.is_some_and(|current| Arc::ptr_eq(current, &checked)) {
-            return Ok(());
-        }
-
-        self.record(caller, |activity| {
-            activity.refusals.changed_configuration = true;
-        });
-        Err(failure(CHANGED_CONFIGURATION))
     }
 }
 
@@ -198,9 +122,9 @@ pub(crate) struct RequestError {
 pub(crate) struct Refusals {
     /// `tofu` tried to write with read-only access.
     pub(crate) write: bool,
-    /// The state had other fields than [`Watch::Allow`] allows.
+    /// The state had other fields than those that `rekey` checked.
     pub(crate) new_fields: bool,
-    /// The key would have come from another configuration than [`Watch::Allow`] allows.
+    /// The key would have come from another configuration than the one that `rekey` checked.
     pub(crate) changed_configuration: bool,
     /// The first error that `tofu` got while it rewrote the state.
     pub(crate) rekey: Option<Message>,
@@ -213,14 +137,6 @@ pub(crate) struct Overridden {
     pub(crate) setting: &'static str,
     /// The data directory that `tofu` used.
     pub(crate) data_directory: PathBuf,
-}
-
-/// What the agent does for `rekey` while it serves a `tofu`.
-pub(crate) enum Watch {
-    /// It records here the fields of the state that it decrypts.
-    Record(Option<Fields>),
-    /// It withholds a state with other fields than these, and a key from another configuration.
-    Allow { fields: Fields, loaded: Arc<Loaded> },
 }
 
 /// A request from `tofu`. An unencrypted or missing state causes no decryption event.

@@ -13,8 +13,8 @@ use crate::error::{RekeyError, Result, TofuError};
 use crate::keys::envelope::Contents;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::state::fields::Fields;
-use crate::opentofu::agent::journal::Watch;
 use crate::opentofu::agent::protocol::MAXIMUM_SIZE;
+use crate::opentofu::agent::watch::Watch;
 use crate::opentofu::encryption::Encryption;
 use crate::opentofu::runner::messages::find_state;
 use crate::opentofu::runner::module::Module;
@@ -51,8 +51,8 @@ pub(super) fn take_snapshot(
     let reading = module.read_only();
     let (snapshot, decrypted) =
         agent
-            .journal
-            .watching(&module.directory(), workspace, Watch::Record(None), || {
+            .watches
+            .apply(&module.directory(), workspace, Watch::Record(None), || {
                 pull(module, workspace, &reading, timeout, |read| {
                     read.error(READ_FAILED)
                 })

@@ -188,7 +188,9 @@ fn serve_call(
         Ok(_) => return Ok(Response::Declined),
         // keyhost runs this `tofu` itself, and needs the agent to see all of its requests.
         Err(error) if call.expected.is_some() => {
-            agent.journal.check_configuration(caller, None)?;
+            agent
+                .watches
+                .check_configuration(&agent.journal, caller, None)?;
             return Err(error);
         }
         Err(_) => {
@@ -203,8 +205,8 @@ fn serve_call(
         }
     };
     agent
-        .journal
-        .check_configuration(caller, Some(&unit.loaded))?;
+        .watches
+        .check_configuration(&agent.journal, caller, Some(&unit.loaded))?;
     lock(&agent.outdated).remove(&unit.loaded.variant.identity);
 
     let session = agent.session(&unit.loaded);
@@ -537,7 +539,9 @@ fn respond_to_tofu(
         }
         Role::Decrypt => {
             let plaintext = decrypt(agent, resolved, payload)?;
-            agent.journal.apply_watch(resolved.caller, &plaintext)?;
+            agent
+                .watches
+                .check_state(&agent.journal, resolved.caller, &plaintext)?;
             *payload = plaintext.into_bytes();
 
             if call.target == TargetName::State {
