@@ -50,8 +50,8 @@ pub use cleanup::Cleanup;
 pub use exposure::Exposures;
 pub use new_member::NewMember;
 pub use remove::Confirm;
-pub use retire::Retirement;
-pub use selector::{Selector, recovery_advice};
+pub use retire::{Retirement, recovery_advice};
+pub use selector::Selector;
 pub use setup::{Setup, consequences, is_convertible};
 pub use summary::{GenerationSummary, KeySummary, Summary};
 

@@ -11,7 +11,7 @@ use keyhost_secrets::shown_text::sanitize;
 
 use super::changes::Outcome;
 use super::draft::{Draft, Lock};
-use super::{TeamKey, history, key_files, recovery_advice};
+use super::{TeamKey, history, key_files};
 use crate::error::Result;
 use crate::keys::state::fallbacks;
 use crate::keys::team::TeamBlock;
@@ -560,6 +560,12 @@ impl Retirement<'_> {
             self.fallbacks.push(problem);
         }
     }
+}
+
+/// The advice for a module with a retired state.
+pub fn recovery_advice(module: &Path) -> String {
+    let module = shell_word(&shown(module));
+    format!("review the retired state, then run `keyhost rekey --allow-retired {module}`")
 }
 
 /// Why a directory may lack some of its modules, if it may.

@@ -6,11 +6,9 @@ use keyhost_config::module_values::declares;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_config::workspace;
-use keyhost_secrets::message::shell_word;
 
 use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::runner::module::Module;
-use crate::paths::shown;
 
 /// The inputs that select a key file.
 #[derive(Clone, PartialEq)]
@@ -102,10 +100,4 @@ impl Selector {
             var_files,
         }
     }
-}
-
-/// The advice for a module with a retired state.
-pub fn recovery_advice(module: &Path) -> String {
-    let module = shell_word(&shown(module));
-    format!("review the retired state, then run `keyhost rekey --allow-retired {module}`")
 }
