@@ -1,13 +1,16 @@
 //! The interface that a host implements so that the suite can test a component.
 
+mod ephemeral;
+mod kms;
+
 use std::collections::BTreeMap;
 
-use keyhost_sandbox::observer::Outage;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, de};
 use serde_json::{Map, Value};
 
-use crate::kms::{Replay, Server, StoredParts};
+pub use ephemeral::{Ephemeral, Lease, Opened};
+pub use kms::{Kms, KmsFailure};
 
 /// A kind of plugin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -84,95 +87,6 @@ pub trait Subject: Sync {
     ) -> Result<Box<dyn Ephemeral + 'a>, Failure>;
 }
 
-/// The interface that a host implements to test a KMS component.
-pub trait Kms {
-    /// The example KMS requests and responses from the case file.
-    fn replay(&self) -> &Replay;
-
-    /// Validates the component's authentication scheme and attributes.
-    fn validate(&self) -> Result<(), KmsFailure>;
-
-    /// Generates and wraps a data key.
-    fn wrap(&self, settings: &Settings, server: Server<'_>) -> Result<Provided, KmsFailure>;
-
-    /// Unwraps the data key of `metadata`.
-    fn unwrap(
-        &self,
-        settings: &Settings,
-        metadata: &str,
-        server: Server<'_>,
-    ) -> Result<Vec<u8>, KmsFailure>;
-
-    /// The component's description of the service, as a JSON object whose keys are the attribute
-    /// names of a `kms` grant. `None` if there is no valid description.
-    #[doc(hidden)]
-    fn description(&self, _settings: &Settings) -> Option<Value> {
-        None
-    }
-
-    /// The field for the data key, if the operator must confirm it.
-    #[doc(hidden)]
-    fn unknown_key_field(&self, _settings: &Settings) -> Option<String> {
-        None
-    }
-
-    /// Checks that the unwrap request names the key of the wrap request.
-    #[doc(hidden)]
-    fn check_key_is_named(&self, _settings: &Settings) -> Result<(), KmsFailure> {
-        Ok(())
-    }
-
-    /// Whether the component implements `kms-provider` rather than `kms-provider-v2`. If so, its
-    /// exchanges need not state an `encoding`.
-    #[doc(hidden)]
-    fn is_first_interface(&self) -> bool {
-        true
-    }
-
-    /// The parts of the unwrap request that the component takes from `metadata`.
-    #[doc(hidden)]
-    fn stored_parts(
-        &self,
-        _settings: &Settings,
-        _metadata: &str,
-    ) -> Option<Result<StoredParts, Failure>> {
-        None
-    }
-
-    /// Whether another value of an attribute, such as one of `others`, changes or prevents a
-    /// request. `None` if that cannot be tested, for example because the component accepts no other
-    /// value.
-    #[doc(hidden)]
-    fn reaches_request(
-        &self,
-        _settings: &Settings,
-        _attribute: &str,
-        _others: &[Value],
-        _metadata: Option<&str>,
-    ) -> Option<bool> {
-        None
-    }
-}
-
-/// A KMS component's failure, and the rule that the component violated, if any.
-#[derive(Clone, Debug)]
-pub struct KmsFailure {
-    pub(crate) failure: Failure,
-    pub(crate) check: Option<&'static str>,
-}
-
-impl KmsFailure {
-    /// `check` is the ID of the check for the rule that the component violated, if any.
-    pub fn new(failure: Failure, check: Option<&'static str>) -> Self {
-        Self { failure, check }
-    }
-
-    /// Returns the underlying failure and discards the check ID.
-    pub fn into_failure(self) -> Failure {
-        self.failure
-    }
-}
-
 /// A change that a client requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Change {
@@ -180,63 +94,6 @@ pub enum Change {
     Store,
     /// Delete the stored token.
     Forget,
-}
-
-/// A configured ephemeral resource, with its own store and clock.
-pub trait Ephemeral {
-    /// Creates the values and starts a lease.
-    fn open(&self) -> Result<Opened, Failure>;
-
-    /// Extends a lease.
-    fn renew(&self, private: &str) -> Result<Lease, Failure>;
-
-    /// Ends a lease.
-    fn close(&self, private: &str) -> Result<(), Failure>;
-
-    /// The records in the resource's store.
-    fn records(&self) -> Vec<(String, Vec<u8>)>;
-
-    /// The time that the resource sees, as a Unix timestamp in seconds.
-    fn now(&self) -> u64;
-
-    /// Sets the time that the resource sees.
-    fn set_now(&self, seconds: u64);
-
-    /// When the lease that the last successful call returned expires, if that is known.
-    #[doc(hidden)]
-    fn ends_at(&self) -> Option<u64> {
-        None
-    }
-
-    /// How many HTTP requests the resource has started.
-    #[doc(hidden)]
-    fn requests(&self) -> u64 {
-        0
-    }
-
-    /// Starts or ends a simulated failure of the resource's service.
-    #[doc(hidden)]
-    fn set_outage(&self, _outage: Option<Outage>) {}
-}
-
-/// The lease of an open resource.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Lease {
-    /// The component's private state.
-    pub private: String,
-    /// When to renew, as a Unix timestamp in seconds.
-    pub renew_at: Option<u64>,
-}
-
-/// The result of opening a resource.
-#[derive(Clone, Debug)]
-pub struct Opened {
-    /// The values that are not secret.
-    pub values: Map<String, Value>,
-    /// The secret strings, by name.
-    pub secrets: Vec<(String, Vec<u8>)>,
-    /// The lease.
-    pub lease: Lease,
 }
 
 /// A configuration syntax.
