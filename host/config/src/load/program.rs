@@ -1,6 +1,8 @@
 //! Runs a program that a configuration names. The program may read its input late, write output
 //! early, never exit, or leave children that keep its pipes open.
 
+mod filter;
+
 use std::ffi::OsStr;
 use std::fs::File;
 use std::io::{self, BufRead, ErrorKind, IsTerminal, Read, Write};
@@ -11,13 +13,13 @@ use std::time::{Duration, Instant};
 use std::{env, thread};
 
 use keyhost_secrets::process_group;
-use keyhost_secrets::secret::Secret;
-use keyhost_secrets::shown_text::{Redactions, is_key_material};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::{OFlags, fcntl_getfl, fcntl_setfl};
 use rustix::io::Errno;
 use rustix::process::{Pid, Signal, kill_process_group};
 use zeroize::Zeroizing;
+
+use filter::Filter;
 
 /// The size of the read buffer, in bytes.
 const BUFFER_SIZE: usize = 64 << 10;
@@ -27,13 +29,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// How often to check whether a program has exited after closing its pipes.
 const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(5);
-
-const SHELLS: [&str; 6] = ["ash", "bash", "dash", "ksh", "sh", "zsh"];
-
-/// Replaces a shell's own messages, such as "X: not found". A passphrase cannot be told from the
-/// name of a missing program.
-const SHELL_MESSAGE: &[u8] =
-    b"[redacted: the shell's message may quote a secret; run the command yourself to see it]\n";
 
 /// The reason why a program did not run to completion. The program is no longer running.
 #[derive(Debug)]
@@ -81,7 +76,8 @@ pub fn not_started(program: &OsStr, error: io::Error) -> io::Error {
 }
 
 /// Forwards a program's messages to the terminal. The user must see them, because they may ask for
-/// a touch of a hardware key. They may also contain a secret, so they never go to a pipe or file.
+/// a touch of a hardware key. They may also contain a secret, so this function never writes them to
+/// a pipe or file.
 pub fn show_on_terminal(message: &[u8]) {
     let mut stderr = io::stderr();
     if stderr.is_terminal() {
@@ -249,95 +245,4 @@ fn read(pipe: &mut Option<impl Read>, buffer: &mut [u8]) -> io::Result<Option<us
         Err(error) => return Err(error),
     }
     Ok(None)
-}
-
-/// Keeps a program's standard error from repeating a secret on its command line. Users mistake a
-/// setting that takes a command for one that takes the secret itself.
-///
-/// Filters standard error without delaying it, because a prompt does not end its line.
-struct Filter {
-    /// The words in the arguments that look like a key or token.
-    secrets: Redactions,
-    /// How the program's own messages start, if it is a shell.
-    shell_prefix: Option<String>,
-    is_in_shell_message: bool,
-    has_shell_message: bool,
-}
-
-impl Filter {
-    fn new(command: &Command) -> Self {
-        let mut secrets = Redactions::default();
-        for argument in command.get_args().map(OsStr::to_string_lossy) {
-            let is_pem = argument.contains("-----BEGIN");
-            let words = argument.split(|character: char| {
-                !character.is_alphanumeric() && !"+/-_.".contains(character)
-            });
-            for word in words.filter(|word| !word.is_empty() && (is_pem || is_key_material(word))) {
-                secrets.remember(&Secret::from(word.as_bytes()));
-            }
-        }
-
-        let program = Path::new(command.get_program());
-        let is_shell = SHELLS.iter().any(|shell| program.ends_with(shell));
-        Self {
-            secrets,
-            shell_prefix: is_shell.then(|| format!("{}:", program.display())),
-            is_in_shell_message: false,
-            has_shell_message: false,
-        }
-    }
-
-    /// Passes on what may be shown of `chunk`. A word is recognized only if it was written at once.
-    fn forward(&mut self, chunk: &[u8], mut show: impl FnMut(&[u8])) {
-        for line in chunk.split_inclusive(|byte| *byte == b'\n') {
-            let starts_shell_message = self
-                .shell_prefix
-                .as_ref()
-                .is_some_and(|prefix| line.starts_with(prefix.as_bytes()));
-
-            if self.is_in_shell_message || starts_shell_message {
-                if !self.has_shell_message {
-                    show(SHELL_MESSAGE);
-                }
-                self.has_shell_message = true;
-                self.is_in_shell_message = !line.ends_with(b"\n");
-            } else if self.secrets.occur_in(line) {
-                let (text, end) = line.split_at(line.trim_ascii_end().len());
-                let text = self.secrets.sanitize(&String::from_utf8_lossy(text));
-                show(&[text.as_bytes(), end].concat());
-            } else {
-                show(line);
-            }
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::process::Command;
-
-    use super::Filter;
-
-    fn shown(script: &str, chunks: &[&str]) -> String {
-        let mut filter = Filter::new(Command::new("sh").args(["-c", script]));
-        let mut shown = Vec::new();
-        for chunk in chunks {
-            filter.forward(chunk.as_bytes(), |part| shown.extend_from_slice(part));
-        }
-        String::from_utf8(shown).expect("UTF-8")
-    }
-
-    #[test]
-    fn a_shell_message_is_hidden_even_if_it_arrives_in_parts() {
-        assert_eq!(
-            shown("hunter2", &["sh: 1: ", "hunter2: not found", "\nlocked\n"]),
-            "[redacted: the shell's message may quote a secret; run the command yourself to see it]\nlocked\n"
-        );
-    }
-
-    #[test]
-    fn a_prompt_is_shown_at_once_and_unchanged() {
-        let prompt = "\u{1b}[1mUnlock the vault: ";
-        assert_eq!(shown("vault read key", &[prompt]), prompt);
-    }
 }
