@@ -72,7 +72,8 @@ pub trait Subject: Sync {
         None
     }
 
-    /// Asks a credentials helper which token a client gets for a host.
+    /// Asks a credentials helper where the token for a host comes from: `stored`, `configured`,
+    /// `fetched` or `unknown`.
     fn answer(&self, settings: &Settings, host: &str) -> Result<String, Failure>;
 
     /// Asks a credentials helper whether a client may store or forget a token.
@@ -120,12 +121,12 @@ pub struct Failure {
 pub enum FailureKind {
     /// A configuration does not decode.
     Parsing,
-    /// The component returned `invalid-configuration`.
+    /// The component returned `invalid-configuration`, or the host refused an input itself.
     InvalidConfiguration,
     /// The component returned `invalid-metadata`, or the host refused the metadata before the
     /// component saw it.
     InvalidMetadata,
-    /// The component returned any other error.
+    /// The component returned any other error, or the host could not derive its key.
     Failure,
     /// A limit was exceeded.
     Limit,

@@ -20,14 +20,14 @@ pub(crate) const CUT_OFF: &str =
 #[error("{}", self.explain())]
 #[non_exhaustive]
 pub enum UnitError {
-    /// A directory cannot be searched.
+    /// A directory cannot be searched, or a file in it cannot be read.
     #[non_exhaustive]
     Unreadable {
-        /// The directory.
+        /// The directory or file.
         directory: PathBuf,
         /// The operating system's error.
         cause: String,
-        /// Whether there is no such directory.
+        /// Whether it does not exist.
         is_absent: bool,
     },
     /// A directory has no root module in or below it.
@@ -58,7 +58,7 @@ pub enum UnitError {
         /// The file, line and column of the declaration.
         place: String,
     },
-    /// Two modules with different keys have the same state.
+    /// Two modules with different configurations have the same state.
     #[non_exhaustive]
     SharedState {
         /// The other module.
@@ -94,7 +94,8 @@ pub enum UnitError {
         /// The root of the repository that contains it.
         repository: PathBuf,
     },
-    /// A Terragrunt unit is a link below one configuration, and its target is below another.
+    /// A Terragrunt unit is a link below a configuration, and its target is outside that
+    /// configuration's directory.
     #[non_exhaustive]
     LinkedUnit {
         /// The unit's path, with the link.

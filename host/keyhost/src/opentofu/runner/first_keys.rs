@@ -54,9 +54,9 @@ impl FirstKeys {
         ))
     }
 
-    /// Fails if a state's key file has lost a generation or gained a member. The first call records
-    /// all `*.team` files, also for a state without a `team`, because a checkout can change a file
-    /// before its first state's turn.
+    /// Fails if a state's key file has lost a generation, or has a new or renamed member or
+    /// recovery key. The first call records all `*.team` files, also for a state without a `team`,
+    /// because a checkout can change a file before its first state's turn.
     pub(crate) fn check_key_file(&self, lookup: &Lookup, team: Option<&Team>) -> Result<()> {
         let mut key_files = lock(&self.key_files);
         let key_files = key_files.get_or_insert_with(|| read_key_files(lookup));
