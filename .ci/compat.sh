@@ -6,7 +6,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-release=1e93a96e
+release=d1c826cb
 baseline=$CARGO_BUILD_BUILD_DIR/api-$release-$(rustc --version | cut -d ' ' -f 2)
 work=$PWD/target/compat
 rm -rf "$work"
