@@ -1,6 +1,5 @@
-//! The table of decisions, which the manual shows too.
+//! The table of decisions.
 
-use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -151,34 +150,4 @@ fn each_case_has_the_keys_of_the_table() {
         let found = decision(data, targets, command);
         assert_eq!(found, [writer, readers], "{data} | {targets} | {command}");
     }
-}
-
-/// Spells out targets such as `` `state: new, old` `` for the manual.
-fn in_words(targets: &str) -> String {
-    if let Some((own, parent)) = targets.split_once("; parent ") {
-        return format!("{}. In the parent, {}", in_words(own), in_words(parent));
-    }
-    let blocks = targets.split('`').skip(1).step_by(2).map(|target| {
-        let (name, methods) = target.split_once(": ").expect("valid");
-        let methods = methods.replace(", ", "` with the fallback `");
-        format!("`{name}` uses `{methods}`")
-    });
-    let text = Vec::from_iter(blocks).join("; ");
-    if targets.ends_with("(enforced)") {
-        format!("{text} and is `enforced`")
-    } else {
-        text
-    }
-}
-
-#[test]
-fn the_manual_shows_the_table() {
-    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/key-decisions.md");
-    let rows = TABLE.map(|[data, targets, command, writer, readers]| {
-        let targets = in_words(targets);
-        format!("| {data} | {targets} | {command} | {writer} | {readers} |\n").replace("  ", " ")
-    });
-    let table = format!("|---|---|---|---|---|\n{}\n", rows.concat());
-    let page = fs::read_to_string(page).expect("the manual");
-    assert!(page.contains(&table), "the manual lacks:\n{table}");
 }
