@@ -1,5 +1,8 @@
 //! Derives failures from the examples of a helper or lease, because authors rarely write them. The
 //! `secrecy` and `service-failure` checks and `ephemeral/revokes` report the results.
+//!
+//! A variation repeats a successful example with one change. Either an outage begins at one request
+//! and lasts, or one string, number or time of a response becomes `""`, 0 or the year 1970.
 
 mod outages;
 mod revocation;

@@ -1,4 +1,8 @@
 //! Checks that no block makes the component trap, and notes the blocks that fail late.
+//!
+//! The requests of most generated blocks fail, because they reach no server. If a provider traps
+//! after such a failure even in every valid case, its traps say nothing about the block, and are
+//! only notes.
 
 use serde_json::Value;
 

@@ -1,5 +1,8 @@
 //! Fails one request of a network key provider at a time. A key from an error page is known to
 //! everyone who gets that page, and is lost once the service recovers.
+//!
+//! The calls are those for a new key, for its metadata, and for each case with a known key. Each
+//! must return an error, or the key that its metadata gives while the service works.
 
 use keyhost_sandbox::observer::Outage;
 

@@ -1,8 +1,8 @@
 //! Decides which key writes a target, which keys read it, and whether it may be unencrypted.
 //!
 //! The agent, the generated encryption settings, `status` and `retire` all ask [`decide`], so that
-//! the checks examine exactly the keys that decryption tries. The table that tests it is in
-//! `docs/reference/key-decisions.md`.
+//! the checks examine exactly the keys that decryption tries. `TABLE` in this module's tests lists
+//! the cases.
 
 use keyhost_config::method::Method;
 use keyhost_config::reference::Address;

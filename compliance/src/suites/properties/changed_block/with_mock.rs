@@ -1,5 +1,10 @@
 //! Edits the main block of a network key provider, and lets its requests reach the mock. Offline,
 //! such a provider stops at its first request, before it derives a key.
+//!
+//! Each edited block that still gives a new key then reads the main block's metadata. Reading with
+//! another cost, hash or length always fails the component. Any other change of the key that only
+//! the mock reveals is a note, because the other secret may have its own length, or a KDF may run
+//! inside the component. An attribute that shows no effect is a note too.
 
 use std::iter;
 

@@ -1,5 +1,10 @@
 //! Compares the inputs that select keyhost's key with those of a client. The rules are in
 //! `docs/reference/key-decisions.md`.
+//!
+//! A source that keyhost cannot read, such as a pipe, counts as another value. A difference that
+//! `exec` itself caused, by removing a variable or with `--env`, does not count. The rules about
+//! defaults, and about values that were given to keyhost alone, apply only to a variable that is
+//! not secret, and that the module declares too.
 
 use std::path::Path;
 use std::sync::Mutex;

@@ -3,6 +3,10 @@
 //! `tofu` gets its key for writing when it starts, but requests one for reading each time it reads
 //! the state. If those came from different files, it could read a rekeyed state and write it with the
 //! old key, or fail to read its own state after it has changed the resources.
+//!
+//! With `-lock=false`, a `rekey` can replace a local state during an apply. `tofu` decrypts that
+//! state again for its backup, so the agent then also tries the current key file. `tofu` still
+//! writes with the earlier key, and the user is told to repeat the `rekey`.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};

@@ -1,5 +1,11 @@
 //! Asks `tofu` which key an alias of AWS KMS names. The AWS SDKs of the two programs can choose
 //! different accounts even in one environment.
+//!
+//! `tofu` encrypts an empty plan with OpenTofu's own provider, and keyhost tries to decrypt that
+//! plan's key. The test has no result if `tofu` gets no key in time, only a profile names the
+//! region, the identity is leased, or the block names files or uses a secret variable. keyhost then
+//! falls back to comparing the two environments. Equal ones prove nothing, so the doubt remains
+//! unless the state confirms the key.
 
 use std::path::Path;
 use std::process::Stdio;

@@ -1,6 +1,10 @@
 //! Finds the states that a program wrote unencrypted or with another key under `keyhost exec`,
 //! because it ignores keyhost's `TF_ENCRYPTION` or did not get it. Such a program never calls the
 //! agent, so this can only be found out afterwards.
+//!
+//! The check examines the local states that the command wrote, and the backends of the modules that
+//! it initialized or ran through Terragrunt. If the command never asked for a key, the check also
+//! examines the module where it ran, and each guarded module that Terraform initialized.
 
 use std::collections::BTreeSet;
 use std::ffi::{OsStr, OsString};

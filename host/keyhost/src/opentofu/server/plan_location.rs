@@ -3,6 +3,10 @@
 //! `tofu` applies a saved plan to the backend that the plan names, but keyhost selects the key for the
 //! backend that the module is initialized with. The record is not authenticated, so it can only
 //! cause a refusal.
+//!
+//! Usually, decrypting the plan shows that it belongs to this location. The record decides where
+//! that proves nothing: with an opaque provider, with a recovery identity, or if all locations
+//! share the key for plans.
 
 use std::path::Path;
 

@@ -1,5 +1,5 @@
 //! The last step of the key decision: allows a command, warns, or refuses it. [`verdict`] has the
-//! rules of the table in `docs/reference/key-decisions.md`.
+//! rules of the tables in `docs/reference/key-decisions.md`.
 
 use keyhost_secrets::message::Message;
 

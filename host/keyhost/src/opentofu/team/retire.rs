@@ -1,4 +1,10 @@
 //! Stops accepting earlier generations, once no state needs them.
+//!
+//! A repository may also have neighbours: modules with no configuration above them, no guard file
+//! and no committed block. One could still have been encrypted with this key, so its state is read
+//! too. An unencrypted state passes, and so does one whose metadata shows no team key. A neighbour
+//! blocks the retirement if its state cannot be reached, if the repository has several
+//! configurations, or if its state is encrypted and fallbacks are being removed.
 
 use std::cell::LazyCell;
 use std::path::{Path, PathBuf};

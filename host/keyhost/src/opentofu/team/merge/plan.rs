@@ -2,6 +2,11 @@
 //!
 //! This module and `generations` see neither secrets nor key providers, so the result cannot
 //! depend on who runs the merge.
+//!
+//! If the versions have different entries for a key provider, the result has that of the version
+//! that started a generation. If both or neither did, both entries must decrypt with the provider's
+//! current key, and the merge starts a generation. It also starts one if each version has started
+//! its own, or if a removal drops a key that the other version added under the same name.
 
 use std::cmp::Reverse;
 
