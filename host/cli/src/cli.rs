@@ -40,9 +40,16 @@ pub(crate) use values::Format;
 /// The environment variable that a shell sets to request completions.
 pub(crate) const COMPLETION_VARIABLE: &str = "_KEYHOST_COMPLETE";
 
+/// Says where to find the pages that messages name.
+const MANUAL: &str = "\
+Manual:
+  Start with docs/README.md. The docs directory is in keyhost's source, and
+  is installed in PREFIX/share/doc/keyhost, such as /usr/share/doc/keyhost.";
+
 /// A host that runs OpenTofu key providers as sandboxed WebAssembly components.
 #[derive(Parser)]
-#[command(name = "keyhost", version, after_help = EXIT_CODES, max_term_width = 100)]
+#[command(name = "keyhost", version, max_term_width = 100)]
+#[command(after_help = format!("{MANUAL}\n\n{EXIT_CODES}"))]
 pub(crate) struct Cli {
     #[command(flatten)]
     pub(crate) global: Global,
@@ -180,6 +187,9 @@ pub(crate) enum Command {
 }
 
 #[derive(Args)]
+#[command(after_help = "\
+By default, everyone shares one passphrase. To let each person decrypt with
+their own SSH key, run `keyhost team init` instead.")]
 pub(crate) struct Init {
     /// Print the settings that make tofu ask keyhost for keys, and write no files: hcl is a
     /// terraform block, env the value of TF_ENCRYPTION, guard the file keyhost_override.tofu
@@ -321,20 +331,28 @@ pub(crate) struct Precompile {
     pub(crate) components: Vec<String>,
 }
 
+/// The heading in `exec --help` for the arguments that running `tofu` does not need.
+const EPHEMERAL_VALUES: &str = "Ephemeral values";
+
 #[derive(Args)]
+#[command(override_usage = "\
+keyhost exec [OPTIONS] -- <COMMAND>...
+       keyhost exec [OPTIONS] <ADDRESS>... -- <COMMAND>...")]
 pub(crate) struct Exec {
     /// Ephemeral resources (ephemeral_resource.TYPE.NAME) to open in order, renew while the
     /// command runs, and close afterwards
     #[arg(
         value_name = "ADDRESS",
-        value_parser = parse_resource
+        value_parser = parse_resource,
+        help_heading = EPHEMERAL_VALUES
     )]
     pub(crate) addresses: Vec<Address>,
     /// Set an environment variable to a resource's OUTPUT or ADDRESS.OUTPUT
     #[arg(long, value_name = "NAME=OUTPUT", value_parser = parse_variable)]
+    #[arg(help_heading = EPHEMERAL_VALUES)]
     pub(crate) env: Vec<(String, String)>,
     /// Pass all outputs as JSON in an in-memory file, whose path is in KEYHOST_VALUES
-    #[arg(long, conflicts_with = "env")]
+    #[arg(long, conflicts_with = "env", help_heading = EPHEMERAL_VALUES)]
     pub(crate) file_descriptor: bool,
     /// Also read states that use METHOD, and re-encrypt them on the next write: unencrypted, a
     /// method of the module (method.TYPE.NAME), opentofu (OpenTofu's own key provider with the
@@ -360,7 +378,7 @@ pub(crate) struct Exec {
     /// replaced while it ran
     #[arg(long, hide = true)]
     pub(crate) witness: bool,
-    /// The command and its arguments
+    /// The command and its arguments: usually tofu, or a program that runs tofu, such as terragrunt
     #[arg(last = true, required_unless_present_any = ["keep", "witness"], value_name = "COMMAND")]
     pub(crate) command: Vec<OsString>,
 }
