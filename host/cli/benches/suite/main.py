@@ -68,15 +68,12 @@ def installed_size(context: Context) -> None:
     context.report.section("Installed size", caption, ["", "Size (MB)", "From `make dist` (MB)"], rows)
 
 
-def compare_plans(context: Context, ways: plans.Setups) -> str:
-    """Return the chart."""
-    groups = {"Local state": plans.local(context, ways), "HTTP backend": plans.remote(context, ways)}
+def compare_plans(context: Context, ways: plans.Setups) -> None:
+    plans.local(context, ways)
+    plans.remote(context, ways)
     plans.with_plugin(context, ways)
     plans.with_openbao(context)
     post_quantum.compare(context, ways[setups.TEAM_SSH])
-
-    subtitle = f"Median and range. PBKDF2-SHA512, {context.iterations:,} iterations. {processor()}."
-    return chart.draw("Time for tofu plan", subtitle, groups)
 
 
 def compare_components(context: Context, guests: Path) -> None:
@@ -89,18 +86,18 @@ def compare_components(context: Context, guests: Path) -> None:
     languages.later_starts(context, guests)
 
 
-def run(context: Context, names: list[str], guests: Path, peers: Path) -> tuple[dict[str, str], str | None]:
-    """Return the text of each of these `SECTIONS`, and the chart if they include its section."""
+def run(context: Context, names: list[str], guests: Path, peers: Path) -> dict[str, str]:
+    """Return the text of each of these `SECTIONS`."""
     start = time.monotonic()
     setting = describe(context)
     date = time.strftime("%Y-%m-%d")
     ways = setups.create(context)
 
-    sections, image = {}, None
+    sections = {}
     for name in names:
         match name:
             case "plans":
-                image = compare_plans(context, ways)
+                compare_plans(context, ways)
             case "components":
                 compare_components(context, guests)
             case "many states":
@@ -123,13 +120,13 @@ def run(context: Context, names: list[str], guests: Path, peers: Path) -> tuple[
         # The page's setting still describes the other sections.
         versions = " and ".join(context.versions(["keyhost --version", "tofu version"]))
         note = f"\nThis section was measured separately, on {date}, with {versions}. {processor()}.\n"
-        return {name: text + note for name, text in sections.items()}, image
+        return {name: text + note for name, text in sections.items()}
 
     build = "debug, for a smoke test that measures nothing" if context.smoke else "`make install`, unless stated"
     sections["setting"] = setting + (
         f"- Build: {build}\n- Date: {date}\n- Duration of the whole run: {time.monotonic() - start:.0f} s\n"
     )
-    return sections, image
+    return sections
 
 
 def main() -> None:
@@ -153,12 +150,11 @@ def main() -> None:
     # A page without the markers fails now rather than after the run.
     with_sections(page, dict.fromkeys([*SECTIONS, "setting"], ""))
     with tempfile.TemporaryDirectory(prefix="keyhost-bench-") as home:
-        sections, image = run(Context(Path(home), programs, dist, arguments.smoke), names, guests, peers)
+        sections = run(Context(Path(home), programs, dist, arguments.smoke), names, guests, peers)
     output = REPOSITORY / ("target/bench-smoke" if arguments.smoke else "docs")
     output.mkdir(parents=True, exist_ok=True)
     (output / "benchmarks.md").write_text(with_sections(page, sections))
-    if image:
-        (output / "benchmark.svg").write_text(image)
+    chart.write(output)
     print(f"wrote the results to {output}")
 
 

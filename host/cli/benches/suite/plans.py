@@ -48,7 +48,7 @@ def with_empty_cache(context: Context, command: Command) -> Command:
     )
 
 
-def local(context: Context, setups: Setups) -> Results:
+def local(context: Context, setups: Setups) -> None:
     commands = {name: applied(context, setups[name]) for name in [*COMPARED, AGE, SHELL]}
     results = context.measure(commands, seconds=90, is_headline=True)
     caption = (
@@ -56,10 +56,9 @@ def local(context: Context, setups: Setups) -> Results:
         "script that prints a fixed key."
     )
     context.report.comparison("`tofu plan`, local state", caption, results)
-    return {name: results[name] for name in COMPARED}
 
 
-def remote(context: Context, setups: Setups) -> Results:
+def remote(context: Context, setups: Setups) -> None:
     with backend.serve(context) as server:
         plans = {
             name: applied(context, setups[name], server.block(str(number)))
@@ -73,7 +72,6 @@ def remote(context: Context, setups: Setups) -> Results:
         "earlier run. In the other rows, its cache is empty."
     )
     context.report.comparison("`tofu plan`, http backend", caption, results)
-    return results
 
 
 def with_plugin(context: Context, setups: Setups) -> None:
