@@ -2,65 +2,66 @@
 
 Usage: picture.py TRANSCRIPT OUTPUT
 
-Of a transcript with lines `<!-- picture -->`, only the blocks below such a line.
+Only the blocks below a line `<!-- picture: CAPTION -->` are drawn, each under its caption. Nothing is
+run here: the tests check that the transcript is what keyhost prints.
 """
 
 import re
 import sys
+from collections.abc import Iterator
 from html import escape
+from pathlib import Path
 
-COLUMNS = 88
-WIDTH, HEIGHT, MARGIN = 7.9, 19, 18
-# What the runner of transcripts reads at the end of an expected line.
-SUFFIX = re.compile(r" \((glob|re|esc|no-eol)\)$")
+CHARACTER_WIDTH, LINE_HEIGHT, FONT_SIZE, MARGIN = 7.9, 19, 13, 18
+MARKED_BLOCK = re.compile(r"^<!-- picture: (.*) -->\n+((?: {4}.*\n)+)", re.M)
+EXIT_STATUS = re.compile(r"\[\d+\]")
 STYLE = """
   text { font: 13px ui-monospace, SFMono-Regular, Menlo, "DejaVu Sans Mono", monospace; white-space: pre; fill: #aab4c0 }
+  .caption { fill: #79c0ff }
   .typed { fill: #f0f6fc; font-weight: 600 }
   .prompt { fill: #56d364 }
+  .error { fill: #ff7b72; font-weight: 600 }
 """
 
 
-def blocks(text):
-    found = re.findall(r"^(<!-- picture -->\n+)?((?: {4}.*\n)+)", text, re.M)
-    marked = [block for mark, block in found if mark]
-    return [re.sub("^ {4}", "", block, flags=re.M) for block in marked or [block for _, block in found]]
+def screen(transcript: str) -> Iterator[str]:
+    """The lines of the terminal, with an empty one between the blocks."""
+    for number, (caption, block) in enumerate(MARKED_BLOCK.findall(transcript)):
+        if number > 0:
+            yield ""
+        yield f"# {caption}"
+        for indented in block.splitlines():
+            line = indented.removeprefix("    ")
+            if line.endswith((" (glob)", " (re)")):
+                raise SystemExit(f"error: the picture shows real output, but this line is a pattern: {line}")
+            if not EXIT_STATUS.fullmatch(line):
+                yield line
 
 
-def shown(line):
-    """An expected line as somebody sees it."""
-    suffix = SUFFIX.search(line)
-    if suffix is None:
-        return line
-    line = line[: suffix.start()]
-    return line.replace("*", "…") if suffix[1] == "glob" else line
+def span(style: str, text: str) -> str:
+    return f'<tspan class="{style}">{escape(text, quote=False)}</tspan>'
 
 
-def lines(block):
-    """Each line of the terminal, and whether it is typed."""
-    typing = True
-    for line in re.sub(r"\n\[\d+\]\n$", "\n", block).splitlines():
-        typing = typing and line.startswith(("$ ", "> "))
-        text = line if typing else shown(line)
-        for start in range(0, max(len(text), 1), COLUMNS):
-            yield text[start : start + COLUMNS], typing and start == 0
+def coloured(line: str) -> str:
+    if line.startswith("# "):
+        return span("caption", line)
+    if line.startswith("$ "):
+        return span("prompt", "$") + span("typed", line.removeprefix("$"))
+    if line.startswith("error:"):
+        return span("error", line)
+    return escape(line, quote=False)
 
 
-def drawn(line, typed, row):
-    if typed:
-        text = f'<tspan class="prompt">{escape(line[0])}</tspan><tspan class="typed">{escape(line[1:], False)}</tspan>'
-    else:
-        text = escape(line, False)
-    return f'  <text x="{MARGIN}" y="{MARGIN + row * HEIGHT + 13}">{text}</text>'
-
-
-def picture(transcript):
-    screen = []
-    for block in blocks(transcript):
-        screen += [("", False)] if screen else []
-        screen += lines(block)
-    width = round(2 * MARGIN + WIDTH * max(len(line) for line, _ in screen))
-    height = 2 * MARGIN + HEIGHT * len(screen)
-    rows = [drawn(line, typed, row) for row, (line, typed) in enumerate(screen) if line]
+def picture(transcript: str) -> str:
+    lines = list(screen(transcript))
+    width = round(2 * MARGIN + CHARACTER_WIDTH * max(map(len, lines)))
+    height = 2 * MARGIN + LINE_HEIGHT * len(lines)
+    # Without `xml:space`, a viewer collapses the spaces that align a table's columns.
+    rows = [
+        f'  <text x="{MARGIN}" y="{MARGIN + row * LINE_HEIGHT + FONT_SIZE}" xml:space="preserve">{coloured(line)}</text>'
+        for row, line in enumerate(lines)
+        if line
+    ]
     return "\n".join([
         f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" viewBox="0 0 {width} {height}">',
         f"  <style>{STYLE}  </style>",
@@ -70,7 +71,6 @@ def picture(transcript):
     ])
 
 
-with open(sys.argv[1], encoding="utf-8") as transcript:
-    drawing = picture(transcript.read())
-with open(sys.argv[2], "w", encoding="utf-8") as output:
-    output.write(drawing)
+if __name__ == "__main__":
+    source, output = map(Path, sys.argv[1:])
+    output.write_text(picture(source.read_text(encoding="utf-8")), encoding="utf-8")
