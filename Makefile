@@ -21,7 +21,8 @@
 # make check-deb      run the quick start and both tutorials with the Debian package
 # make check-install  run the quick start with the program from `cargo install --git`; see also check-author-install
 # make packed         check that the packaged crates compile
-# make picture        draw docs/run.svg from the transcript picture.md
+# make picture        draw docs/run.svg from the transcript picture.md, and the chart from docs/benchmarks.md
+# make help           print this list
 
 CARGO ?= cargo
 KEYHOST = target/debug/keyhost
@@ -55,9 +56,13 @@ OFFICIAL = $(patsubst %/Cargo.toml,%.wasm,$(filter-out sdk/% faulty/%,$(subst gu
 
 include host/packaging/rules.mk
 
-.PHONY: demo endurance sequences fuzz mutants test test-quick transcripts guests components bindings secrecy bench bench-install bench-programs bench-cached bench-smoke bench-peers setup tools keyhost clean
+.PHONY: help demo endurance sequences fuzz mutants test test-quick transcripts guests components bindings secrecy bench bench-install bench-programs bench-cached bench-smoke bench-peers setup tools keyhost clean
 .PHONY: test-all test-tofu basic-tools guest-toolchain rust-guests bundled-guests rebuilt-components test-install test-programs
 .PHONY: without-compiler check check-rust check-scripts check-dependencies check-components check-benches compat
+
+# Prints the comment at the top of this file.
+help:
+	@sed -n '/^$$/q; s/^# //p' Makefile
 
 secrecy: rust-guests
 	KEYHOST_PROGRAMS=1000000 $(CARGO) test --locked --workspace --test secrecy -- --include-ignored --nocapture

@@ -13,8 +13,8 @@ architecture=$(dpkg --print-architecture)
 umask 022
 
 documents=$tree/usr/share/doc/keyhost
-mkdir -p "$documents" "$tree/DEBIAN"
-cp -R "$here/copyright" README.md CHANGELOG.md docs "$documents"
+mkdir -p "$tree/DEBIAN"
+cp "$here/copyright" "$documents"
 cp "$notices" "$documents/NOTICES"
 printf 'keyhost (%s) stable; urgency=medium\n\n  * See CHANGELOG.md.\n\n -- %s  %s\n' \
     "$version" "$(sed -n 's/^Maintainer: //p' "$here/control")" "$(date -R -r CHANGELOG.md)" |

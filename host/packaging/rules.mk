@@ -27,6 +27,10 @@ PLUGIN_FILES = bin/terraform-provider-keyhost $(PLUGIN_LINK) share/man/man1/terr
 KEYHOST_FILES = bin/keyhost $(SHIM) share/man/man1/keyhost.1 \
 	share/bash-completion/completions/keyhost share/zsh/site-functions/_keyhost \
 	share/fish/vendor_completions.d/keyhost.fish
+# Messages name pages such as docs/upgrading.md, and `keyhost --help` says that they are in this directory.
+MANUAL_DIRECTORY = share/doc/keyhost
+MANUAL = README.md CHANGELOG.md docs
+MANUAL_FILES = $(addprefix $(MANUAL_DIRECTORY)/,$(MANUAL))
 
 .PHONY: programs install uninstall dist archive deb notices sbom packed picture packaging-tools
 .PHONY: check-deb check-picture check-install check-author-install check-dist check-macos check-arm
@@ -43,6 +47,9 @@ install: programs
 		bin/keyhost completions bash > share/bash-completion/completions/keyhost && \
 		bin/keyhost completions zsh > share/zsh/site-functions/_keyhost && \
 		bin/keyhost completions fish > share/fish/vendor_completions.d/keyhost.fish
+	@# An earlier release may have installed pages that this one lacks.
+	umask 022 && cd "$(DESTDIR)$(PREFIX)" && mkdir -p $(MANUAL_DIRECTORY) && rm -rf $(MANUAL_FILES) && \
+		cp -R $(foreach name,$(MANUAL),"$(CURDIR)/$(name)") $(MANUAL_DIRECTORY) && chmod -R a+rX $(MANUAL_FILES)
 ifeq ($(PLUGIN),yes)
 	umask 022 && cd "$(DESTDIR)$(PREFIX)" && mkdir -p $(dir $(PLUGIN_FILES)) && \
 		install "$(BUILT)/terraform-provider-keyhost" bin && \
@@ -51,7 +58,7 @@ ifeq ($(PLUGIN),yes)
 endif
 
 uninstall:
-	cd "$(DESTDIR)$(PREFIX)" && rm -f $(KEYHOST_FILES) $(PLUGIN_FILES)
+	cd "$(DESTDIR)$(PREFIX)" && rm -f $(KEYHOST_FILES) $(PLUGIN_FILES) && rm -rf $(MANUAL_FILES)
 
 packaging-tools:
 	@cmp -s host/packaging/requirements.txt "$(PACKAGING)/requirements.txt" || { python3 -m venv "$(PACKAGING)" && \
@@ -75,7 +82,8 @@ notices: $(if $(CROSS),packaging-tools)
 archive: notices
 	rm -rf target/archive
 	$(MAKE) install DESTDIR="$(CURDIR)/target/archive" PREFIX=/$(ARCHIVE)
-	cp -R README.md CHANGELOG.md docs LICENSE-* target/NOTICES target/archive/$(ARCHIVE)
+	cp LICENSE-* target/NOTICES target/archive/$(ARCHIVE)
+	ln -s $(MANUAL_FILES) target/archive/$(ARCHIVE)
 	mkdir -p "$(FILES)" && tar $(if $(IS_LINUX),--owner=0 --group=0,--uid 0 --gid 0) -C target/archive -czf "$(FILES)/$(ARCHIVE).tar.gz" $(ARCHIVE)
 
 deb: notices
@@ -131,8 +139,10 @@ check-arm: guests packaging-tools
 	$(CROSS_CARGO) $(CROSS) build --profile $(PROFILE) --locked --package keyhost-cli
 	GUESTS="$(CURDIR)/$(GUESTS)" PROGRAM="$(BUILT)/keyhost" $(PRYSK) host/packaging/tests/arm.md
 
+# Both pictures are drawn from recorded text, so this builds nothing.
 picture:
 	python3 host/packaging/picture.py host/cli/tests/transcripts/manual/picture.md docs/run.svg
+	python3 host/cli/benches/suite/chart.py docs
 
 check-picture: picture
-	@git diff --exit-code docs/run.svg || { echo 'error: commit the result of `make picture`' >&2; exit 1; }
+	@git diff --exit-code docs/run.svg docs/benchmark.svg || { echo 'error: commit the result of `make picture`' >&2; exit 1; }

@@ -26,7 +26,7 @@ data=$work/keyhost-$version.data
 info=$work/keyhost-$version.dist-info
 mkdir -p "$data/data/share" "$info/licenses"
 cp -R "$tree/bin" "$data/scripts"
-cp -R "$tree/share/man" "$data/data/share"
+cp -R "$tree/share/man" "$tree/share/doc" "$data/data/share"
 cp "$tree"/LICENSE-* "$tree/NOTICES" "$info/licenses"
 
 cat - "$tree/README.md" >"$info/METADATA" <<END
