@@ -13,7 +13,7 @@ from html import escape
 from pathlib import Path
 
 CHARACTER_WIDTH, LINE_HEIGHT, FONT_SIZE, MARGIN = 7.9, 19, 13, 18
-MARKED_BLOCK = re.compile(r"^<!-- picture: (.*) -->\n+((?: {4}.*\n)+)", re.M)
+MARKED_BLOCK = re.compile(r"^<!-- picture: (.*) -->\n+((?: {4}.*\n)+)", re.MULTILINE)
 EXIT_STATUS = re.compile(r"\[\d+\]")
 STYLE = """
   text { font: 13px ui-monospace, SFMono-Regular, Menlo, "DejaVu Sans Mono", monospace; white-space: pre; fill: #aab4c0 }

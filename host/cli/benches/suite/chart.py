@@ -65,7 +65,8 @@ def recorded_time(page: str, bar: Bar) -> Milliseconds:
     """Read a cell such as `302 (283 to 422)`."""
     _, _, rest = page.partition(f"### {bar.table}\n")
     table, _, _ = rest.partition("\n#")
-    cell = re.search(rf"^\| {re.escape(bar.row)} \| ([\d,.]+)(?: \(([\d,.]+) to ([\d,.]+)\))? \|", table, re.M)
+    pattern = rf"^\| {re.escape(bar.row)} \| ([\d,.]+)(?: \(([\d,.]+) to ([\d,.]+)\))? \|"
+    cell = re.search(pattern, table, re.MULTILINE)
     if cell is None:
         raise SystemExit(f'error: the chart needs the row "{bar.row}" of the table "{bar.table}"')
 
