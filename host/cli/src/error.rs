@@ -93,6 +93,12 @@ impl SeveralFailed {
     }
 }
 
+/// A refusal of a component, which has the exit code [`REFUSED`].
+pub(crate) fn refused_component(message: Message) -> anyhow::Error {
+    let blame = Blame::Component;
+    keyhost::Error::Other { message, blame }.into()
+}
+
 /// Ends a command with the exit code of errors that it has already printed.
 pub(crate) fn fail_if_any(errors: &[anyhow::Error]) -> anyhow::Result<()> {
     if errors.is_empty() {

@@ -262,7 +262,7 @@ fn check_secrets(global: &Global, config: &Config, report: &mut Report) {
     }
 }
 
-/// Checks that component files load, including unused ones.
+/// Checks that component files are approved and load, including unused ones.
 fn check_components(global: &Global, config: &Config, report: &mut Report) {
     for component in config.components() {
         if component.official.is_some() {
@@ -270,6 +270,12 @@ fn check_components(global: &Global, config: &Config, report: &mut Report) {
         }
 
         let name = format!("component \"{}\"", component.name);
+        // No other check covers a component that only another member of the team key uses.
+        if let Err(refusal) = component.require_approval() {
+            report.add(&name, Err(error::refused_component(refusal)));
+            continue;
+        }
+
         let is_used = PluginKind::ALL
             .into_iter()
             .flat_map(|kind| config.addresses(kind))

@@ -1,6 +1,7 @@
 //! Bundled components and `component` blocks: their files, registries, pins, grants and limits.
 //! Nothing here uses the network.
 
+mod approval;
 pub(crate) mod listing;
 
 use std::collections::BTreeMap;

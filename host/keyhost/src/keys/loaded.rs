@@ -1,4 +1,8 @@
 //! Loads a configuration's components on first use, and caches them with their descriptors.
+//!
+//! Every component that gets an operator's real secrets is loaded here, whichever program or command
+//! uses it. So this is where the list in `KEYHOST_APPROVED` is enforced. The commands that only
+//! review a component, such as `inspect`, load it themselves.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -14,8 +18,9 @@ use keyhost_sandbox::component::imports::InterfaceError;
 use keyhost_sandbox::component::{Refused, Request};
 use keyhost_sandbox::engine::Engine;
 use keyhost_sandbox::plugins::component::Component;
+use keyhost_secrets::message::message;
 
-use crate::error::{Error, Result};
+use crate::error::{Blame, Error, Result};
 
 /// The components of one configuration. Threads can share it.
 pub(crate) struct Components<'a> {
@@ -95,6 +100,14 @@ impl<'a> Components<'a> {
         kind: PluginKind,
         grants: Grants,
     ) -> Result<Loaded> {
+        let place = self.config.place(configured);
+        configured
+            .require_approval()
+            .map_err(|refusal| Error::Other {
+                message: message!("{place}: ", then = refusal),
+                blame: Blame::Component,
+            })?;
+
         let request = Request {
             kind: Some(kind),
             grants,
@@ -102,13 +115,8 @@ impl<'a> Components<'a> {
         };
         let name = &configured.name;
         let log = Arc::clone(&self.log);
-        let component =
-            Component::load(self.engine()?, &self.cache, name, &request, log).map_err(|cause| {
-                Error::Refused {
-                    place: self.config.place(configured),
-                    cause,
-                }
-            })?;
+        let component = Component::load(self.engine()?, &self.cache, name, &request, log)
+            .map_err(|cause| Error::Refused { place, cause })?;
 
         let descriptor = component.describe().map_err(|cause| Error::Unusable {
             user: format!("the component \"{name}\""),

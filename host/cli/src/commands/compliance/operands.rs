@@ -13,8 +13,8 @@ use keyhost_secrets::message::message;
 
 use crate::cli::{Compliance, Global, ReportFormat};
 use crate::commands::components::print_errors;
-use crate::error::UsageError;
-use crate::files;
+use crate::error::{UsageError, fail_if_any, refused_component};
+use crate::{files, stderr};
 
 /// One component to test.
 pub(super) enum Subject {
@@ -53,7 +53,9 @@ impl Operands {
         resolved.add_types(global, &types)?;
 
         let listed = Listing::read(&resolved.searched).and_then(Listing::into_configs);
-        resolved.blocks.extend(listed.map_err(print_errors)?);
+        let listed = listed.map_err(print_errors)?;
+        require_approval(&listed)?;
+        resolved.blocks.extend(listed);
         Ok(resolved)
     }
 
@@ -173,6 +175,21 @@ impl Operands {
             .step_by(parts)
             .collect())
     }
+}
+
+/// Testing a directory or configuration is a repository's CI check, so each of its blocks must be
+/// approved. Testing a type or a file is the review that comes before an approval.
+fn require_approval(blocks: &[(PathBuf, ComponentConfig)]) -> anyhow::Result<()> {
+    let mut errors = Vec::new();
+    for (file, component) in blocks {
+        if let Err(refusal) = component.require_approval() {
+            let message = message!("{}: ", files::shown(file), then = refusal);
+            let error = refused_component(message);
+            stderr::error(&error);
+            errors.push(error);
+        }
+    }
+    fail_if_any(&errors)
 }
 
 /// The operand as a possible type. An existing file wins. A component's project often has the name of

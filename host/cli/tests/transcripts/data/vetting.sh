@@ -60,3 +60,37 @@ END
     quietly keyhost team init "$TRANSCRIPT_DATA/people/alice.pub" key_provider.tuned.ci
     push_main
 }
+
+# delete_component TYPE FILE
+delete_component() { sed -i "/^component \"$1\"/,/^}/d" "$2"; }
+
+# Makes `tuned` the fallback of the bundled pbkdf2, in the configuration of `network`.
+prefer_pbkdf2() {
+    sed -i '/^encryption {/,$d' keyhost.hcl
+    cheapen >>keyhost.hcl <<'END'
+encryption {
+  key_provider "pbkdf2" "new" { passphrase = "a passphrase that the release never had" }
+  key_provider "tuned" "main" { passphrase = var.passphrase }
+  method "aes_gcm" "new" { keys = key_provider.pbkdf2.new }
+  method "aes_gcm" "main" { keys = key_provider.tuned.main }
+  state {
+    method = method.aes_gcm.new
+    fallback { method = method.aes_gcm.main }
+  }
+}
+END
+}
+
+# Enters a pull request that moves a submodule to a commit with the uncommitted changes of `network`.
+propose_in_submodule() {
+    git clone --quiet ~/network ~/live
+    git init --quiet --initial-branch=main ~/parent && cd ~/parent || return
+    git submodule --quiet add ~/live live
+    push_main
+
+    cp ~/network/keyhost.hcl ~/live
+    git -C ~/live commit --quiet --all --message 'Widen a grant'
+    git clone --quiet ~/parent ~/proposed && cd ~/proposed || return
+    git update-index --cacheinfo "160000,$(git -C ~/live rev-parse HEAD),live"
+    git commit --quiet --message 'Update the submodule'
+}

@@ -118,7 +118,7 @@ impl Listing {
 
         let unknown: Vec<_> = blocks
             .iter()
-            .filter_map(|block| lister.first_unknown(block))
+            .filter_map(|block| first_unknown(sources, block))
             .collect();
         if !unknown.is_empty() {
             self.unknown.extend(unknown);
@@ -196,20 +196,21 @@ impl Lister<'_> {
         self.reader.grant(attribute, &mut component)?;
         Ok(grants(&component)[&attribute.name].take())
     }
+}
 
-    fn first_unknown(&self, block: &Block) -> Option<ConfigError> {
-        let (_, attribute) = attributes(block)
-            .into_iter()
-            .find(|(_, attribute)| !is_literal(&attribute.value.expression))?;
+/// An error for the first value of a `component` block that is not a literal.
+pub(super) fn first_unknown(sources: &Sources, block: &Block) -> Option<ConfigError> {
+    let (_, attribute) = attributes(block)
+        .into_iter()
+        .find(|(_, attribute)| !is_literal(&attribute.value.expression))?;
 
-        let message = message!(
-            "`{}` of the component \"{}\" is not a literal, so its value cannot be reviewed here",
-            attribute.name,
-            block.labels.concat(),
-            help = "write the value itself in the block"
-        );
-        Some(self.sources.error(&attribute.value.span, message))
-    }
+    let message = message!(
+        "`{}` of the component \"{}\" is not a literal, so its value cannot be reviewed here",
+        attribute.name,
+        block.labels.concat(),
+        help = "write the value itself in the block"
+    );
+    Some(sources.error(&attribute.value.span, message))
 }
 
 /// The attributes of a `component` block, each with the nested block that it is in. The order does
