@@ -6,16 +6,22 @@ use std::iter::successors;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use keyhost_http::ErrorKind;
+use keyhost_secrets::message::Explain;
 use keyhost_secrets::secret::Secret;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
 use crate::provider::{Error, Result, Settings};
 
+const UNREACHABLE: &str = "check the address and the network; if the service is down, see docs/guide/recovery.md#the-key-service-is-down";
+
 impl From<keyhost_http::Error> for Error {
     fn from(error: keyhost_http::Error) -> Self {
         match error.kind() {
             ErrorKind::Configuration => Self::Configuration(error.to_string()),
+            ErrorKind::Connection | ErrorKind::Timeout => {
+                Self::Failed(error.explain().or_help(Some(UNREACHABLE)).to_string())
+            }
             _ => Self::Failed(error.to_string()),
         }
     }

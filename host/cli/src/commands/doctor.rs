@@ -21,6 +21,7 @@ use keyhost::tofu::diagnosis::{self, Finding};
 use keyhost::tofu::leftovers;
 use keyhost::unit::is_git_unavailable;
 use keyhost_config::components::ComponentConfig;
+use keyhost_config::method::Method;
 use keyhost_config::reference::Address;
 use keyhost_config::target::{Target, TargetName};
 use keyhost_config::{Config, program};
@@ -53,9 +54,14 @@ const PROVIDED_BY_AGENT: &str = "provided by the running keyhost exec";
 /// The results of the checks.
 #[derive(Default)]
 struct Report {
-    text: String,
+    rows: Vec<Row>,
     /// The exit code of the first problem.
     exit_code: Option<u8>,
+}
+
+struct Row {
+    subject: String,
+    text: String,
 }
 
 impl Report {
@@ -80,8 +86,24 @@ impl Report {
             .complete_help(message)
             .to_string()
             .replace('\n', "\n         ");
-        self.text += &color.paint(&format!("{mark:7}"), &io::stdout());
-        self.text += &shown_text::lines(&format!("  {subject}: {message}\n"));
+        let mut text = color.paint(&format!("{mark:7}"), &io::stdout());
+        text += &shown_text::lines(&format!("  {subject}: {message}\n"));
+        self.rows.push(Row {
+            subject: subject.to_owned(),
+            text,
+        });
+    }
+
+    /// Removes the rows of the key providers behind a method that has failed. They only describe
+    /// the blocks, and so say "ok" even while a provider's service is down.
+    fn withdraw_providers(&mut self, config: &Config, failed: &Method) {
+        let Some(provider) = failed.key_provider() else {
+            return;
+        };
+        for address in config.providers_behind(provider) {
+            let subject = address.to_string();
+            self.rows.retain(|row| row.subject != subject);
+        }
     }
 }
 
@@ -97,7 +119,8 @@ pub(crate) fn run(global: &Global) -> anyhow::Result<()> {
     check_config(&for_states, &mut report);
     check_clients(&mut report);
 
-    files::print(report.text)?;
+    let text: String = report.rows.into_iter().map(|row| row.text).collect();
+    files::print(text)?;
     match report.exit_code {
         // The report has already described the problems.
         Some(code) => Err(CommandEnded(code).into()),
@@ -430,6 +453,7 @@ fn check_methods(global: &Global, config: &Config, report: &mut Report) {
 
     for (method, (target, names)) in methods {
         let names = names.join(" and ");
+        let primary = target.methods[0].method.clone();
         match try_method(global, config, target) {
             Ok(Some(readers)) => {
                 report.add(&method, Ok(format!("encrypts and decrypts {names}")));
@@ -438,7 +462,10 @@ fn check_methods(global: &Global, config: &Config, report: &mut Report) {
                 }
             }
             Ok(None) => report.add(&method, Ok(format!("does not encrypt {names}"))),
-            Err(error) => report.add(&method, Err(error)),
+            Err(error) => {
+                report.withdraw_providers(config, &primary);
+                report.add(&method, Err(error));
+            }
         }
     }
 }

@@ -7,7 +7,7 @@ mod object;
 use std::time::{Duration, SystemTime};
 
 use keyhost_http::{Client, Field, Request};
-use keyhost_native::Settings;
+use keyhost_native::{Settings, TRY_LATER};
 use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
@@ -202,7 +202,7 @@ impl Login {
                 300..400 => {
                     "keyhost does not follow redirects; set `login.url` to the final address"
                 }
-                429 | 500.. => "the service is overloaded or unavailable; try again later",
+                429 | 500.. => TRY_LATER,
                 _ => "check the address and the credentials in `login`",
             };
             message!("cannot log in: ", then = error, help = "{help}")
