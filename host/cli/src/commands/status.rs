@@ -273,6 +273,7 @@ struct Findings {
     retired: Vec<String>,
     /// The number of states that pass a recovery drill, but lack the current generation.
     behind: usize,
+    has_state: bool,
     has_unencrypted: bool,
     instead_of_rekey: Option<String>,
 }
@@ -281,6 +282,7 @@ impl Findings {
     /// `advice` is for the state's key file.
     fn add(&mut self, place: &Place<'_>, status: &tofu::Status, advice: &Advice) {
         self.modules.push(place.directory.to_owned());
+        self.has_state |= status.exists;
         if status.lacks_guard {
             self.unguarded.insert(place.directory.to_owned());
         }
@@ -411,6 +413,13 @@ impl Findings {
 
     /// Why `--check` or a recovery drill fails.
     fn failure(&self, global: &Global, command: &Status) -> Option<Message> {
+        if global.recovery_identity.is_some() && !self.has_state {
+            return Some(message!(
+                "found no state on which to test the recovery identity",
+                help = "apply a module first, or name a directory that has a state"
+            ));
+        }
+
         let states = modules::count(self.outdated);
         if global.recovery_identity.is_some() && self.outdated > 0 {
             return Some(message!(
@@ -427,7 +436,7 @@ impl Findings {
             return Some(message!(
                 "found {} without the current generation",
                 modules::count(self.behind),
-                help = "have a member run `keyhost status --check`, and follow its advice"
+                help = "update your checkout; if it is current, have a member run `keyhost status --check`, and follow its advice"
             ));
         }
 

@@ -201,9 +201,7 @@ impl Module<'_> {
             && let Ok(team) = Team::load(providers, address)
             && status.readers.generation != Some(team.file.contents.current().reference)
         {
-            let file = team.block.name();
-            status.outdated_generation =
-                Some(format!("it does not use the current generation of {file}"));
+            status.outdated_generation = Some(other_generation(&team, &status.readers));
         }
 
         // Report forgeable fallbacks even if the workspace has no state, because an attacker could
@@ -345,6 +343,20 @@ impl Module<'_> {
 fn is_guarded(working: &Path) -> bool {
     working.join(guard::FILE_NAME).exists()
         || guard::own_method(&Outline::read(working, &Inputs::default())).is_some()
+}
+
+/// The problem of a state that does not use the current generation of `team`.
+fn other_generation(team: &Team, readers: &Readers) -> String {
+    let file = team.block.name();
+    let current = team.file.contents.current().reference.number;
+    match readers.generation {
+        // In an old checkout, the key file is behind the state.
+        Some(generation) if generation.number > current => format!(
+            "it uses generation {}, but {file} ends at generation {current}",
+            generation.number
+        ),
+        _ => format!("it does not use the current generation of {file}"),
+    }
 }
 
 /// Whether a block can decrypt with another master key than the one that it names.

@@ -136,7 +136,7 @@ fn heading(place: &Place<'_>, status: &Status, is_drill: bool) -> String {
     let verdict = if is_drill && matches {
         "the recovery identity decrypts it"
     } else if status.outdated_generation.is_some() {
-        "the recovery identity decrypts it, but its key is outdated"
+        "the recovery identity decrypts it, but it does not match the key file"
     } else if is_drill {
         "the recovery identity does not decrypt it"
     } else if matches {
