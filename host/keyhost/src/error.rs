@@ -379,8 +379,9 @@ impl Error {
             {
                 help
             }
+            // AES-GCM cannot tell a wrong key from damaged data.
             Self::Closed { .. } => {
-                "check the passphrase or key; if it was changed, add the old method as a fallback"
+                "check the passphrase or key; if it was changed, add the old method as a fallback, and if it is right, restore a backup"
             }
             Self::Seal { .. } | Self::Unproven { .. } => "check the method's settings",
             Self::Recovery(_) => "`keyhost state inspect` lists a file's recovery keys",

@@ -548,7 +548,7 @@ impl Undecryptable<'_> {
         } else if self.causes.is_empty() {
             message.or_help(Some("run `keyhost rekey --migrate-from opentofu` if OpenTofu encrypted it with the same settings, or `keyhost rekey --migrate-from method.TYPE.NAME` for a method of the module"))
         } else {
-            message.or_help(Some("check the passphrase or key; if it was changed, add the old method as a fallback, or run `keyhost rekey --migrate-from method.TYPE.NAME` for a method of the module"))
+            self.for_wrong_key(message)
         };
 
         let is_outdated = self
@@ -567,6 +567,26 @@ impl Undecryptable<'_> {
         message.help(format!(
             "the state {reason}, so no parent's key was tried; to allow that once, pass `--migrate-from parent`"
         ))
+    }
+
+    /// For a state whose causes may have no advice of their own.
+    fn for_wrong_key(&self, message: Message) -> Message {
+        if !message.advice().is_empty() {
+            return message;
+        }
+        let message = message.help("check the passphrase or key; if it was changed, add the old method as a fallback, or run `keyhost rekey --migrate-from method.TYPE.NAME` for a method of the module");
+
+        // A method that got a key cannot tell whether that key is wrong or the data is damaged.
+        let has_tried_key = self
+            .causes
+            .iter()
+            .any(|(_, error)| matches!(error, Error::Method(_)));
+        if !has_tried_key {
+            return message;
+        }
+        message.help(
+            "if the key is right, the state is damaged; see docs/guide/recovery.md#a-damaged-state",
+        )
     }
 
     /// For a state that has yet to be migrated. That it lacks keyhost's metadata explains nothing.
