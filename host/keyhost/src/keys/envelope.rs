@@ -214,6 +214,8 @@ pub enum EnvelopeError {
     Content(Kind),
     /// The file is UTF-16, as Windows PowerShell writes redirected output.
     Utf16,
+    /// git-crypt has encrypted the file, and the checkout is not unlocked.
+    GitCrypt,
 }
 
 impl Explain for EnvelopeError {
@@ -247,6 +249,10 @@ impl Explain for EnvelopeError {
             Self::Utf16 => message!(
                 "the file is encoded as UTF-16",
                 help = "convert it to UTF-8"
+            ),
+            Self::GitCrypt => message!(
+                "git-crypt has locked the file",
+                help = "run `git-crypt unlock`"
             ),
         }
     }

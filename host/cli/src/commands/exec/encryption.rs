@@ -322,16 +322,21 @@ pub(super) fn warn_after(command: &Exec, setup: &Setup, exit_code: u8) {
     // Exit code 2 counts as success, because `tofu plan -detailed-exitcode` uses it to report
     // changes.
     let succeeded = exit_code == 0 || exit_code == 2 && setup.invocation.is_tofu();
+    let mut findings = diagnosis::after_command(&setup.agent, &setup.migration, succeeded);
+    findings.retain(|finding| !matches!(finding, Finding::Unreadable(_)));
     if succeeded {
         setup.agent.remember_metadata(&setup.invocation);
     } else {
         let hidden = diagnosis::hidden_variables(&setup.agent, &setup.invocation);
         show(setup, hidden);
-        show(setup, diagnosis::encrypted_push(&setup.invocation));
+
+        // The user has already chosen which copy of the state to push.
+        if let Some(push) = diagnosis::encrypted_push(&setup.invocation) {
+            findings.retain(|finding| !matches!(finding, Finding::UnsavedState(_)));
+            findings.push(push);
+        }
     }
 
-    let mut findings = diagnosis::after_command(&setup.agent, &setup.migration, succeeded);
-    findings.retain(|finding| !matches!(finding, Finding::Unreadable(_)));
     show(setup, findings);
     setup.agent.warn_about_search();
     setup.agent.repeat_key_warnings();

@@ -23,6 +23,9 @@ use crate::keys::key_provider::metadata::StoredMetadata;
 /// with escapes. OpenTofu writes far smaller ones.
 const MAXIMUM_COPY_SIZE: usize = 16 << 20;
 
+/// The first bytes of a file that git-crypt has encrypted.
+const GIT_CRYPT_MAGIC: &[u8] = b"\0GITCRYPT\0";
+
 pub(super) fn contents(
     mut bytes: Zeroizing<Vec<u8>>,
 ) -> Result<(Contents, Option<Identity>), EnvelopeError> {
@@ -54,7 +57,7 @@ pub(super) fn contents(
     }
 }
 
-/// Rejects a file that is empty, has a byte order mark or is UTF-16.
+/// Rejects a file that is empty, has a byte order mark, is UTF-16 or is locked by git-crypt.
 fn check_encoding(bytes: &[u8]) -> Result<(), EnvelopeError> {
     if bytes.trim_ascii().is_empty() {
         return Err(EnvelopeError::Empty);
@@ -66,6 +69,9 @@ fn check_encoding(bytes: &[u8]) -> Result<(), EnvelopeError> {
         bytes
     {
         return Err(EnvelopeError::Utf16);
+    }
+    if bytes.starts_with(GIT_CRYPT_MAGIC) {
+        return Err(EnvelopeError::GitCrypt);
     }
     Ok(())
 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
+use std::time::SystemTime;
 
 use keyhost_config::target::TargetName;
 use keyhost_secrets::message::Message;
@@ -26,6 +27,11 @@ impl Journal {
     pub(crate) fn record<T>(&self, caller: &Caller, update: impl FnOnce(&mut Activity) -> T) -> T {
         let key = (caller.directory().to_owned(), caller.workspace().to_owned());
         update(lock(&self.activity).entry(key).or_default())
+    }
+
+    pub(crate) fn record_start(&self, caller: &Caller) {
+        let now = SystemTime::now();
+        self.record(caller, |activity| activity.last_start = Some(now));
     }
 
     pub(crate) fn emit(&self, caller: &Caller, target: &TargetName, kind: EventKind) {
@@ -70,6 +76,8 @@ impl Journal {
 /// A record of `tofu`'s requests in one directory and workspace.
 #[derive(Clone, Default)]
 pub(crate) struct Activity {
+    /// When the most recent `tofu` requested its first key.
+    pub(crate) last_start: Option<SystemTime>,
     /// The stored metadata that `tofu` sent, newest first.
     pub(crate) stored: Vec<(TargetName, StoredMetadata)>,
     /// The size of the state when the agent last decrypted it.

@@ -12,10 +12,11 @@ use crate::keys::envelope::{Contents, EnvelopeError};
 use crate::opentofu::unit::backend::MAXIMUM_STATE_SIZE;
 
 const RESTORE: &str =
-    "move it aside, and then restore a backup; see docs/guide/recovery.md#a-damaged-state";
+    "move it aside, and then restore the newest copy; see docs/guide/recovery.md#a-damaged-state";
 
-/// Describes a local state that is truncated or has conflict markers. It only parses the file, so
-/// nothing prompts. An empty file is not damaged, because `tofu` takes it for a missing state.
+/// Describes a local state that is truncated, has conflict markers or is locked by git-crypt. It only
+/// parses the file, so nothing prompts. An empty file is not damaged, because `tofu` takes it for a
+/// missing state.
 pub(crate) fn of_file(path: &Path) -> Option<Message> {
     // Opening a pipe may block.
     if !path.is_file() {
@@ -23,12 +24,14 @@ pub(crate) fn of_file(path: &Path) -> Option<Message> {
     }
 
     let error = Contents::of(file::read(path, MAXIMUM_STATE_SIZE).ok()?).err()?;
-    if !matches!(error, EnvelopeError::Malformed(_)) {
-        return None;
-    }
-
     let name = shown_text::path(&lookup::relative(path));
-    Some(message!("{name} is damaged", cause = error.explain()).or_help(Some(RESTORE)))
+    match error {
+        EnvelopeError::Malformed(_) => {
+            Some(message!("{name} is damaged", cause = error.explain()).or_help(Some(RESTORE)))
+        }
+        EnvelopeError::GitCrypt => Some(message!("{name} cannot be read", cause = error.explain())),
+        _ => None,
+    }
 }
 
 /// Describes a remote state that `tofu` has failed to parse.

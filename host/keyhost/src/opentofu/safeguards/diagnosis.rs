@@ -1,5 +1,6 @@
 //! Explains why `tofu` cannot use a module's state. `keyhost exec` and `keyhost doctor` share it.
 
+mod errored;
 mod failures;
 mod finding;
 
@@ -14,7 +15,7 @@ use keyhost_config::lookup;
 use keyhost_config::method::Method;
 use keyhost_config::outline::{Outline, lacks_value};
 use keyhost_config::target::TargetName;
-use keyhost_secrets::message::Explain;
+use keyhost_secrets::message::{Explain, Message};
 use keyhost_secrets::{file, shown_text};
 
 use super::{guard, remote};
@@ -26,12 +27,11 @@ use crate::opentofu::agent::invocation::Invocation;
 use crate::opentofu::runner::{damage, messages};
 use crate::opentofu::server::decrypt::decrypt_local;
 use crate::opentofu::unit::backend::{self, Backend};
-use crate::opentofu::unit::download::CACHE;
 use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::neighbour;
 use crate::opentofu::unit::passed_over::PassedOver;
 use crate::opentofu::unit::site::Site;
-use crate::opentofu::unit::tree::{Listing, Tree};
+use crate::opentofu::unit::tree::Listing;
 use crate::paths::canonical;
 
 #[doc(hidden)]
@@ -43,8 +43,6 @@ pub const MINIMUM_VERSION: (u32, u32) = (1, 10);
 
 /// The total timeout for checking backends after a failed command.
 const BACKEND_TIMEOUT: Duration = Duration::from_secs(15);
-
-const ERRORED_STATE: &str = "errored.tfstate";
 
 const ERRORED_TEST_STATE: &str = "errored_test.tfstate";
 
@@ -82,12 +80,9 @@ pub fn after_command(agent: &Agent, migration: &Migration, succeeded: bool) -> V
         } else if succeeded || activity.was_refused {
             continue;
         } else {
-            if let Some(path) = state_path(agent, &directory, &workspace)
-                && let Some(damage) = damage::of_file(&path)
-            {
-                findings.push(Finding::DamagedState(damage));
-            }
-            findings.extend(errored_state(agent, &directory, &workspace));
+            let damage = damage_of_local_state(agent, &directory, &workspace);
+            findings.extend(damage.map(Finding::DamagedState));
+            findings.extend(errored::after_failure(agent, &directory));
 
             if !saw_state
                 && migration.method() != Some(&OtherMethod::Unencrypted)
@@ -136,22 +131,8 @@ fn rejected_state(
     damage::in_backend(&tofu).map(Finding::DamagedState)
 }
 
-/// Reports the encrypted state that `tofu` left in `directory` after a failed write.
-fn errored_state(agent: &Agent, directory: &Path, workspace: &str) -> Option<Finding> {
-    if !backend::is_file_encrypted(&directory.join(ERRORED_STATE))? {
-        return None;
-    }
-
-    let damaged = damaged_file(agent.environment(), directory, workspace);
-    if damaged.is_none() {
-        return Some(Finding::ErroredState(directory.to_owned()));
-    }
-    Some(Finding::EncryptedPush {
-        directory: directory.to_owned(),
-        file: ERRORED_STATE.into(),
-        is_forced: false,
-        damaged,
-    })
+fn damage_of_local_state(agent: &Agent, directory: &Path, workspace: &str) -> Option<Message> {
+    damage::of_file(&state_path(agent, directory, workspace)?)
 }
 
 /// The path of a damaged local state, relative to the module's `directory`.
@@ -159,24 +140,6 @@ fn damaged_file(environment: &Environment, directory: &Path, workspace: &str) ->
     let path = Backend::current(environment, directory).state_path(workspace)?;
     damage::of_file(&path)?;
     Some(lookup::relative_to(&canonical(directory), &path))
-}
-
-/// The directories to which Terragrunt has copied a `unit`, and in which a write has failed.
-fn failed_copies(agent: &Agent, unit: &Path) -> Vec<PathBuf> {
-    let unit = canonical(unit);
-    let shared = agent.environment().get("TG_DOWNLOAD_DIR");
-    let downloads = unit.join(shared.unwrap_or(CACHE.as_ref()));
-
-    let is_of_unit = |copy: &Path| {
-        Site::of(&agent.resolver.lookup, &agent.caller(copy))
-            .is_ok_and(|site| site.source() == unit)
-    };
-    Tree::read(&canonical(&downloads))
-        .listings
-        .iter()
-        .filter(|listing| listing.has(ERRORED_STATE) && is_of_unit(&listing.path))
-        .map(|listing| lookup::relative(&listing.path))
-        .collect()
 }
 
 /// Replaces a finding that advises a migration, if the module does not use keyhost.
@@ -206,14 +169,12 @@ pub fn hidden_variables(agent: &Agent, invocation: &Invocation) -> Vec<Finding> 
         .collect()
 }
 
-/// Explains a failed `tofu state push` of an encrypted file, unless [`after_command`] reports it.
+/// Explains a failed `tofu state push` of an encrypted file.
 #[doc(hidden)]
 pub fn encrypted_push(invocation: &Invocation) -> Option<Finding> {
     let file = invocation.pushed_file()?;
     let path = invocation.directory.join(&file);
-    if file == Path::new(ERRORED_STATE) || backend::envelope_metadata(&path).is_none() {
-        return None;
-    }
+    backend::envelope_metadata(&path)?;
 
     let environment = Environment::current();
     let workspace = environment.workspace(&invocation.directory);
@@ -225,7 +186,8 @@ pub fn encrypted_push(invocation: &Invocation) -> Option<Finding> {
     })
 }
 
-/// Checks a module's files, and decrypts the local states of its workspaces.
+/// Checks a module's files, and decrypts the local states of its workspaces. The search for
+/// `errored.tfstate` also covers the modules below it.
 pub fn examine(agent: &Agent, directory: &Path) -> Vec<Finding> {
     let methods = state_methods(agent, directory);
     if !matches!(methods.first(), Some(Method::AesGcm { .. })) {
@@ -245,14 +207,8 @@ pub fn examine(agent: &Agent, directory: &Path) -> Vec<Finding> {
             .map(Finding::UnencryptedBackup),
     );
 
-    let mut working = vec![directory.to_owned()];
-    if Listing::read(directory).is_ok_and(|listing| listing.is_unit()) {
-        working.extend(failed_copies(agent, directory));
-    }
-    for directory in &working {
-        let workspace = agent.environment().workspace(directory);
-        findings.extend(errored_state(agent, directory, &workspace));
-    }
+    let unsaved = errored::search(agent, directory);
+    findings.extend(unsaved.into_iter().map(Finding::UnsavedState));
     findings.extend(unencrypted_test_state(directory).map(Finding::UnencryptedTestState));
 
     if let Ok(Some(block)) = BackendBlock::read(&directory.join("."))

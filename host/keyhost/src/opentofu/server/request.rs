@@ -524,6 +524,7 @@ fn respond_to_tofu(
     check_dependency(agent, unit)?;
     if call.is_first(stored.as_ref()) {
         check_first_call(agent, unit, resolved.caller, call)?;
+        agent.journal.record_start(resolved.caller);
     } else if matches!(call.role, Role::Probe | Role::Read { .. })
         && let Some(theirs) = &resolved.caller.environment
     {

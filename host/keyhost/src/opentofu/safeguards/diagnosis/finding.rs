@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::shown_text;
 
-use super::ERRORED_STATE;
+use super::errored;
 use crate::error::UnitError;
 use crate::opentofu::safeguards::guard;
 use crate::opentofu::unit::neighbour;
@@ -26,7 +26,7 @@ pub enum Finding {
     UnencryptedBackup(PathBuf),
     /// A state or plan cannot be decrypted, for the given reason.
     Unreadable(String),
-    /// `tofu` left an encrypted `errored.tfstate` in this directory.
+    /// The command has just left an encrypted `errored.tfstate` in this directory, which can be pushed.
     ErroredState(PathBuf),
     /// The module's own `encryption` block has this fallback, which applies under keyhost too.
     ModuleFallback(String),
@@ -48,10 +48,10 @@ pub enum Finding {
     UnencryptedTestState(PathBuf),
     /// The command reached the unencrypted state of this module, which does not use keyhost.
     UnencryptedNeighbour(PathBuf),
-    /// `tofu` failed because a state is truncated or has conflict markers, as this message says.
+    /// `tofu` failed because a state is truncated, has conflict markers or is locked by git-crypt, as
+    /// this message says.
     DamagedState(Message),
-    /// An encrypted file has to be pushed: `tofu state push` was given it, or it is an
-    /// `errored.tfstate` that must replace a damaged state.
+    /// `tofu state push` was given an encrypted file.
     #[non_exhaustive]
     EncryptedPush {
         /// The module's directory.
@@ -63,6 +63,9 @@ pub enum Finding {
         /// The local state, relative to that directory, if it is damaged and so cannot be replaced.
         damaged: Option<PathBuf>,
     },
+    /// This `errored.tfstate` shows that `tofu` could not save a state. It may be old or incomplete,
+    /// or the state may be damaged, so the user has to find the newest copy.
+    UnsavedState(PathBuf),
 }
 
 impl Finding {
@@ -153,41 +156,36 @@ impl Finding {
                 UnitError::PlaintextBackend { kind: kind.clone() }.explain()
             }
             Self::ErroredState(directory) => {
-                let path = directory.join(ERRORED_STATE);
+                let path = directory.join(errored::FILE_NAME);
                 let file = file(&path);
                 let tofu = tofu(directory);
                 message!(
                     "{} is encrypted, and `tofu state push` accepts only unencrypted input",
                     shown(&path),
-                    help = "once the backend works again, run `{cd}{keyhost} state decrypt {file} | {keyhost} exec -- {tofu} state push -`"
+                    help = "once the backend works again, run `{cd}{keyhost} state decrypt {file} | {keyhost} exec -- {tofu} state push -`, and then delete that file",
+                    help = "if the state is still locked, it first needs a `force-unlock`; see docs/guide/recovery.md#the-backend-is-down"
                 )
             }
+            Self::UnsavedState(path) => message!(
+                "tofu could not save a state, and left {}",
+                shown(path),
+                cause = "the file may be old or incomplete, and the newest state may be only in tofu's output",
+                help = "compare the copies with `keyhost state inspect`, and delete the file afterwards; see docs/guide/recovery.md#a-full-disk"
+            ),
             Self::EncryptedPush {
                 directory,
                 file,
                 is_forced,
-                damaged,
+                ..
             } => {
-                let word = |file: &Path| {
-                    if is_beside {
-                        return quote(file);
-                    }
-                    quote(&directory.join(file))
-                };
-                let move_aside = damaged.as_ref().map_or_else(String::new, |state| {
-                    let mut aside = state.clone();
-                    aside.as_mut_os_string().push(".damaged");
-                    format!("mv {} {} && ", word(state), word(&aside))
-                });
-
                 let path = directory.join(file);
-                let file = word(file);
+                let file = quote(if is_beside { file } else { &path });
                 let tofu = tofu(directory);
                 let force = if *is_forced { " -force" } else { "" };
                 message!(
                     "{} is encrypted, and `tofu state push` accepts only unencrypted input",
                     shown(&path),
-                    help = "run `{cd}{move_aside}{keyhost} state decrypt {file} | {keyhost} exec -- {tofu} state push{force} -`"
+                    help = "run `{cd}{keyhost} state decrypt {file} | {keyhost} exec -- {tofu} state push{force} -`"
                 )
             }
             Self::ModuleFallback(method) => message!(
