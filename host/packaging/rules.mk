@@ -82,8 +82,8 @@ notices: $(if $(CROSS),packaging-tools)
 archive: notices
 	rm -rf target/archive
 	$(MAKE) install DESTDIR="$(CURDIR)/target/archive" PREFIX=/$(ARCHIVE)
-	cp LICENSE-* target/NOTICES target/archive/$(ARCHIVE)
-	ln -s $(MANUAL_FILES) target/archive/$(ARCHIVE)
+	@# These are copies, because tar cannot unpack a link over the docs directory of an earlier archive.
+	cp -R $(MANUAL) LICENSE-* target/NOTICES target/archive/$(ARCHIVE)
 	mkdir -p "$(FILES)" && tar $(if $(IS_LINUX),--owner=0 --group=0,--uid 0 --gid 0) -C target/archive -czf "$(FILES)/$(ARCHIVE).tar.gz" $(ARCHIVE)
 
 deb: notices
