@@ -52,11 +52,11 @@ GROUPS = {
     ],
     "A Go provider, with its key service on loopback": [
         Bar("An external program", GO_NEAR, "Native `external` program"),
-        Bar("keyhost, its port to a component", GO_NEAR, "Cached component"),
+        Bar("keyhost, the same provider as a component", GO_NEAR, "Cached component"),
     ],
     "A Go provider, with 50 ms per request": [
         Bar("An external program", GO_DISTANT, "Native `external` program"),
-        Bar("keyhost, its port to a component", GO_DISTANT, "Cached component"),
+        Bar("keyhost, the same provider as a component", GO_DISTANT, "Cached component"),
     ],
 }
 
