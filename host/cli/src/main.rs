@@ -100,6 +100,7 @@ fn quotes_key(error: &clap::Error) -> bool {
 /// relayed and logged. Clients write all of their input even if the arguments are invalid, so
 /// standard input is drained before a usage error is returned.
 fn as_helper(arguments: Result<Vec<std::ffi::OsString>, error::UsageError>) -> anyhow::Result<()> {
+    stderr::relay_warnings();
     stderr::relay_helper_errors();
 
     let usage_error = match arguments.map(cli::Cli::try_parse_from) {
