@@ -52,10 +52,32 @@ fn trap(generated: &Generated<'_>, block: &Block, refusal: &Refusal) -> Option<S
 /// A failure that loses nothing and names its cause, but that validation could have prevented.
 fn late_failure(generated: &Generated<'_>, block: &Block, refusal: &Refusal) -> Option<String> {
     match refusal {
+        Refusal::Failed(_) if has_garbled_mock_url(generated, block) => None,
         Refusal::Failed(message) | Refusal::Argument(message) => Some(message.clone()),
         Refusal::Trap(message) if is_tolerated(generated, block) => Some(message.clone()),
         _ => None,
     }
+}
+
+/// Whether the suite has changed the mock's URL into another text with the same scheme, such as
+/// `https:///mock.invalid`.
+///
+/// A component need not parse host names and ports, because the host refuses a request with a
+/// malformed one. It should still reject an address without a scheme, which is a common mistake.
+fn has_garbled_mock_url(generated: &Generated<'_>, block: &Block) -> bool {
+    let url = &generated.context.service.url;
+    let scheme = url.split_inclusive("://").next().unwrap_or_default();
+    let Some(main) = generated.blocks.bases().next() else {
+        return false;
+    };
+
+    main.block.names().any(|name| {
+        let original = main.block.get(name).and_then(Value::as_str);
+        let changed = block.get(name).and_then(Value::as_str);
+        original.is_some_and(|text| text.starts_with(url))
+            && changed.is_some_and(|text| text.starts_with(scheme))
+            && changed != original
+    })
 }
 
 /// Whether a trap for this block is only a note.

@@ -10,8 +10,13 @@ from xml.etree import ElementTree
 MAY_CHANGE = {"detail", "demand", "milliseconds", "uri"}
 STABLE_ATTRIBUTES = {"name", "classname", "value", "failures", "errors"}
 
+# Releases up to 0.10.0 gave correct components this note, for a garbled form of the mock's URL.
+WITHDRAWN_NOTE = 'a block with address = "https://mock.invalid'
+
 
 def normalize(fields):
+    if any(note.startswith(WITHDRAWN_NOTE) for note in fields.get("notes", [])):
+        del fields["notes"]
     if "checks" in fields:
         fields["checks"] = {check["id"]: check for check in fields["checks"]}
     return {name: dict.fromkeys(value) if name.endswith("Tests") else value for name, value in fields.items()}
