@@ -14,7 +14,7 @@ pub(crate) const OUTAGES: [Outage; 4] = [
     Outage::Status(503),
 ];
 
-/// A service may use these for a token that does not exist, so they test only secrecy.
+/// A service may use these for a token that does not exist, so hiding one is only a note.
 pub(crate) const REJECTIONS: [Outage; 2] = [Outage::Status(401), Outage::Status(403)];
 
 /// How many of a call's requests are each tried as the first one to fail.

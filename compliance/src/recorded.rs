@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 use std::sync::atomic::AtomicBool;
 
+use keyhost_sandbox::observer::Outage;
+
 use crate::finding::Finding;
 use crate::generator::Exploration;
 use crate::service::Traffic;
@@ -34,6 +36,8 @@ pub(crate) struct Variations {
     pub(crate) traps: Vec<Finding>,
     /// The first outage that a call did not report, by the line of an example with its own block.
     pub(crate) hidden_outages: BTreeMap<usize, String>,
+    /// The [`REJECTIONS`](crate::interruption::REJECTIONS) that `close` or `get` did not report.
+    pub(crate) hidden_rejections: Vec<Outage>,
     pub(crate) count: usize,
     /// Whether an example of the main block has run with every variation.
     pub(crate) covers_main_block: bool,
@@ -107,10 +111,20 @@ pub(crate) struct Leases {
     /// Tells the block from the main one in findings, and is empty for that one.
     pub(crate) suffix: String,
     pub(crate) settings: Settings,
+    pub(crate) origin: BlockOrigin,
     /// The first has no renewal.
     pub(crate) cycles: Vec<Cycle>,
     /// Why a lease could not be opened.
     pub(crate) failure: Option<Failure>,
+}
+
+/// The part of the case file that a block comes from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum BlockOrigin {
+    /// `[ephemeral]`, or a valid case.
+    Case,
+    /// An example, which brings its own responses. A mock need not support its block.
+    Example,
 }
 
 /// The life of one lease.

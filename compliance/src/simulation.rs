@@ -14,6 +14,8 @@ pub(crate) struct Script {
     entries: Vec<Entry>,
     /// For each request, the index of the entry that it matched.
     pub(crate) matched: Vec<Option<usize>>,
+    /// The method and URL of each request, and then its body, as the component wrote them.
+    pub(crate) urls_and_bodies: Vec<String>,
     /// The first request that matched no entry.
     mismatch: Option<Difference>,
     /// The component's time.
@@ -31,6 +33,9 @@ impl Script {
 
     /// A varied response changes later requests, so the method and path suffice for a response.
     pub(crate) fn respond(&mut self, sent: &Sent) -> Option<Response<Vec<u8>>> {
+        self.urls_and_bodies
+            .extend([sent.target.text.clone(), sent.body.clone()]);
+
         // An entry without `fields` must not take the request that another entry states.
         let matches = |index: &usize| self.entries[*index].compare(sent).is_ok();
         let exact = self

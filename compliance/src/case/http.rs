@@ -163,6 +163,7 @@ fn origin(url: &Uri) -> Option<String> {
 /// A request of the component.
 pub(crate) struct Sent {
     pub(crate) target: Target,
+    pub(crate) body: String,
     is_for_mock: bool,
     fields: Map<String, Value>,
     headers: Map<String, Value>,
@@ -191,6 +192,7 @@ impl Sent {
                 .parse()
                 .is_ok_and(|mock| origin(&mock) == target.origin),
             target,
+            body: String::from_utf8_lossy(body).into_owned(),
             fields,
             headers: header_values(request.headers()),
         }

@@ -4,9 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use base64::prelude::{BASE64_STANDARD, Engine};
+use keyhost_sandbox::observer::Outage;
 use serde_json::Value;
 
-use super::variations::{intended_fallbacks, report_outages};
+use super::variations::{intended_fallbacks, note_hidden_rejections, report_outages};
 use crate::case::{Answer, HelperCase};
 use crate::check::{
     Check, CheckResult, Finding, completed, completed_cases, is_refusal, not_applicable,
@@ -369,7 +370,35 @@ fn service_failure(context: &Context<'_>) -> CheckResult {
         findings = report_outages(context);
         count += findings.len();
     }
+
+    note_hidden_rejections(context, |rejection| {
+        context
+            .until_timeout(served_hosts(case))
+            .any(|host| hides_rejection(context, &settings, host, rejection))
+    });
     completed_cases(findings, count, "failing requests")
+}
+
+/// Whether the helper turns to another source of tokens if one of its requests gets this response.
+fn hides_rejection(
+    context: &Context<'_>,
+    settings: &Settings,
+    host: &str,
+    rejection: Outage,
+) -> bool {
+    let get = |variation| {
+        context
+            .service
+            .watch(variation, || get(context, settings, host))
+    };
+    let (Ok(usual), traffic) = get(Variation::None) else {
+        return false;
+    };
+
+    Interruption::all(&[rejection], traffic.requests).any(|interruption| {
+        let (result, _) = get(interruption.losing_responses());
+        result.is_ok_and(|token| token.source != usual.source)
+    })
 }
 
 /// The hosts that the case file expects to get a token.

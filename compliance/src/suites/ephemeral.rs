@@ -1,5 +1,6 @@
 //! Checks opening, renewing and closing an ephemeral resource.
 
+mod blame;
 mod cycle;
 mod times;
 
@@ -421,7 +422,26 @@ fn service_failure(context: &Context<'_>) -> CheckResult {
     if findings.is_empty() {
         findings = variations::report_outages(context);
     }
+
+    variations::note_hidden_rejections(context, |rejection| hides_rejection(context, rejection));
     completed(findings, format!("{} outages", OUTAGES.len()))
+}
+
+/// Whether `close` succeeds for the main block, although each of its requests gets this response.
+fn hides_rejection(context: &Context<'_>, rejection: Outage) -> bool {
+    let Ok(resource) = main_resource(context) else {
+        return false;
+    };
+    let Ok(opened) = resource.open() else {
+        return false;
+    };
+
+    // The requests still reach the mock, because `close` may forget the lease afterwards.
+    let variation = Variation::LosesAfter(0, rejection);
+    let (closed, traffic) = context
+        .service
+        .watch(variation, || resource.close(&opened.lease.private));
+    closed.is_ok() && traffic.requests > 0
 }
 
 /// Makes a call during each outage. Returns whether it needs the service, and has reported each
@@ -485,7 +505,7 @@ fn each_cycle(
     only: Option<Selection>,
     check: impl Fn(&Leases, &Cycle) -> Option<Finding>,
 ) -> CheckResult {
-    first_cycle(context)?;
+    let main = first_cycle(context)?;
 
     let mut findings = Vec::new();
     let mut count = 0;
@@ -496,11 +516,24 @@ fn each_cycle(
             }
 
             count += 1;
-            if let Some(finding) = check(block, cycle) {
-                let case = finding.case + &block.suffix;
-                findings.push(Finding::new(case, finding.expected, finding.actual));
-                break;
+            let Some(Finding {
+                case,
+                expected,
+                actual,
+            }) = check(block, cycle)
+            else {
+                continue;
+            };
+
+            let case = case + &block.suffix;
+            if blame::may_be_fault_of_mock(block, cycle, main) {
+                context.note(&format!(
+                    "{case}: expected {expected}, but got {actual}; if the mock supports this example's block, make it a valid case too"
+                ));
+            } else {
+                findings.push(Finding::new(case, expected, actual));
             }
+            break;
         }
     }
 

@@ -5,8 +5,10 @@
 //! and lasts, or one string, number or time of a response becomes `""`, 0 or the year 1970.
 
 mod outages;
+mod rejections;
 mod revocation;
 mod run;
+mod sent_secrets;
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -26,6 +28,8 @@ use crate::subject::Settings;
 use run::Run;
 
 pub(super) use outages::{intended_fallbacks, report_outages};
+pub(super) use rejections::note_hidden_rejections;
+pub(super) use sent_secrets::ExampleSecret;
 
 /// The maximum number of variations of all examples together.
 const BUDGET: usize = 400;
@@ -137,7 +141,11 @@ impl<'a> Original<'a> {
         self.search(&run, &case, results);
 
         match *change {
-            Change::Rejection(_) => {}
+            Change::Rejection(interruption) => {
+                if rejections::is_hidden(&self.run, &run) {
+                    results.hidden_rejections.push(interruption.outage);
+                }
+            }
             Change::Outage(interruption) => {
                 outages::judge(self, interruption, &run, &case, results)
             }

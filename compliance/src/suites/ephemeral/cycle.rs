@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::{resource, with_request};
 use crate::check::is_refusal;
 use crate::context::Context;
-use crate::recorded::{Cycle, Leases, Sequence, Term};
+use crate::recorded::{BlockOrigin, Cycle, Leases, Sequence, Term};
 use crate::service::Variation;
 use crate::skip::Skip;
 use crate::subject::{Ephemeral, Failure, Lease, Settings};
@@ -13,12 +13,13 @@ use crate::subject::{Ephemeral, Failure, Lease, Settings};
 /// The maximum number of blocks whose leases are opened.
 const MAXIMUM_BLOCKS: usize = 16;
 
-/// Runs the main block, then each other valid block that names the mock.
+/// Runs the main block, then each other block that names the mock.
 pub(super) fn run_all(context: &Context<'_>) -> Result<Vec<Leases>, Skip> {
     let (_, main) = context.ephemeral_case()?;
-    let mut all = vec![run_block(context, main.clone(), String::new())?];
+    let first = run_block(context, main.clone(), BlockOrigin::Case, String::new())?;
+    let mut all = vec![first];
 
-    for (settings, _) in context.valid_cases() {
+    for (settings, origin) in other_blocks(context) {
         let is_known = all.iter().any(|known| {
             known.settings.attributes == settings.attributes
                 && known.settings.secrets == settings.secrets
@@ -34,10 +35,27 @@ pub(super) fn run_all(context: &Context<'_>) -> Result<Vec<Leases>, Skip> {
         }
 
         let suffix = suffix(&settings, &main);
-        all.push(run_block(context, settings, suffix)?);
+        all.push(run_block(context, settings, origin, suffix)?);
     }
 
     Ok(all)
+}
+
+/// The blocks of the valid cases and, with a mock, of the examples without a failure.
+///
+/// An author may copy an example's requests from the component, along with their mistakes. Only a
+/// server shows whether they really end the lease.
+fn other_blocks(context: &Context<'_>) -> impl Iterator<Item = (Settings, BlockOrigin)> {
+    let cases = context
+        .valid_cases()
+        .map(|(settings, _)| (settings, BlockOrigin::Case));
+    let examples = context
+        .until_timeout(context.examples)
+        .filter(|example| context.service.has_mock() && !example.has_failure())
+        .filter_map(|example| context.example_block(example).ok())
+        .map(|settings| (settings, BlockOrigin::Example));
+
+    cases.chain(examples)
 }
 
 /// The words that tell a block from the main one.
@@ -53,7 +71,12 @@ fn suffix(settings: &Settings, main: &Settings) -> String {
 }
 
 /// Runs each sequence that applies to the leases of one block.
-fn run_block(context: &Context<'_>, settings: Settings, suffix: String) -> Result<Leases, Skip> {
+fn run_block(
+    context: &Context<'_>,
+    settings: Settings,
+    origin: BlockOrigin,
+    suffix: String,
+) -> Result<Leases, Skip> {
     let mut cycles = Vec::new();
     let mut failure = None;
 
@@ -87,6 +110,7 @@ fn run_block(context: &Context<'_>, settings: Settings, suffix: String) -> Resul
     Ok(Leases {
         suffix,
         settings,
+        origin,
         cycles,
         failure,
     })

@@ -11,10 +11,12 @@ use crate::case::{Answer, Declaration};
 use crate::check::{CheckResult, completed_cases};
 use crate::context::Context;
 use crate::generator::{Block, Budget, Probe, Refusal, Trial, unquoted};
+use crate::leak::{MINIMUM_LENGTH, contains_whole};
 use crate::mutate::Mutator;
 use crate::service::Variation;
 use crate::subject::{Kind, Settings};
 use crate::suites::examples::{self, Effect};
+use crate::suites::variations::ExampleSecret;
 
 /// The budget for finding attributes that only allow or forbid other values or metadata.
 const BUDGET: u64 = 1_000;
@@ -145,7 +147,10 @@ fn without_effect<'a>(
     // This budget starts only now, so that `changes_of_blocks` does not spend it.
     let proofs = Budget::new(generated.probe, BUDGET);
     idle.retain(|(_, attribute)| {
-        !is_proved_by_case(generated, &proofs, attribute) && !is_sent_later(context, attribute)
+        let is_proved = is_proved_by_case(generated, &proofs, attribute)
+            || ExampleSecret::all(context, &attribute.name).any(|secret| secret.is_sent())
+            || is_sent_later(context, attribute);
+        !is_proved
     });
     idle
 }
@@ -159,18 +164,24 @@ fn is_sent_later(context: &Context<'_>, attribute: &Attribute) -> bool {
     let Ok(settings) = context.main_block() else {
         return false;
     };
-    let Some(value) = settings.attributes.get(&attribute.name).map(unquoted) else {
+    let value = settings.attributes.get(&attribute.name).map(unquoted);
+    let secret = settings
+        .secrets
+        .iter()
+        .find(|(name, secret)| *name == attribute.name && secret.len() >= MINIMUM_LENGTH);
+    if value.is_none() && secret.is_none() {
         return false;
-    };
+    }
 
     let ((), traffic) = context
         .service
         .watch(Variation::None, || send_requests(context, &settings));
-    traffic
-        .sent
-        .iter()
-        .skip(1)
-        .any(|request| contains_word(request, &value))
+    traffic.sent.iter().skip(1).any(|request| {
+        value
+            .as_ref()
+            .is_some_and(|value| contains_word(request, value))
+            || secret.is_some_and(|(_, secret)| contains_whole(request, secret))
+    })
 }
 
 /// Makes the component contact its service. Other checks report whether the call succeeds.

@@ -1,4 +1,4 @@
-//! Decides whether a failed `open` has abandoned a credential that the service issued.
+//! Decides whether a varied run of an example has abandoned a credential that the service issued.
 
 use super::Original;
 use super::run::Run;
@@ -25,17 +25,18 @@ pub(super) fn omitted<'a>(original: &Original<'a>, field: &Field, varied: &Run) 
 
     let revocation = Revocation::of(run)?;
     let is_issued = varied.entries.len() > revocation.issuing_response;
-    let is_revoked = varied
-        .entries
-        .iter()
-        .flatten()
-        .any(|entry| revocation.entries.contains(entry));
-    if !is_issued || is_revoked {
+    if !is_issued || revocation.is_in(varied) {
         return None;
     }
 
     let entry = original.example.http.get(*revocation.entries.first()?)?;
     Some(&entry.request.text)
+}
+
+/// Whether the `usual` run revokes its lease, but no such request of the `varied` run got through.
+pub(super) fn is_missing(usual: &Run, varied: &Run) -> bool {
+    Revocation::of(usual)
+        .is_some_and(|revocation| !revocation.entries.is_empty() && !revocation.is_in(varied))
 }
 
 /// Whether `field` is the declared duration, or a secret output that `close` does not need. Only
@@ -144,5 +145,12 @@ impl Revocation {
             issuing_response: run.calls.requests_of_open.checked_sub(1)?,
             entries: closing().filter_map(|(_, entry)| *entry).collect(),
         })
+    }
+
+    fn is_in(&self, run: &Run) -> bool {
+        run.entries
+            .iter()
+            .flatten()
+            .any(|entry| self.entries.contains(entry))
     }
 }

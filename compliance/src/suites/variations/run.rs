@@ -17,6 +17,7 @@ pub(super) struct Run {
     pub(super) traffic: Traffic,
     /// For each request, the index of the example's `http` entry that it matches exactly.
     pub(super) entries: Vec<Option<usize>>,
+    pub(super) urls_and_bodies: Vec<String>,
 }
 
 impl Run {
@@ -36,6 +37,7 @@ impl Run {
             calls: calls?,
             traffic,
             entries: script.matched,
+            urls_and_bodies: script.urls_and_bodies,
         })
     }
 }

@@ -15,6 +15,8 @@ class Handler(BaseHTTPRequestHandler):
         lease, status = (name if action in ("renew", "close") else secrets.token_hex(16), namespace), 200
         if namespace == "missing" or (action == "renew" and lease not in leases):
             status = 404
+        elif action == "renew" and namespace == "unrenewable":
+            status = 403
         elif action == "open" and leases and Path("exclusive").exists():
             status = 409
         elif action in ("open", "login"):
