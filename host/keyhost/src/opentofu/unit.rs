@@ -26,3 +26,4 @@ pub(super) mod unreadable;
 
 mod fallback;
 mod sparse;
+mod stack_copy;

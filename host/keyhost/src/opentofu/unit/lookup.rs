@@ -18,7 +18,8 @@ use super::download::{Download, is_unnamed_dependency, to_logical_path};
 use super::environment::Environment;
 use super::site::Module;
 use super::sparse::{self, Omitted};
-use super::tree::{STACK_DIRECTORY, Tree};
+use super::stack_copy::refuse_copy;
+use super::tree::Tree;
 use crate::error::unit::CUT_OFF;
 use crate::error::{Error, Result, UnitError};
 use crate::keys::cache::lock;
@@ -386,17 +387,6 @@ fn declares_variables(config: &Path, source: &Path) -> bool {
     modules
         .iter()
         .any(|block| !block.var_files.is_empty() && block.applies_to(path))
-}
-
-/// Refuses a configuration that a Terragrunt stack copied from a unit's source, which may be
-/// another party's repository. Ignoring the file instead could make a state readable by people whom
-/// the file does not list.
-pub(super) fn refuse_copy(config: PathBuf) -> Result<PathBuf> {
-    let absolute = identity(&config);
-    if absolute.iter().any(|part| part == STACK_DIRECTORY) {
-        return Err(UnitError::CopiedConfiguration(absolute).into());
-    }
-    Ok(config)
 }
 
 /// The result of [`Lookup::declared`].

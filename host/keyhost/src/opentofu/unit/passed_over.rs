@@ -10,8 +10,9 @@ use keyhost_config::target::TargetName;
 use keyhost_secrets::message::{Message, message};
 
 use super::environment::Environment;
-use super::lookup::{Lookup, refuse_copy};
+use super::lookup::Lookup;
 use super::resolver::original_in_worktree;
+use super::stack_copy::refuse_copy;
 use super::tree::Tree;
 use crate::error::Result;
 use crate::keys::key_provider::KeyProviders;

@@ -14,9 +14,10 @@ use super::enclosing::Enclosing;
 use super::environment::Environment;
 use super::fallback;
 use super::loader::{Loader, prepare};
-use super::lookup::{Lookup, Origin, refuse_copy};
+use super::lookup::{Lookup, Origin};
 use super::resolver::Resolver;
 use super::site::Site;
+use super::stack_copy::refuse_copy;
 use super::tree::{Listing, Tree};
 use crate::error::{Result, UnitError};
 use crate::paths::{canonical, directory_of, identity, repository};
@@ -95,7 +96,7 @@ pub fn has_nested_config(directory: &Path) -> bool {
 pub fn nested_configs(directory: &Path) -> Vec<PathBuf> {
     let own = directory.join(lookup::FILE_NAME);
     let mut configs = Tree::read(directory).configs;
-    configs.retain(|config| *config != own);
+    configs.retain(|config| *config != own && refuse_copy(config.clone()).is_ok());
     configs
 }
 
