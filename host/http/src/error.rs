@@ -61,10 +61,18 @@ impl Error {
 
 /// Formats a URL, valid or not, without its user name and password.
 pub fn without_userinfo(url: &str) -> String {
-    let start = url.find("://").map_or(0, |scheme| scheme + 3);
-    let (scheme, rest) = url.split_at(start);
+    let (scheme, rest) = split_after_scheme(url);
     // Cut at the last `@`, even if it follows a `/`, because a password may contain unescaped
     // slashes.
     let host = rest.rsplit('@').next().unwrap_or_default();
     shown_text::sanitize(&format!("{scheme}{host}"))
+}
+
+/// Splits a URL after `SCHEME://`. The first part is empty if there is no scheme, as in
+/// `USER:PASSWORD@HOST`, even if that password contains `://`.
+pub(crate) fn split_after_scheme(url: &str) -> (&str, &str) {
+    match url.split_once(':') {
+        Some((scheme, rest)) if rest.starts_with("//") => url.split_at(scheme.len() + "://".len()),
+        _ => ("", url),
+    }
 }

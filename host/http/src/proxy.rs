@@ -6,9 +6,10 @@ use std::net::{IpAddr, Ipv6Addr};
 use std::{env, fmt};
 
 use ipnet::IpNet;
+use keyhost_secrets::message::message;
 use url::{Host, Url};
 
-use crate::error::{Error, Result, without_userinfo};
+use crate::error::{Error, Result, split_after_scheme, without_userinfo};
 
 /// The IPv6 address of the EC2 instance metadata service.
 const EC2_METADATA: Ipv6Addr = Ipv6Addr::new(0xfd00, 0xec2, 0, 0, 0, 0, 0, 0x254);
@@ -51,7 +52,8 @@ impl Proxies {
     /// are reached directly.
     ///
     /// # Errors
-    /// If the selected proxy is not an `http`, `https`, `socks5` or `socks5h` URL.
+    /// If the selected proxy is not an `http`, `https`, `socks5` or `socks5h` URL, or its password
+    /// is not percent-encoded.
     pub fn for_url(&self, url: &Url) -> Result<Option<Url>> {
         if !self.forced.is_empty() {
             return parse(&self.forced).map(Some);
@@ -138,15 +140,27 @@ fn matches(entry: &str, url: &Url, address: Option<IpAddr>) -> bool {
 }
 
 fn parse(proxy: &str) -> Result<Url> {
-    let (scheme, rest) = proxy
-        .trim()
-        .split_once("://")
-        .unwrap_or(("http", proxy.trim()));
+    let proxy = proxy.trim();
+    let (scheme, rest) = split_after_scheme(proxy);
+
+    // These characters end a URL's host. In `http://ci:12/34@proxy`, the parser would take `ci:12`
+    // for the proxy, and each error would then show that part of the password.
+    if let Some((userinfo, _)) = rest.rsplit_once('@')
+        && userinfo.contains(['/', '?', '#', '\\'])
+    {
+        return Err(Error::configuration(message!(
+            "invalid user name or password for the proxy \"{}\"",
+            without_userinfo(proxy),
+            help = "in the proxy's URL, write / as %2F, ? as %3F, # as %23 and \\ as %5C"
+        )));
+    }
+
     let url = match scheme.to_ascii_lowercase().as_str() {
-        "http" | "https" => Url::parse(&format!("{scheme}://{rest}")).ok(),
+        "" | "http://" => Url::parse(&format!("http://{rest}")).ok(),
+        "https://" => Url::parse(&format!("https://{rest}")).ok(),
         // As in Go, the proxy resolves host names for both `socks5` and `socks5h`. `socks` is
         // accepted because desktop environments set it.
-        "socks" | "socks5" | "socks5h" => Url::parse(&format!("socks5h://{rest}")).ok(),
+        "socks://" | "socks5://" | "socks5h://" => Url::parse(&format!("socks5h://{rest}")).ok(),
         _ => None,
     };
 
@@ -155,7 +169,17 @@ fn parse(proxy: &str) -> Result<Url> {
         .ok_or_else(|| {
             Error::configuration(format!(
                 "invalid proxy \"{}\": expected an http, https or socks5 URL",
-                without_userinfo(proxy)
+                without_password(proxy)
             ))
         })
+}
+
+/// Formats an invalid proxy. A file of variables may have cut it off at a `#` in its password, so
+/// without an `@`, whatever follows the colon may be a password rather than a port.
+fn without_password(proxy: &str) -> String {
+    let (scheme, rest) = split_after_scheme(proxy);
+    match rest.split_once(':') {
+        Some((name, _)) if !rest.contains('@') => without_userinfo(&format!("{scheme}{name}:…")),
+        _ => without_userinfo(proxy),
+    }
 }

@@ -38,6 +38,8 @@ const INITIAL_CAPACITY: usize = 16 << 10;
 
 pub(crate) struct Transport {
     tls: rustls::ClientConfig,
+    /// Whether configured CA certificates replace the system's, and so also `SSL_CERT_FILE`.
+    has_own_roots: bool,
     server_name: Option<String>,
     proxies: Proxies,
     unix_socket: Option<PathBuf>,
@@ -65,6 +67,7 @@ impl Transport {
     ) -> Result<Self> {
         Ok(Self {
             tls: tls.client_config()?,
+            has_own_roots: tls.ca_certificates.is_some(),
             server_name: tls.server_name.clone(),
             proxies,
             unix_socket,
@@ -88,7 +91,7 @@ impl Transport {
         // runtime, and the caller may be running in one.
         threads::apart(|| self.exchange(request, url, &route?, deadline))
             .flatten()
-            .map_err(|error| explain(&error, &peer, request.secrets()))
+            .map_err(|error| explain(&error, &peer, request.secrets(), self.has_own_roots))
     }
 
     fn direct_route(&self, url: &Url) -> io::Result<Route> {
@@ -192,7 +195,7 @@ pub(crate) fn reqwest_builder(tls: rustls::ClientConfig) -> blocking::ClientBuil
 type Cause = dyn StdError + 'static;
 
 /// Turns the nested errors of reqwest, hyper and rustls into one message.
-fn explain(error: &io::Error, peer: &str, secrets: &Redactions) -> Error {
+fn explain(error: &io::Error, peer: &str, secrets: &Redactions, has_own_roots: bool) -> Error {
     let causes = || successors(Some(error as &Cause), |cause| source(*cause));
     let tls = causes().find_map(|cause| cause.downcast_ref::<rustls::Error>());
     let timed_out = causes()
@@ -212,7 +215,8 @@ fn explain(error: &io::Error, peer: &str, secrets: &Redactions) -> Error {
         ErrorKind::Timeout => format!("request to {peer} timed out"),
         _ => format!("request to {peer} failed: {root}"),
     });
-    Error::new(kind, Message::new(message).or_help(tls.and_then(help)))
+    let help = tls.and_then(|error| help(error, has_own_roots));
+    Error::new(kind, Message::new(message).or_help(help))
 }
 
 /// The next error in the chain. Unlike `io::Error::source`, it does not skip the error that an
@@ -224,10 +228,15 @@ fn source(error: &Cause) -> Option<&Cause> {
     }
 }
 
-fn help(error: &rustls::Error) -> Option<&'static str> {
+fn help(error: &rustls::Error, has_own_roots: bool) -> Option<&'static str> {
     match error {
+        rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer) if has_own_roots => {
+            Some(
+                "add the server's CA to the configured CA certificates, which replace the system's",
+            )
+        }
         rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer) => {
-            Some("if the server uses a private CA, configure that CA's certificate")
+            Some("if the server uses a private CA, set SSL_CERT_FILE to a bundle that includes it")
         }
         rustls::Error::AlertReceived(AlertDescription::CertificateRequired) => {
             Some("the server requires a client certificate")

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use std::{iter, thread};
 
 use keyhost_http::{host_and_port, is_loopback, retry};
+use keyhost_secrets::message::Explain;
 use reqwest::Method;
 use reqwest::blocking::{Client, Response};
 use reqwest::header::{ACCEPT, AUTHORIZATION, CONTENT_LENGTH, CONTENT_TYPE, HeaderValue, LOCATION};
@@ -80,7 +81,7 @@ impl Transport {
 
         let client = keyhost_http::Client::builder()
             .into_reqwest()
-            .map_err(|error| Error::new(ErrorKind::Registry, error))?
+            .map_err(|error| Error::new(ErrorKind::Registry, error.explain().one_line()))?
             .timeout(IDLE_TIMEOUT)
             .build()
             .map_err(|error| connection_failed(&https, error))?;

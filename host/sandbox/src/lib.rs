@@ -19,3 +19,6 @@ pub mod recipe;
 mod sandbox;
 mod transfer;
 mod wasi;
+
+#[doc(hidden)]
+pub use network::proxy::check_proxy_settings;

@@ -3,7 +3,7 @@
 
 mod error;
 mod outage;
-mod proxy;
+pub(crate) mod proxy;
 mod transport;
 
 use std::future::ready;
@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use http::header::{AUTHORIZATION, CONTENT_LENGTH};
 use http::uri::Scheme;
-use http::{HeaderMap, Request, Response};
+use http::{HeaderMap, HeaderName, Request, Response};
 use http_body_util::{BodyExt, Full};
 use keyhost_policy::log::{Level, LogSink};
 use keyhost_secrets::message::Explain;
@@ -21,7 +21,8 @@ use keyhost_secrets::secret::Secret;
 use keyhost_secrets::{authorization, shown_text};
 use wasmtime::component::ResourceTable;
 use wasmtime_wasi_http::{
-    Error, RequestOptions, WasiBody, WasiHttpCtx, WasiHttpCtxView, WasiHttpHooks,
+    DEFAULT_FORBIDDEN_HEADERS, Error, RequestOptions, WasiBody, WasiHttpCtx, WasiHttpCtxView,
+    WasiHttpHooks,
 };
 
 use crate::observer::Observer;
@@ -53,6 +54,8 @@ struct Hooks {
     /// guest count its polls, and so answer differently each time.
     is_isolated: bool,
     sent: u32,
+    /// No limit counts the host's warnings, so a call gets only one about its headers.
+    has_refused_header: bool,
     credentials: Vec<Secret>,
     /// The time until the call's deadline.
     remaining_time: Duration,
@@ -73,6 +76,7 @@ impl Network {
             client: Arc::new(client),
             is_isolated: sandbox.connectivity == Connectivity::Isolated,
             sent: 0,
+            has_refused_header: false,
             credentials: Vec::new(),
             remaining_time: Duration::ZERO,
         };
@@ -106,6 +110,17 @@ type Delivered = (
 );
 
 impl WasiHttpHooks for Hooks {
+    /// Names a refused header, such as `Host`, because the component's own error rarely does.
+    fn is_forbidden_header(&mut self, name: &HeaderName) -> bool {
+        let is_forbidden = DEFAULT_FORBIDDEN_HEADERS.contains(name);
+        if is_forbidden && !self.has_refused_header {
+            self.has_refused_header = true;
+            self.client
+                .warn(&RequestError::ForbiddenHeader(name.clone()));
+        }
+        is_forbidden
+    }
+
     /// Wasmtime calls this or [`Self::default_scheme`] before it starts the task of a request.
     fn is_supported_scheme(&mut self, scheme: &Scheme) -> bool {
         !self.is_isolated && [Scheme::HTTP, Scheme::HTTPS].contains(scheme)
@@ -161,7 +176,13 @@ impl Hooks {
     }
 }
 
-fn deliver(response: Response<Vec<u8>>) -> Delivered {
+fn deliver(mut response: Response<Vec<u8>>) -> Delivered {
+    // Wasmtime would remove these too, but by asking `is_forbidden_header`, which would blame the
+    // component for a server's `Connection` header.
+    for name in DEFAULT_FORBIDDEN_HEADERS {
+        response.headers_mut().remove(name);
+    }
+
     let response = response.map(|body| {
         Full::new(Bytes::from(body))
             .map_err(Error::from)
@@ -245,15 +266,80 @@ async fn collect(
 mod tests {
     use std::io::{Read, Write};
     use std::net::TcpListener;
+    use std::sync::Mutex;
     use std::thread;
 
-    use keyhost_policy::log::NoLog;
+    use keyhost_policy::log::{Level, LogSink, NoLog};
     use wasmtime_wasi::runtime::in_tokio;
+    use wasmtime_wasi_http::FieldMap;
 
     use super::{
-        Arc, Client, Duration, Hooks, Request, RequestOptions, Transport, WasiBody, WasiHttpHooks,
-        ready,
+        Arc, Client, Duration, Hooks, MAXIMUM_HEADERS, Request, RequestOptions, Response,
+        Transport, WasiBody, WasiHttpHooks, deliver, ready,
     };
+
+    #[derive(Default)]
+    struct RecordedLog(Mutex<Vec<String>>);
+
+    impl RecordedLog {
+        fn messages(&self) -> Vec<String> {
+            self.0.lock().expect("not poisoned").clone()
+        }
+    }
+
+    impl LogSink for RecordedLog {
+        fn record(&self, _: &str, _: Level, message: &str) {
+            self.0
+                .lock()
+                .expect("not poisoned")
+                .push(message.to_owned());
+        }
+    }
+
+    fn hooks(granted: Vec<String>, log: Arc<dyn LogSink>) -> Hooks {
+        let client = Client {
+            transport: Transport::Real { granted },
+            component: "it".to_owned(),
+            log,
+            observer: None,
+        };
+        Hooks {
+            client: Arc::new(client),
+            is_isolated: false,
+            sent: 0,
+            has_refused_header: false,
+            credentials: Vec::new(),
+            remaining_time: Duration::from_secs(600),
+        }
+    }
+
+    #[test]
+    fn the_first_refused_header_of_a_call_is_named() {
+        let log = Arc::new(RecordedLog::default());
+        let mut hooks = hooks(Vec::new(), log.clone());
+        let mut fields = FieldMap::new_mutable(MAXIMUM_HEADERS);
+
+        for (name, is_allowed) in [("Accept", true), ("Host", false), ("Upgrade", false)] {
+            let appended = fields.append(&mut hooks, name.to_owned(), b"a".to_vec());
+            assert_eq!(appended.is_ok(), is_allowed, "{name}");
+        }
+        assert_eq!(
+            log.messages(),
+            ["refused the header \"host\", which a component may not set"]
+        );
+    }
+
+    #[test]
+    fn a_component_is_not_blamed_for_the_headers_of_a_response() {
+        let log = Arc::new(RecordedLog::default());
+        let mut hooks = hooks(Vec::new(), log.clone());
+        let response = Response::builder().header("connection", "close");
+
+        let (response, _) = deliver(response.body(Vec::new()).expect("response"));
+        let fields = FieldMap::new_immutable(&mut hooks, response.headers().clone());
+        assert!(fields.is_empty());
+        assert!(log.messages().is_empty());
+    }
 
     #[test]
     fn the_timeouts_of_a_request_are_ignored() {
@@ -271,21 +357,7 @@ mod tests {
             first_byte_timeout: Some(Duration::ZERO),
             between_bytes_timeout: Some(Duration::ZERO),
         };
-        let client = Client {
-            transport: Transport::Real {
-                granted: vec![host],
-            },
-            component: "it".to_owned(),
-            log: Arc::new(NoLog),
-            observer: None,
-        };
-        let mut hooks = Hooks {
-            client: Arc::new(client),
-            is_isolated: false,
-            sent: 0,
-            credentials: Vec::new(),
-            remaining_time: Duration::from_secs(600),
-        };
+        let mut hooks = hooks(vec![host], Arc::new(NoLog));
 
         let written = Box::new(ready(Ok(())));
         let pending = hooks.send_request(request.expect("request"), Some(options), written);

@@ -517,6 +517,14 @@ fn check_plugin(
         PluginKind::CredentialsHelper => Credentials::new(address, providers, storage)?.check()?,
         _ => drop(EphemeralResources::new(providers, storage).load(address)?),
     }
+
+    // Loading sends no request, so it cannot notice that each one would fail.
+    let component = config
+        .components()
+        .find(|component| component.name == address.kind());
+    if let Some(component) = component {
+        keyhost_sandbox::check_proxy_settings(&component.grants)?;
+    }
     Ok("ready".to_owned())
 }
 

@@ -137,3 +137,56 @@ fn an_unsupported_proxy_is_an_error() {
         "invalid proxy \"ftp://p\": expected an http, https or socks5 URL"
     );
 }
+
+#[test]
+fn a_percent_encoded_password_reaches_the_proxy() {
+    let proxy = Server::echo(&["200 OK"]);
+    let mut proxies = Proxies::default();
+    proxies.forced = format!("http://ci:a%2Fb%3Fc%23d%5C@{}", proxy.address);
+
+    get(Client::builder().proxies(proxies), &proxy.url()).expect("a response");
+    // The base64 of `ci:a/b?c#d\`.
+    assert!(proxy.seen()[0].contains("Basic Y2k6YS9iP2MjZFw="));
+}
+
+/// No request is sent. Each password has `77` or `zz` wherever it could be taken for a host or port.
+#[test]
+fn no_part_of_a_password_is_shown_or_taken_for_the_proxy() {
+    let url = Url::parse("https://a.example").expect("URL");
+    let mut random = StdRng::seed_from_u64(1);
+    let parts = [
+        "77", "zz", "/", "?", "#", "\\", "@", ":", "://", "%", " ", "[",
+    ];
+
+    for _ in 0..5_000 {
+        let scheme = ["", "http://", "socks5://", "ftp://"].choose(&mut random);
+        let password: String = (0..4)
+            .filter_map(|_| parts.choose(&mut random).copied())
+            .collect();
+        let proxy = format!("{}ci:{password}@p:1", scheme.expect("a scheme"));
+
+        match proxies("", &proxy, "").for_url(&url) {
+            Ok(selected) => {
+                let selected = selected.expect("a proxy");
+                assert_eq!(selected.host_str(), Some("p"), "{proxy}");
+                assert_eq!(selected.port(), Some(1), "{proxy}");
+            }
+            Err(error) => {
+                let error = error.to_string();
+                assert!(!error.contains("77") && !error.contains("zz"), "{error}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_password_without_its_host_is_not_shown() {
+    let url = Url::parse("https://a.example").expect("URL");
+    let error = proxies("", "http://ci:hunter", "")
+        .for_url(&url)
+        .expect_err("no port");
+    assert_eq!(
+        error.to_string(),
+        "invalid proxy \"http://ci:…\": expected an http, https or socks5 URL"
+    );
+}

@@ -91,6 +91,7 @@ fn a_url_is_shown_without_its_user_name_and_password() {
     for (url, shown) in [
         ("https://ci:a/b@c@127.0.0.1:1/v1", "https://127.0.0.1:1/v1"),
         ("ci:hunter22@bao.test", "bao.test"),
+        ("ci:hunter://22@bao.test", "bao.test"),
         ("https://bao.test", "https://bao.test"),
     ] {
         assert_eq!(without_userinfo(url), shown);

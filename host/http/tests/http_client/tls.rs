@@ -76,6 +76,21 @@ fn connect(server: &Server, tls: Tls) -> Result<Vec<u8>, ErrorKind> {
 }
 
 #[test]
+fn an_unknown_issuer_names_the_variable_only_if_it_applies() {
+    let server = Identity::new("127.0.0.1", CA, 4000).serve(None, "200 OK");
+    let other = Identity::new("localhost", CA, 4000);
+
+    for (tls, help) in [
+        (Tls::default(), "set SSL_CERT_FILE"),
+        (other.trusted(), "the configured CA certificates"),
+    ] {
+        let url = format!("https://{}", server.address);
+        let error = get(Client::builder().tls(tls), &url).expect_err("untrusted");
+        assert!(error.to_string().contains(help), "{error}");
+    }
+}
+
+#[test]
 fn a_self_signed_certificate_must_be_trusted_unexpired_and_match_the_host() {
     for is_ca in [CA, IsCa::NoCa] {
         let good = Identity::new("127.0.0.1", is_ca, 4000);

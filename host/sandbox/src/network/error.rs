@@ -1,5 +1,6 @@
 //! Why a request got no response. The operator gets the cause, and the component only a code.
 
+use http::HeaderName;
 use keyhost_http::ErrorKind;
 use keyhost_secrets::message::{Explain, Message};
 use wasmtime_wasi_http::Error;
@@ -16,6 +17,8 @@ pub(super) enum RequestError {
     NotGranted(String),
     #[error("refused an unencrypted request to {0}; use https")]
     Unencrypted(String),
+    #[error("refused the header \"{0}\", which a component may not set")]
+    ForbiddenHeader(HeaderName),
     #[error("more than {MAXIMUM_REQUESTS} requests in one call")]
     TooMany,
     #[error("the request body for {host} timed out, or is larger than {MAXIMUM_BODY} bytes")]
@@ -45,7 +48,9 @@ impl Explain for RequestError {
 impl From<RequestError> for Error {
     fn from(error: RequestError) -> Self {
         match error {
-            RequestError::NotGranted(_) | RequestError::Unencrypted(_) => Self::HttpRequestDenied,
+            RequestError::NotGranted(_)
+            | RequestError::Unencrypted(_)
+            | RequestError::ForbiddenHeader(_) => Self::HttpRequestDenied,
             RequestError::Withheld | RequestError::InvalidProxySwitch => {
                 Self::DestinationUnavailable
             }

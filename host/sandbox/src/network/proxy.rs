@@ -7,6 +7,8 @@ use std::env;
 
 use http::Uri;
 use keyhost_http::{ErrorKind, Proxies, Url};
+use keyhost_policy::grants::Grants;
+use keyhost_secrets::message::{Explain, Message};
 
 use super::error::RequestError;
 
@@ -20,6 +22,20 @@ pub(super) fn proxies() -> Result<Proxies, RequestError> {
     } else {
         Proxies::default()
     })
+}
+
+/// Checks the proxy variables that a component with these grants depends on, without a request.
+///
+/// # Errors
+/// If they would make each request to one of the granted hosts fail.
+pub fn check_proxy_settings(grants: &Grants) -> Result<(), Message> {
+    for host in &grants.network {
+        let proxies = proxies().map_err(|error| error.explain())?;
+        if let Ok(url) = Url::parse(&format!("https://{host}")) {
+            proxies.for_url(&url).map_err(|error| error.explain())?;
+        }
+    }
+    Ok(())
 }
 
 /// Whether a request failed for lack of a connection, and opting in would send it to a proxy.
