@@ -11,7 +11,11 @@ use crate::repository::{MAX_MANIFEST_SIZE, Repository, parse};
 use crate::transport::{Request, bad_response, header, read_body};
 
 const MAX_PAGES: usize = 20;
-const MAX_REFERRERS: usize = 200;
+
+/// Each referrer costs up to two requests. cosign lists signatures and attestations alike under the
+/// fallback tag, so the signature can be anywhere among years of daily scans.
+const MAX_REFERRERS: usize = 1_000;
+
 const WHAT: &str = "the list of referrers";
 
 /// The annotation in which cosign names a bundle's predicate type.

@@ -198,7 +198,7 @@ fn pages_through_the_referrers_api() {
 fn a_signature_is_found_among_hundreds_of_other_attachments() {
     let fixture = Fixture::new();
     let scan = fixture.referrer("application/vnd.example.scan", &json!({}));
-    let scans = vec![scan; 300];
+    let scans = vec![scan; 1_000];
     let attestation = bundle(&fixture.key, fixture.subject, "https://example.com/scan");
     let mut attestation = fixture.referrer(BUNDLE, &attestation);
     attestation["artifactType"] = BUNDLE.into();
@@ -213,11 +213,26 @@ fn a_signature_is_found_among_hundreds_of_other_attachments() {
     fixture.verify(&first).expect("first, without a type");
     let last = [scans.clone(), vec![labelled]].concat();
     fixture.verify(&last).expect("last, as a bundle");
-    let attested = [vec![attestation; 300], vec![annotated]].concat();
+    let attested = [vec![attestation; 1_000], vec![annotated]].concat();
     fixture.verify(&attested).expect("last, after attestations");
 
     let hidden = [scans, vec![unlabelled]].concat();
-    assert_fails(fixture.verify(&hidden), ErrorKind::Registry, "200 entries");
+    assert_fails(fixture.verify(&hidden), ErrorKind::Registry, "1000 entries");
+}
+
+/// Under the fallback tag, cosign 3.0.4 gives each entry the type of its empty config, and no
+/// annotations.
+#[test]
+fn a_signature_is_found_behind_attestations_that_cosign_lists_alike() {
+    let fixture = Fixture::new();
+    let attestation = bundle(&fixture.key, fixture.subject, "https://example.com/scan");
+    let mut entries = vec![fixture.referrer(BUNDLE, &attestation); 999];
+    entries.push(fixture.signature());
+    for entry in &mut entries {
+        entry["artifactType"] = "application/vnd.oci.empty.v1+json".into();
+    }
+
+    fixture.verify(&entries).expect("signed");
 }
 
 #[test]
