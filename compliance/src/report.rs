@@ -8,6 +8,7 @@ pub mod text;
 
 use std::fmt;
 
+use keyhost_config::components::Signer;
 use keyhost_secrets::message::shell_word;
 
 use crate::check::{Gap, Judgement, Note, Outcome};
@@ -37,12 +38,18 @@ pub struct Report {
     pub(crate) operand: Option<Operand>,
 }
 
-/// The `component` block that was tested, as the command line names it.
+/// The `component` block that a report is named after.
 #[derive(Clone, Debug)]
 pub(crate) struct Operand {
     pub(crate) name: String,
     pub(crate) config: String,
+    /// As `--grant` names them. That option has no `storage`, which a file always gets.
     pub(crate) grants: Vec<&'static str>,
+    pub(crate) has_storage: bool,
+    /// The OCI reference of a published component.
+    pub(crate) source: Option<String>,
+    /// The block's signer, once this run has verified the signature.
+    pub(crate) verified_signer: Option<Signer>,
 }
 
 impl Report {

@@ -43,7 +43,8 @@ enum Origin {
     File(PathBuf),
 }
 
-/// A block's component on this machine, with any case file beside it.
+/// A block's component on this machine, with any case file beside it. If the block has a signer,
+/// the download has verified the signature.
 struct Located<'a> {
     block: &'a Block,
     path: PathBuf,
@@ -134,7 +135,9 @@ impl Harness {
         }
 
         for component in self.without_repeats(located, &pinned.limits) {
-            reports.push(self.test_located(pinned, &component));
+            let mut report = self.test_located(pinned, &component);
+            report.operand = Some(component.operand());
+            reports.push(report);
         }
         reports
     }
@@ -201,7 +204,6 @@ impl Harness {
 
         let harness = self.for_blocks(pinned, component);
         let mut report = harness.test_as(&component.path, block.name(), block.config.sha256);
-        report.operand = Some(block.operand());
 
         if let Err(reason) = &mut report.verdict.result {
             if component.is_published() {
@@ -243,10 +245,14 @@ impl Block {
     }
 
     fn operand(&self) -> Operand {
+        let source = self.config.source.as_ref();
         Operand {
             name: self.config.name.clone(),
             config: shown_text::path(&self.file),
             grants: grant_names(&self.config),
+            has_storage: self.config.grants.storage,
+            source: source.map(|source| source.reference.clone()),
+            verified_signer: None,
         }
     }
 
@@ -282,6 +288,14 @@ impl Block {
 }
 
 impl Located<'_> {
+    fn operand(&self) -> Operand {
+        let source = self.block.config.source.as_ref();
+        Operand {
+            verified_signer: source.and_then(|source| source.signer.clone()),
+            ..self.block.operand()
+        }
+    }
+
     fn is_published(&self) -> bool {
         self.block.config.source.is_some()
     }

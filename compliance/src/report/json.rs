@@ -1,11 +1,12 @@
 //! The JSON report, version 1.
 
+use keyhost_config::components::Signer;
 use serde_json::{Value, json};
 
-use super::{Details, Verdict, reproduce};
+use super::{Details, Operand, Verdict, reproduce};
 use crate::check::{Finding, Judgement, Outcome};
 
-/// The report as JSON: `{"version": 1, "components": […]}`.
+/// The report as JSON: `{"version": 1, "keyhost": …, "strict": …, "components": […]}`.
 pub fn render(verdicts: &[Verdict], strict: bool) -> Value {
     render_with(verdicts, strict, &Details::default())
 }
@@ -22,10 +23,53 @@ pub fn render_with(verdicts: &[Verdict], strict: bool, details: &Details) -> Val
         if let Some(Some(responses)) = details.responses.get(index) {
             component["responses"] = responses.name().into();
         }
+        if let Some(Some(block)) = details.operands.get(index) {
+            add_block(&mut component, block);
+        }
         components.push(component);
     }
 
-    json!({ "version": 1, "components": components })
+    json!({
+        "version": 1,
+        "keyhost": env!("CARGO_PKG_VERSION"),
+        "strict": strict,
+        "components": components,
+    })
+}
+
+/// An operator keeps the report as evidence of a review, so it records what the result depends on.
+fn add_block(component: &mut Value, block: &Operand) {
+    let mut grants = block.grants.clone();
+    if block.has_storage {
+        grants.push("storage");
+    }
+    component["grants"] = grants.into();
+
+    if let Some(source) = &block.source {
+        component["source"] = source.as_str().into();
+    }
+    if let Some(signer) = block.verified_signer.as_ref().and_then(signer_attributes) {
+        component["signer"] = signer;
+    }
+}
+
+/// The attributes of the `signer` block, as `keyhost components` lists them.
+fn signer_attributes(signer: &Signer) -> Option<Value> {
+    match signer {
+        Signer::PublicKey(key) => Some(json!({ "public_key": key })),
+        Signer::Keyless {
+            identity,
+            issuer,
+            trusted_root,
+        } => {
+            let mut attributes = json!({ "identity": identity, "issuer": issuer });
+            if let Some(path) = trusted_root {
+                attributes["trusted_root"] = path.as_str().into();
+            }
+            Some(attributes)
+        }
+        _ => None,
+    }
 }
 
 fn component(verdict: &Verdict, strict: bool, details: &Details, index: usize) -> Value {

@@ -33,6 +33,10 @@ pub fn render_with(verdicts: &[Verdict], strict: bool, details: &Details) -> Str
 }
 
 fn table(verdicts: &[Verdict], strict: bool) -> String {
+    if verdicts.is_empty() {
+        return String::new();
+    }
+
     let mut suites = suites(verdicts);
     if suites.is_empty() {
         suites.push("result");

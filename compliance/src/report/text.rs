@@ -200,6 +200,10 @@ fn not_applicable(verdicts: &[Verdict]) -> String {
 
 /// How many components passed, in one line.
 pub(super) fn summary(verdicts: &[Verdict], strict: bool) -> String {
+    if verdicts.is_empty() {
+        return "no component to test".to_owned();
+    }
+
     let passing = verdicts.iter().filter(|verdict| verdict.passed(strict));
     let skipped = verdicts
         .iter()

@@ -197,3 +197,20 @@ fn a_file_with_a_conditional_on_several_lines_can_be_edited() {
         "{text}"
     );
 }
+
+#[test]
+fn source_takes_the_column_of_path() {
+    for (path, source_line) in [
+        ("path=", "source ="),
+        ("path =", "source ="),
+        ("path   =", "source ="),
+        ("path     =", "source   ="),
+    ] {
+        let text = format!("component \"a\" {{\n  {path} \"a.wasm\"\n}}\n");
+        let edited = write("f.hcl", &text, &source("me"));
+        assert!(
+            edited.contains(&format!("\n  {source_line} \"oci:")),
+            "{edited}"
+        );
+    }
+}

@@ -1,7 +1,7 @@
 //! `keyhost components`.
 
 use std::fmt::Write;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use keyhost::key_provider::Registry;
 use keyhost_config::components::Listing;
@@ -18,9 +18,9 @@ pub(crate) fn run(global: &Global, command: &Components) -> anyhow::Result<()> {
     }
 
     // After an error nothing is printed, because a pipeline would take a shorter list for the whole.
-    let listing = Listing::read(&command.paths).map_err(print_errors)?;
+    let listing = read_listing(global, &command.paths)?;
     match command.format {
-        Format::Text => files::print(listing.to_string())?,
+        Format::Text => print_text(&listing)?,
         Format::Json => files::print_json(&listing.json())?,
     }
 
@@ -31,6 +31,23 @@ pub(crate) fn run(global: &Global, command: &Components) -> anyhow::Result<()> {
     Err(CommandEnded(FAILED).into())
 }
 
+/// Reads the `component` blocks that some operands stand for, and prints any errors.
+pub(super) fn read_listing(global: &Global, operands: &[PathBuf]) -> Result<Listing, CommandEnded> {
+    let selected = global.named_config();
+    Listing::read_with_selected(operands, selected.as_deref()).map_err(print_errors)
+}
+
+/// The note for an empty list goes to standard error, so that two lists can still be compared.
+fn print_text(listing: &Listing) -> anyhow::Result<()> {
+    let text = listing.to_string();
+    if listing.files().is_empty() {
+        stderr::note("note: found no keyhost.hcl or keyhost.json");
+    } else if text.is_empty() {
+        stderr::note("note: no configuration there has a `component` block");
+    }
+    files::print(text)
+}
+
 /// Prints the errors of several configurations, and returns their exit code.
 pub(super) fn print_errors(errors: Vec<ConfigError>) -> CommandEnded {
     for error in errors {
@@ -39,40 +56,62 @@ pub(super) fn print_errors(errors: Vec<ConfigError>) -> CommandEnded {
     CommandEnded(CONFIGURATION)
 }
 
-/// Lists the bundled components and the built-in key providers.
+/// One line in the list of bundled components and built-in key providers.
+struct BuiltIn {
+    name: String,
+    kind: String,
+    version: String,
+    access: &'static str,
+    origin: String,
+}
+
 fn list_built_in(global: &Global) -> anyhow::Result<()> {
-    let width = keyhost_components::BUNDLED
-        .iter()
-        .map(|bundled| bundled.name.len())
-        .max()
-        .unwrap_or_default();
+    let rows = built_in(global)?;
+    let width = |column: fn(&BuiltIn) -> &str| {
+        let lengths = rows.iter().map(|row| column(row).len());
+        lengths.max().unwrap_or_default()
+    };
+    let name_width = width(|row| &row.name);
+    let version_width = width(|row| &row.version);
 
     let mut text = String::new();
+    for row in &rows {
+        // Writing to a `String` cannot fail.
+        let _ = writeln!(
+            text,
+            "{:name_width$}  {:18}  {:version_width$}  {:28}  {}",
+            row.name, row.kind, row.version, row.access, row.origin,
+        );
+    }
+    files::print(text)
+}
+
+fn built_in(global: &Global) -> anyhow::Result<Vec<BuiltIn>> {
+    let mut rows = Vec::new();
     for bundled in keyhost_components::BUNDLED {
         let inspection = Inspection::of(global, Path::new(bundled.name), Some(bundled))?;
-        let secrets = if inspection.interface.imports_secrets() {
+        let access = if inspection.interface.imports_secrets() {
             "sees secrets if you grant it"
         } else {
             "sees no secret"
         };
-        // Writing to a `String` cannot fail.
-        let _ = writeln!(
-            text,
-            "{:<width$}  {:<18}  {}  {secrets:<28}  {}",
-            bundled.name,
-            inspection.kind.to_string(),
-            inspection.descriptor.version,
-            inspection.digest,
-        );
+        rows.push(BuiltIn {
+            name: bundled.name.to_owned(),
+            kind: inspection.kind.to_string(),
+            version: inspection.descriptor.version.clone(),
+            access,
+            origin: inspection.digest.to_string(),
+        });
     }
 
     for native in Registry::default().descriptors() {
-        let version = &native.version;
-        let _ = writeln!(
-            text,
-            "{:<width$}  {:<18}  {version}  uses your credentials         built into keyhost",
-            native.id, "key provider",
-        );
+        rows.push(BuiltIn {
+            name: native.id.clone(),
+            kind: "key provider".to_owned(),
+            version: native.version.clone(),
+            access: "uses your credentials",
+            origin: "built into keyhost".to_owned(),
+        });
     }
-    files::print(text)
+    Ok(rows)
 }

@@ -349,13 +349,7 @@ impl Layout {
             if let Attributes::Known(names) = self.attributes
                 && !names.contains(&name.as_str())
             {
-                let blocks = self.blocks.iter().map(|block| block.name);
-                let known: Vec<_> = names.iter().copied().chain(blocks).collect();
-                let message = message!(
-                    "unexpected argument \"{name}\"",
-                    help = "the arguments here are {}",
-                    known.join(", ")
-                );
+                let message = self.unexpected_argument(name, names);
                 return Err(source.explain_at(&attribute.span, message));
             }
         }
@@ -374,6 +368,31 @@ impl Layout {
         }
 
         Ok(())
+    }
+
+    /// The error for an attribute that is not among this layout's `arguments`.
+    fn unexpected_argument(&self, name: &str, arguments: &[&str]) -> Message {
+        if let Some(block) = self.block(name) {
+            let labels: String = block
+                .labels
+                .iter()
+                .map(|label| format!(" \"{}\"", label.to_uppercase()))
+                .collect();
+            return message!(
+                "\"{name}\" is a block, not an argument",
+                help = "write `{name}{labels} {{ … }}`, without `=`"
+            );
+        }
+
+        let blocks: Vec<_> = self.blocks.iter().map(|block| block.name).collect();
+        let mut message = message!("unexpected argument \"{name}\"");
+        if !arguments.is_empty() {
+            message = message.help(format!("the arguments here are {}", arguments.join(", ")));
+        }
+        if !blocks.is_empty() {
+            message = message.help(format!("the block types here are {}", blocks.join(", ")));
+        }
+        message
     }
 
     /// Validates a block's name and labels, and returns its layout.

@@ -1,9 +1,9 @@
 //! Works out which components the operands of `keyhost compliance` name.
 
 use std::path::{Path, PathBuf};
-use std::slice;
+use std::{mem, slice};
 
-use anyhow::ensure;
+use anyhow::bail;
 use keyhost_compliance::Pinned;
 use keyhost_config::Config;
 use keyhost_config::components::{ComponentConfig, Listing};
@@ -12,7 +12,7 @@ use keyhost_sandbox::component::Refused;
 use keyhost_secrets::message::message;
 
 use crate::cli::{Compliance, Global, ReportFormat};
-use crate::commands::components::print_errors;
+use crate::commands::components::{print_errors, read_listing};
 use crate::error::{UsageError, fail_if_any, refused_component};
 use crate::{files, stderr};
 
@@ -38,6 +38,8 @@ pub(super) struct Operands {
     blocks: Vec<(PathBuf, ComponentConfig)>,
     /// The directories and configuration files that were searched for blocks.
     searched: Vec<PathBuf>,
+    /// The files that this search read, with or without blocks.
+    configurations: Vec<PathBuf>,
 }
 
 impl Operands {
@@ -52,8 +54,9 @@ impl Operands {
         }
         resolved.add_types(global, &types)?;
 
-        let listed = Listing::read(&resolved.searched).and_then(Listing::into_configs);
-        let listed = listed.map_err(print_errors)?;
+        let listing = read_listing(global, &resolved.searched)?;
+        resolved.configurations = listing.files().to_vec();
+        let listed = listing.into_configs().map_err(print_errors)?;
         require_approval(&listed)?;
         resolved.blocks.extend(listed);
         Ok(resolved)
@@ -121,6 +124,7 @@ impl Operands {
             .flat_map(|path| [path.clone(), path.with_extension("compliance.toml")])
             .chain(command.cases.clone())
             .chain(configurations)
+            .chain(self.configurations.iter().cloned())
             .any(|path| path.canonicalize().is_ok_and(|path| path == report));
         if is_input {
             return Err(UsageError::new(message!(
@@ -134,21 +138,10 @@ impl Operands {
 
     /// The components of the selected shard, in an order that does not depend on that of the operands.
     pub(super) fn into_subjects(mut self, command: &Compliance) -> anyhow::Result<Vec<Subject>> {
-        let pinned = Pinned::group(self.blocks);
-        let searched: Vec<_> = self
-            .searched
-            .iter()
-            .map(|path| files::shown(path))
-            .collect();
-        ensure!(
-            searched.is_empty() || !pinned.is_empty(),
-            message!(
-                "found no component to test in {}",
-                searched.join(", "),
-                cause = "no `component` block there has a `path` or `source`",
-                help = "to test a file that no block pins, pass its path"
-            )
-        );
+        let pinned = Pinned::group(mem::take(&mut self.blocks));
+        if pinned.is_empty() && !self.searched.is_empty() {
+            self.allow_empty_search(command)?;
+        }
 
         let count = self.files.len() + pinned.len();
         if command.against.is_some() && count != 1 {
@@ -174,6 +167,40 @@ impl Operands {
             .skip(part - 1)
             .step_by(parts)
             .collect())
+    }
+
+    /// Decides about a search that found no component to test.
+    ///
+    /// One workflow serves all of an organisation's repositories, and many of those use only bundled
+    /// components, so they pass. But without any configuration, or with an option that describes a
+    /// component, the user has probably named the wrong directory.
+    fn allow_empty_search(&self, command: &Compliance) -> anyhow::Result<()> {
+        let searched: Vec<_> = self
+            .searched
+            .iter()
+            .map(|path| files::shown(path))
+            .collect();
+        let searched = searched.join(", ");
+        let expects_component = command.cases.is_some()
+            || command.against.is_some()
+            || command.format == ReportFormat::InToto;
+
+        let cause = if self.configurations.is_empty() {
+            "there is no keyhost.hcl or keyhost.json"
+        } else if expects_component {
+            "no `component` block there has a `path` or `source`"
+        } else {
+            stderr::note(&format!(
+                "note: nothing to test in {searched}, because no `component` block there has a `path` or `source`"
+            ));
+            return Ok(());
+        };
+
+        bail!(message!(
+            "found no component to test in {searched}",
+            cause = cause,
+            help = "to test a file that no block pins, pass its path"
+        ))
     }
 }
 

@@ -28,6 +28,9 @@ use target::Target;
 const AMBIGUOUS_KMS_GRANTS: &str =
     "cannot tell which block uses which `kms` grant, so nothing was added";
 
+const MIRROR_HELP: &str =
+    "if this is a mirror, copy the release with its signatures, using `oras cp --recursive`";
+
 pub(super) fn run(global: &Global, command: &Add) -> anyhow::Result<()> {
     let reference: Reference = command.reference.parse()?;
     let store = Store::new(store_directory()?);
@@ -41,7 +44,7 @@ pub(super) fn run(global: &Global, command: &Add) -> anyhow::Result<()> {
 
     let mut artifact = Artifact::resolve(&reference, &Credentials::from_environment())?;
     if !command.allow_unsigned {
-        verify_signer(&mut artifact, &policy)?;
+        verify_signer(&mut artifact, &policy, &target)?;
     }
     if command.dry_run {
         check_recorded_pin(&artifact, previous)?;
@@ -230,7 +233,7 @@ fn signer_policy(
         Some(_) if command.allow_unsigned => {
             let message = message!(
                 "--allow-unsigned cannot override the signer in the configuration",
-                help = "leave out --allow-unsigned"
+                help = "leave out --allow-unsigned; {MIRROR_HELP}"
             );
             Err(UsageError::new(message).into())
         }
@@ -240,10 +243,18 @@ fn signer_policy(
 }
 
 /// Verifies the artifact. If no signer was chosen, the error says which flags are missing.
-fn verify_signer(artifact: &mut Artifact, policy: &Policy) -> keyhost_oci::Result<()> {
+fn verify_signer(
+    artifact: &mut Artifact,
+    policy: &Policy,
+    target: &Target,
+) -> keyhost_oci::Result<()> {
     artifact
         .verify(policy)
         .map_err(|error| match (policy.signer(), error.kind()) {
+            // A mirror has another repository's name, so it may be meant to replace any signed block.
+            (None, ErrorKind::Unsigned) if target.has_signer() => error.with_help(format!(
+                "{MIRROR_HELP}; --allow-unsigned can add a component, but cannot replace one that has a signer"
+            )),
             (None, ErrorKind::Unsigned) => {
                 error.with_help("pass --allow-unsigned to add it without a signature")
             }

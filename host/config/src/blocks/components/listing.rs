@@ -26,6 +26,7 @@ use crate::source::ConfigError;
 /// The `component` blocks of some files, sorted by file and type. It displays as text.
 #[derive(Default)]
 pub struct Listing {
+    files: Vec<PathBuf>,
     blocks: Vec<Listed>,
     configs: Vec<(PathBuf, ComponentConfig)>,
     unknown: Vec<ConfigError>,
@@ -61,20 +62,41 @@ impl Listing {
     /// # Errors
     /// An error for each file that is invalid or cannot be read.
     pub fn read(paths: &[PathBuf]) -> Result<Self, Vec<ConfigError>> {
+        Self::read_with_selected(paths, None)
+    }
+
+    /// Like [`Listing::read`]. If one of the `paths` is a directory, it also reads the configuration
+    /// that `--config` or `KEYHOST_CONFIG` has `selected`.
+    ///
+    /// # Errors
+    /// As for [`Listing::read`].
+    pub fn read_with_selected(
+        paths: &[PathBuf],
+        selected: Option<&Path>,
+    ) -> Result<Self, Vec<ConfigError>> {
         let mut listing = Self::default();
         let mut errors = Vec::new();
 
-        for path in search::configurations(paths).map_err(|error| vec![error])? {
-            let mut sources = Sources::new(shown_text::path(&path));
-            let added = assemble::file(&mut sources, &path)
-                .and_then(|body| listing.add(&path, &sources, &body));
-            errors.extend(added.err());
+        for file in search::configurations(paths, selected).map_err(|error| vec![error])? {
+            let mut sources = Sources::new(shown_text::path(&file.path));
+            let added = assemble::file(&mut sources, &file.path)
+                .and_then(|body| listing.add(&file.path, &sources, &body));
+
+            match added {
+                Ok(()) => listing.files.push(file.path),
+                Err(error) => errors.push(file.advise(error)),
+            }
         }
 
         if !errors.is_empty() {
             return Err(errors);
         }
         Ok(listing)
+    }
+
+    /// The files that were read, including those without a `component` block.
+    pub fn files(&self) -> &[PathBuf] {
+        &self.files
     }
 
     /// Whether a block has this type.

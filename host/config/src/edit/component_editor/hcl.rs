@@ -76,13 +76,19 @@ fn next_line(text: &str, end: usize) -> Option<usize> {
     Some(text.len() - rest.len())
 }
 
-/// Renames an attribute, if the block has it.
+/// Renames an attribute, if the block has it. Its `=` stays in its column if the new name fits.
 pub(super) fn rename(text: &str, name: &str, old: &str, new: &str) -> Option<String> {
     let body = native::structure(text)?;
-    match component(&body, name).and_then(|block| block.body.get_attribute(old)) {
-        Some(attribute) => Some(replace(text, attribute.key.span()?, new)),
-        None => Some(text.to_owned()),
-    }
+    let Some(attribute) = component(&body, name).and_then(|block| block.body.get_attribute(old))
+    else {
+        return Some(text.to_owned());
+    };
+
+    let key = attribute.key.span()?;
+    let after_padding = text[key.end..].trim_start_matches(' ');
+    let padded = key.start..text.len() - after_padding.len();
+    let padding = " ".repeat(padded.len().saturating_sub(new.len()).max(1));
+    Some(replace(text, padded, &format!("{new}{padding}")))
 }
 
 pub(super) fn remove(text: &str, name: &str, item: &str) -> Option<String> {

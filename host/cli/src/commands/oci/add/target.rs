@@ -67,6 +67,13 @@ impl Target {
             .any(|address| address.kind() == kind)
     }
 
+    /// Whether any `component` block requires a signature.
+    pub(super) fn has_signer(&self) -> bool {
+        self.components()
+            .filter_map(|component| component.source.as_ref())
+            .any(|source| source.signer.is_some())
+    }
+
     fn components(&self) -> impl Iterator<Item = &ComponentConfig> {
         self.config.iter().flat_map(Config::components)
     }
