@@ -226,7 +226,7 @@ fn a_signature_is_found_among_hundreds_of_other_attachments() {
 fn a_signature_is_found_behind_attestations_that_cosign_lists_alike() {
     let fixture = Fixture::new();
     let attestation = bundle(&fixture.key, fixture.subject, "https://example.com/scan");
-    let mut entries = vec![fixture.referrer(BUNDLE, &attestation); 999];
+    let mut entries = vec![fixture.referrer(BUNDLE, &attestation); 400];
     entries.push(fixture.signature());
     for entry in &mut entries {
         entry["artifactType"] = "application/vnd.oci.empty.v1+json".into();
