@@ -1,5 +1,6 @@
 //! Finds the user's private keys and tries each in turn.
 
+mod held_signals;
 mod key_file;
 mod prompt;
 mod prompt_lock;
