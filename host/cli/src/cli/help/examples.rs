@@ -60,7 +60,7 @@ pub(super) const EXAMPLES: &[(&str, &str, &str)] = &[
     ("init", "Encrypt with a new passphrase, kept in a file",
         "keyhost init"),
     ("init", "Get the passphrase from a password manager",
-        "keyhost init -- sh -c 'pass show tofu/state | head -n 1'"),
+        "keyhost init -- bash -o pipefail -c 'pass show tofu/state | sed -n 1p'"),
     ("inspect", "Review a component before you use it",
         "keyhost inspect acme.wasm"),
     ("inspect", "Show the attributes of a bundled component",
