@@ -11,22 +11,21 @@ use super::suggested::{Kind, Suggested, is_unfinished};
 use super::{Advice, WORKSPACE, config_of, is_pipe};
 use crate::operands::{in_shell, is_standard_stream};
 
-/// Whether a command in [streamed](Advice::streamed) output has left the shell in another directory.
+/// Whether a suggested command has left the shell in another directory. Later ones then name theirs
+/// in full, so that they work whether or not the user has run it.
 static HAS_MOVED: AtomicBool = AtomicBool::new(false);
 
 impl Advice {
     /// Completes a command or a pipeline. One that is complete already stays as it is.
     pub(crate) fn command(&self, plain: &str) -> String {
-        // The user must be able to append the missing operand.
-        if is_unfinished(plain) {
-            return self.lone_command(plain);
-        }
-        if self.is_among_others {
+        // A subshell would keep the user from appending a missing operand.
+        if self.is_among_others && !is_unfinished(plain) {
             return self.script_line(plain);
         }
 
         let line = self.lone_command(plain);
-        if self.is_streamed && line.starts_with("cd ") {
+        let may_have_successor = self.is_among_others || self.is_streamed;
+        if may_have_successor && line.starts_with("cd ") {
             HAS_MOVED.store(true, Ordering::Relaxed);
         }
         line

@@ -160,14 +160,15 @@ impl Retirement<'_> {
         let mut blockers: Vec<_> = gaps.iter().map(Gap::explain).collect();
         if let Some(error) = failure {
             let plain = message!("{name}: ", then = error).or_help(error.help());
-            let mut blocker = plain.map_advice(complete);
             // The error may be about another key file than this command's options select.
-            if error.may_suggest_team_command() {
+            let blocker = if error.may_suggest_team_command() {
                 let module = shell_word(&shown(&source));
-                blocker = blocker.without_help().help(format!(
+                plain.without_help().help(format!(
                     "run `keyhost status {module}`, and follow its advice"
-                ));
-            }
+                ))
+            } else {
+                plain.map_advice(complete)
+            };
             blockers.push(blocker);
         }
         for mut blocker in blockers {
