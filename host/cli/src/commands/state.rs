@@ -15,7 +15,7 @@ use keyhost::readers::Readers;
 use keyhost::state::Sealed;
 use keyhost::state::indent::write_indented;
 use keyhost::unit::StatePaths;
-use keyhost::{StateEncryption, TargetName, TeamError};
+use keyhost::{StateEncryption, TargetName};
 use keyhost_config::Config;
 use keyhost_config::source::ConfigError;
 use keyhost_secrets::message::message;
@@ -267,19 +267,6 @@ fn verify(global: &Global, command: &StateVerify) -> anyhow::Result<()> {
     batch.report(command.format, "", results)
 }
 
-/// Whether a key file lacks the generation of the data.
-fn lacks_generation(error: &keyhost::Error) -> bool {
-    match error {
-        keyhost::Error::Closed { attempts, .. } => {
-            attempts.iter().any(|(_, cause)| lacks_generation(cause))
-        }
-        keyhost::Error::Team(
-            TeamError::NewerGeneration { .. } | TeamError::UnknownGeneration { .. },
-        ) => true,
-        _ => false,
-    }
-}
-
 /// Selects the target for each of a command's files.
 struct Targets<'a> {
     config: &'a Config,
@@ -302,10 +289,11 @@ impl<'a> Targets<'a> {
         }
     }
 
-    /// Replaces the advice about a missing generation if the file is a state with another key.
+    /// If no method decrypts a file that belongs to a state with another key, says so. The methods'
+    /// own advice, such as to update the checkout or to check the passphrase, would mislead.
     fn name_owner(&self, global: &Global, file: &Path, error: anyhow::Error) -> anyhow::Error {
-        let is_other_generation = error.downcast_ref().is_some_and(lacks_generation);
-        if !is_other_generation || self.chosen.is_some() || global.named_config().is_some() {
+        let is_undecrypted = matches!(error.downcast_ref(), Some(keyhost::Error::Closed { .. }));
+        if !is_undecrypted || self.chosen.is_some() || global.named_config().is_some() {
             return error;
         }
 
