@@ -126,12 +126,12 @@ impl Contents {
         members.chain(self.recovery.iter().cloned().map(Holder::Key))
     }
 
-    /// Whether a member or recovery key is not in `old`, or has another name there.
-    pub(crate) fn has_new_holder(&self, old: &Self) -> bool {
-        let identify = |holder: Holder| (holder.id(), holder.name());
-        let known: BTreeSet<_> = old.holders().map(identify).collect();
+    /// A member or recovery key that is not in `old`, or has another name there.
+    pub(crate) fn new_holder(&self, old: &Self) -> Option<Holder> {
+        let identify = |holder: &Holder| (holder.id(), holder.name());
+        let known: BTreeSet<_> = old.holders().map(|holder| identify(&holder)).collect();
         self.holders()
-            .any(|holder| !known.contains(&identify(holder)))
+            .find(|holder| !known.contains(&identify(holder)))
     }
 
     /// The IDs of all members and recovery keys.

@@ -75,13 +75,25 @@ impl FirstKeys {
             let number = generation.number;
             return Err(stopped(&format!("{name} has lost generation {number}")));
         }
-        if current.has_new_holder(known) {
-            return Err(stopped(&format!("{name} has gained a member")));
+        if let Some(change) = describe_new_holder(known, current) {
+            return Err(stopped(&format!("{name} {change}")));
         }
 
         *known = current.clone();
         Ok(())
     }
+}
+
+fn describe_new_holder(old: &Contents, new: &Contents) -> Option<String> {
+    let holder = new.new_holder(old)?;
+    let id = holder.id();
+    let name = holder.name();
+
+    Some(match old.holders().find(|known| known.id() == id) {
+        Some(known) => format!("has renamed {} to {name}", known.name()),
+        None if new.member(&id).is_some() => format!("has gained the member {name}"),
+        None => format!("has gained the recovery key {name}"),
+    })
 }
 
 fn read_key_files(lookup: &Lookup) -> BTreeMap<PathBuf, Contents> {

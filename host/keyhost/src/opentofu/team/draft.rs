@@ -209,7 +209,9 @@ impl TeamKey<'_> {
         let name = self.block.name();
         let file = KeyFile::parse(text.as_bytes(), &format!("the new {name}"))?;
 
-        let has_grown = earlier.iter().any(|old| file.contents.has_new_holder(old));
+        let has_grown = earlier
+            .iter()
+            .any(|old| file.contents.new_holder(old).is_some());
         self.check_recovery_entry(&file.contents, has_grown)?;
         // A provider that is added again may have other recipients.
         let upgrade = if has_grown || file.contents.providers().next().is_some() {
