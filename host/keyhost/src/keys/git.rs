@@ -46,10 +46,17 @@ pub(super) fn on_remote_branches(files: &[PathBuf], branches: &[&str]) -> Option
     Some(String::from_utf8_lossy(&text).into_owned())
 }
 
-/// Git's error, if Git is installed, but refuses the repository of a file.
+/// Git's error with advice, if Git is installed, but refuses the repository of a file.
 pub(super) fn refusal(file: &Path) -> Option<Message> {
     let output = run(worktree(file)?, &["rev-parse", "--git-dir"]).ok()?;
-    stdout(output).err()
+
+    // Git has one exit status for all refusals, but names this setting in every language.
+    let help = if String::from_utf8_lossy(&output.stderr).contains("safe.directory") {
+        "if the checkout belongs to another user whom you trust, add it to Git's `safe.directory`"
+    } else {
+        "make `git status` work here; a linked worktree or a submodule needs its main repository"
+    };
+    stdout(output).err().map(|error| error.help(help))
 }
 
 /// Whether a commit of the current branch has had a file. `None` if the clone's history is incomplete.

@@ -1,18 +1,31 @@
-//! Queries to Git.
+//! Asks Git what the working tree does not show.
+//!
+//! A team keeps its key file and its configurations in Git, so the files on disk are not the whole
+//! truth: another branch may have another version of the key file, and a sparse checkout may omit a
+//! module. keyhost also works without Git, so any query can fail. It returns a `Result` if the caller
+//! must tell "no" from "unknown".
+//!
+//! A filter such as git-crypt makes Git store other bytes than it checks out. The queries for
+//! `team merge` and `status --without` undo that for a key file, which runs the filter's program. No
+//! query of a plan or a write does.
 
 use std::collections::{BTreeSet, HashSet};
 use std::ffi::{OsStr, OsString};
+use std::fs;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
 use keyhost_config::module::is_module_file;
 use keyhost_secrets::env_path;
 use keyhost_secrets::message::{Message, message};
+use memchr::memmem;
+use tempfile::NamedTempFile;
 
 use crate::keys::git::output;
+use crate::keys::team::file::HEADER;
 use crate::paths::{canonical, directory_of, repository};
 
-/// Reads one side of a file's conflict from the index: stage 2 is ours, and 3 is theirs. Returns
+/// Reads one side of a key file's conflict from the index: stage 2 is ours, and 3 is theirs. Returns
 /// `None` if the file has no conflict.
 pub(super) fn staged(file: &Path, stage: u8) -> Result<Option<Vec<u8>>, Message> {
     let file = &canonical(file);
@@ -23,7 +36,7 @@ pub(super) fn staged(file: &Path, stage: u8) -> Result<Option<Vec<u8>>, Message>
     if !is_in_repository(file) || output(&directory, &[&list[..], &[name]].concat())?.is_empty() {
         return Ok(None);
     }
-    blob(&directory, &format!(":{stage}"), name.as_ref()).map(Some)
+    key_file_blob(&directory, &format!(":{stage}"), name.as_ref()).map(Some)
 }
 
 /// Reads `path`, which is relative to `directory`, from the index. Stage 0 has no conflict.
@@ -31,18 +44,76 @@ pub(super) fn indexed(directory: &Path, path: &Path, stage: u8) -> Option<Vec<u8
     blob(directory, &format!(":{stage}"), path).ok()
 }
 
-/// Reads a file from the current commit.
+/// Reads a file from the current commit, as Git stores it.
 pub(super) fn committed(file: &Path) -> Option<Vec<u8>> {
     blob(&directory_of(file), "HEAD", file.file_name()?.as_ref()).ok()
 }
 
+/// Reads a key file from the current commit, as Git would check it out.
+pub(super) fn committed_key_file(file: &Path) -> Option<Vec<u8>> {
+    key_file_blob(&directory_of(file), "HEAD", file.file_name()?.as_ref()).ok()
+}
+
 fn blob(directory: &Path, revision: &str, path: &Path) -> Result<Vec<u8>, Message> {
-    let mut object = OsString::from(format!("{revision}:./"));
-    object.push(path);
+    let object = object_name(revision, path);
     output(
         directory,
         &[OsStr::new("cat-file"), OsStr::new("blob"), &object],
     )
+}
+
+fn key_file_blob(directory: &Path, revision: &str, path: &Path) -> Result<Vec<u8>, Message> {
+    let stored = blob(directory, revision, path)?;
+    let object = object_name(revision, path);
+    Ok(undo_filter(stored, directory, &[&object]))
+}
+
+/// Without `./`, Git would resolve the path from the top of the repository.
+fn object_name(revision: &str, path: &Path) -> OsString {
+    let mut object = OsString::from(format!("{revision}:./"));
+    object.push(path);
+    object
+}
+
+/// Reads a key file again through its filter, if the `stored` bytes lack the header. `object` has
+/// the arguments that select it. If the filter fails, those bytes remain, and will not parse.
+fn undo_filter(stored: Vec<u8>, directory: &Path, object: &[&OsStr]) -> Vec<u8> {
+    if has_header(&stored) {
+        return stored;
+    }
+
+    let command = ["cat-file", "--filters"].map(OsStr::new);
+    run(directory, &[&command, object].concat()).unwrap_or(stored)
+}
+
+/// Reads a key file through each filter that Git's configuration defines, until one reveals it. Once
+/// the file has been exempted from a filter or moved, no attribute says how its history is stored.
+fn try_every_filter(root: &Path, object_id: &str) -> Option<Vec<u8>> {
+    let pattern = r"^filter\..+\.(smudge|process)$";
+    let settings = run(root, &["config", "--name-only", "--get-regexp", pattern])?;
+    let settings = String::from_utf8_lossy(&settings);
+    let filters: BTreeSet<_> = settings
+        .lines()
+        .filter_map(|setting| setting.strip_prefix("filter.")?.rsplit_once('.'))
+        .map(|(filter, _)| filter)
+        .collect();
+
+    let attributes = NamedTempFile::new().ok()?;
+    let setting = format!("core.attributesFile={}", attributes.path().to_str()?);
+    // The repository's own attributes win over that file, so the path is one that they do not name.
+    let path = "--path=keyhost-history";
+    for filter in filters {
+        fs::write(&attributes, format!("* filter={filter}\n")).ok()?;
+        let arguments = ["-c", &setting, "cat-file", "--filters", path, object_id];
+        if let Some(bytes) = run(root, &arguments).filter(|bytes| has_header(bytes)) {
+            return Some(bytes);
+        }
+    }
+    None
+}
+
+fn has_header(key_file: &[u8]) -> bool {
+    memmem::find(key_file, HEADER.as_bytes()).is_some()
 }
 
 /// Whether a file is in a repository, even one that Git refuses.
@@ -50,9 +121,21 @@ pub(super) fn is_in_repository(file: &Path) -> bool {
     repository(&directory_of(file)).is_some() || env_path::get("GIT_DIR").is_some()
 }
 
+/// A version of a file that may be a key file.
+pub(super) struct KeyFileVersion {
+    /// Relative to the top of the repository.
+    pub(super) path: PathBuf,
+    pub(super) object_id: String,
+    /// As Git would check it out.
+    pub(super) bytes: Vec<u8>,
+}
+
 /// Every version of the files whose names end with one of the `suffixes`, in any directory, on any
 /// branch or in a reflog. Fails if the clone lacks part of its history.
-pub(super) fn versions(root: &Path, suffixes: &BTreeSet<String>) -> Result<Vec<Vec<u8>>, Message> {
+pub(super) fn key_file_versions(
+    root: &Path,
+    suffixes: &BTreeSet<String>,
+) -> Result<Vec<KeyFileVersion>, Message> {
     if output(root, &["rev-parse", "--is-shallow-repository"])?.starts_with(b"true") {
         return Err(message!(
             "the clone is shallow",
@@ -65,19 +148,45 @@ pub(super) fn versions(root: &Path, suffixes: &BTreeSet<String>) -> Result<Vec<V
         .map(|suffix| format!("*{}", glob::Pattern::escape(suffix)));
     // Most options only keep the user's settings from changing the output.
     let log = "-c log.follow=false -c log.diffMerges=separate log --all --reflog --full-history -m \
-        --root --raw --diff-filter=d --no-renames --no-abbrev --no-color --no-show-signature --format= --";
+        --root --raw -z --diff-filter=d --no-renames --no-abbrev --no-color --no-show-signature --format= --";
     let arguments: Vec<_> = log.split(' ').map(str::to_owned).chain(patterns).collect();
     let changes = output(root, &arguments)?;
 
-    // A line starts with the old and new mode, and the old and new object.
-    let changes = String::from_utf8_lossy(&changes);
-    let ids: BTreeSet<_> = changes
-        .lines()
-        .filter_map(|line| line.split(' ').nth(3))
-        .collect();
-    ids.iter()
-        .map(|id| output(root, &["cat-file", "blob", id]))
-        .collect()
+    let mut versions = Vec::new();
+    for (path, id) in written_files(&changes) {
+        let stored = output(root, &["cat-file", "blob", id])?;
+        let mut path_option = OsString::from("--path=");
+        path_option.push(path);
+
+        let mut bytes = undo_filter(stored, root, &[&path_option, id.as_ref()]);
+        if !has_header(&bytes) {
+            bytes = try_every_filter(root, id).unwrap_or(bytes);
+        }
+
+        versions.push(KeyFileVersion {
+            path: path.to_owned(),
+            object_id: id.to_owned(),
+            bytes,
+        });
+    }
+    Ok(versions)
+}
+
+/// The path and the new object of each regular file in the output of `git log --raw -z`, which has
+/// `:OLD_MODE NEW_MODE OLD_ID NEW_ID STATUS` and then the path. A link's object is only its target.
+fn written_files(changes: &[u8]) -> BTreeSet<(&Path, &str)> {
+    let mut fields = changes
+        .split(|byte| *byte == 0)
+        .filter(|field| !field.is_empty());
+
+    let mut files = BTreeSet::new();
+    while let (Some(change), Some(path)) = (fields.next(), fields.next()) {
+        let change = str::from_utf8(change).unwrap_or_default();
+        if let [_, "100644" | "100755", _, id, _] = Vec::from_iter(change.split(' '))[..] {
+            files.insert((Path::new(OsStr::from_bytes(path)), id));
+        }
+    }
+    files
 }
 
 /// Whether a `git revert` is in progress in the file's repository.

@@ -50,6 +50,7 @@ use crate::keys::overridden;
 use crate::keys::readers::Readers;
 use crate::keys::state::fallbacks;
 use crate::keys::team::copies::KeptCopy;
+use crate::keys::team::error::{EXEMPT_FROM_FILTER, TeamError};
 use crate::keys::team::file::KeyFile;
 use crate::keys::team::recovery::unrecoverable;
 use crate::keys::team::versions::{MemberVersion, member_versions};
@@ -518,10 +519,22 @@ pub(crate) fn uncommitted_generation(
     let team = unrecoverable(providers, address)?;
     let path = team.block.path.canonicalize().ok()?;
     let current = team.file.contents.current().reference;
-    let has_current =
-        |bytes: Vec<u8>| KeyFile::parse(&bytes, "").is_ok_and(|file| file.contents.has(&current));
-    if !git::is_in_repository(&path) || git::committed(&path).is_some_and(has_current) {
+    if !git::is_in_repository(&path) {
         return None;
+    }
+
+    match git::committed(&path).map(|bytes| KeyFile::parse(&bytes, "")) {
+        Some(Ok(file)) if file.contents.has(&current) => return None,
+        Some(Err(TeamError::Malformed { .. })) => {
+            return Some(message!(
+                "cannot check whether generation {} of {} is committed, and no key can recover the states without it",
+                current.number,
+                shown(&path),
+                cause = "Git's copy is not a valid team key file",
+                help = "{EXEMPT_FROM_FILTER}"
+            ));
+        }
+        _ => {}
     }
 
     let copy = match KeptCopy::with(&current) {

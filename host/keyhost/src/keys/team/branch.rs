@@ -1,10 +1,15 @@
 //! Detects a checkout that lacks a removal or a nearer key that a remote's default branch has.
 //!
-//! That branch's files are not authenticated, so only `strict` turns the warning into an error.
+//! A branch that started before a member was removed still has the old key file, and the former
+//! member can decrypt whatever it writes. So a write compares its key file with the default
+//! branch's, as last fetched. That branch's files are not authenticated, so only `strict` turns the
+//! warning into an error. If they cannot be read, the checkout may well be current, so the write
+//! gets a warning even under `strict`.
+
+mod remote_versions;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::slice;
 use std::sync::Arc;
 
 use keyhost_config::lookup::{self, outside_caches, relative};
@@ -15,12 +20,12 @@ use keyhost_secrets::message::{Message, message, shell_word};
 use keyhost_secrets::shown_text;
 
 use super::contents::Contents;
-use super::file::{HEADER, KeyFile};
 use super::{FILE_NAME, Team};
 use crate::error::{Result, failure, strictly};
 use crate::keys::cache::lock;
 use crate::keys::git;
 use crate::keys::key_provider::KeyProviders;
+use remote_versions::parse_concatenated;
 
 /// What a checkout lacks.
 #[derive(Clone)]
@@ -104,7 +109,11 @@ impl Checkout {
         if self.is_current(module) {
             return None;
         }
-        self.missing_removal().or_else(|| self.nearer_file(module))
+
+        match self.missing_removal() {
+            Some(removal) if removal.is_certain => Some(removal),
+            unchecked => self.nearer_file(module).or(unchecked),
+        }
     }
 
     /// Settles the usual case with one query of all paths.
@@ -116,23 +125,25 @@ impl Checkout {
             return false;
         };
 
-        // A configuration would come before the first key file.
-        let has_only_key_files = text.is_empty() || text.starts_with(HEADER);
-        has_only_key_files
-            && !parse(&text)
-                .iter()
-                .any(|theirs| self.excludes_members(theirs))
+        // A nearer configuration comes first in the text, and does not parse as a key file.
+        parse_concatenated(&text)
+            .into_iter()
+            .all(|version| version.is_some_and(|theirs| !self.excludes_members(&theirs)))
     }
 
     fn missing_removal(&self) -> Option<Outdated> {
         let own = &self.team.file.contents;
-        let paths = slice::from_ref(&self.path);
-        let Some(text) = git::on_remote_branches(paths, &git::DEFAULT_BRANCHES) else {
-            return self.refused_repository();
-        };
-        let names = parse(&text)
+        let versions = remote_versions::read_all(&self.path);
+        let names = versions
             .iter()
-            .find_map(|theirs| missing_removals(own, theirs))?;
+            .flatten()
+            .find_map(|theirs| missing_removals(own, theirs));
+        let Some(names) = names else {
+            return versions
+                .into_iter()
+                .find_map(|version| version.err())
+                .map(unchecked);
+        };
 
         let mut warning = message!(
             "the remote's default branch has removed {names}, but this checkout's {} has not",
@@ -152,53 +163,43 @@ impl Checkout {
         })
     }
 
-    /// Call this after a failed query. That also happens in a partial clone, which gets no warning.
-    fn refused_repository(&self) -> Option<Outdated> {
-        let warning = message!(
-            "cannot check whether the remote's default branch has removed a member",
-            cause = git::refusal(&self.path)?,
-            help = "if the checkout belongs to another user whom you trust, add it to Git's `safe.directory`"
-        );
-        Some(Outdated {
-            warning,
-            is_certain: false,
-        })
-    }
-
     /// A default branch whose key file has the removal, and can replace this one without the loss of
     /// a generation.
     fn replacing_branch(&self) -> Option<&'static str> {
         let own = &self.team.file.contents;
-        let can_replace = |theirs: &Contents| {
-            theirs.has(&own.current().reference) && missing_removals(own, theirs).is_some()
+        let can_replace = |theirs: Contents| {
+            theirs.has(&own.current().reference) && missing_removals(own, &theirs).is_some()
         };
         git::DEFAULT_BRANCHES
             .into_iter()
-            .find(|branch| versions(&self.path, &[branch]).iter().any(can_replace))
+            .find(|branch| self.version_on(branch).is_some_and(can_replace))
     }
 
     /// Finds a file with which a default branch gives `module` another key.
     fn nearer_file(&self, module: &Path) -> Option<Outdated> {
         let is_other_key = |text: &str| {
-            parse(text)
+            parse_concatenated(text)
                 .iter()
+                .flatten()
                 .any(|theirs| self.excludes_members(theirs))
         };
-        let key_file = self
-            .nearer_key_files(module)
+        let key_files = self.nearer_key_files(module);
+        let other_key = key_files
             .iter()
             .find_map(|path| self.missing_file(path, is_other_key));
+        if other_key.is_some() {
+            return other_key;
+        }
 
-        key_file.or_else(|| {
-            let outdated = self
-                .nearer_configs(module)
-                .iter()
-                .find_map(|path| self.missing_file(path, |text| !text.is_empty()))?;
-            // That configuration may use the same key, or none.
-            Some(Outdated {
-                is_certain: false,
-                ..outdated
-            })
+        // A configuration, or a key file that cannot be read, may stand for the same key.
+        let is_unknown = |text: &str| parse_concatenated(text).iter().any(Option::is_none);
+        let outdated = [self.nearer_configs(module), key_files]
+            .concat()
+            .iter()
+            .find_map(|path| self.missing_file(path, is_unknown))?;
+        Some(Outdated {
+            is_certain: false,
+            ..outdated
         })
     }
 
@@ -238,9 +239,12 @@ impl Checkout {
 
     /// Whether a branch has another team's key file in place of this one.
     fn is_replaced_on(&self, branch: &str) -> bool {
-        versions(&self.path, &[branch])
-            .iter()
-            .any(|theirs| !theirs.is_related_to(&self.team.file.contents))
+        self.version_on(branch)
+            .is_some_and(|theirs| !theirs.is_related_to(&self.team.file.contents))
+    }
+
+    fn version_on(&self, branch: &str) -> Option<Contents> {
+        remote_versions::read_from(branch, &self.path).ok()?
     }
 
     fn nearer_key_files(&self, module: &Path) -> Vec<PathBuf> {
@@ -262,19 +266,15 @@ fn nearer_paths(module: &Path, used: &Path, name: &str) -> Vec<PathBuf> {
         .collect()
 }
 
-/// The distinct versions of the key file at `path` on these remote branches.
-fn versions(path: &Path, branches: &[&str]) -> Vec<Contents> {
-    parse(&git::on_remote_branches(&[path.to_owned()], branches).unwrap_or_default())
-}
-
-/// The distinct key files in a concatenation.
-fn parse(concatenated: &str) -> Vec<Contents> {
-    let texts: BTreeSet<_> = concatenated.split(HEADER).collect();
-    texts
-        .into_iter()
-        .flat_map(|rest| KeyFile::parse(format!("{HEADER}{rest}").as_bytes(), ""))
-        .map(|file| file.contents)
-        .collect()
+fn unchecked(cause: Message) -> Outdated {
+    let warning = message!(
+        "cannot check whether the remote's default branch has removed a member",
+        cause = cause
+    );
+    Outdated {
+        warning,
+        is_certain: false,
+    }
 }
 
 /// The names of the keys that `theirs` has removed, but `own` has not.

@@ -12,6 +12,9 @@ use crate::error::Blame;
 
 const RESTORE: &str = "restore the file from Git, and change it only with `keyhost team`";
 
+/// The advice for a key file that Git does not store as it is checked out.
+pub(crate) const EXEMPT_FROM_FILTER: &str = "if a Git filter such as git-crypt stores the key file, give it `!filter !diff` in .gitattributes, run `git add --renormalize` on it, and commit that to the default branch";
+
 /// The variable that replaces the search for private keys. Its value is only a path.
 const IDENTITY_FILE: &str = "KEYHOST_AGE_IDENTITY_FILE";
 

@@ -30,6 +30,9 @@ pub const MAXIMUM_SIZE: usize = 8 << 20;
 pub(crate) const HEADER: &str = "keyhost team key v1";
 const COMMENT: &str = "# Change this file only with `keyhost team`.";
 
+/// How every file starts in a checkout that git-crypt has locked.
+const GIT_CRYPT_HEADER: &[u8] = b"\0GITCRYPT\0";
+
 /// The maximum number of `service` lines of a member that is a key provider. There is one line for
 /// each `key_provider` block in that member's chain.
 const MAXIMUM_SERVICES: usize = 64;
@@ -129,6 +132,13 @@ fn decode<'a>(bytes: &'a [u8], name: &str) -> std::result::Result<&'a str, TeamE
     if bytes.len() > MAXIMUM_SIZE {
         let cause = format!("it is larger than {} MiB", MAXIMUM_SIZE >> 20);
         return Err(malformed(name, &cause, None));
+    }
+    if bytes.starts_with(GIT_CRYPT_HEADER) {
+        return Err(malformed(
+            name,
+            "git-crypt has encrypted it",
+            Some("run `git-crypt unlock`"),
+        ));
     }
     if let [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [0, ..] | [_, 0, ..] = bytes {
         return Err(malformed(

@@ -67,7 +67,7 @@ impl Access {
         }
 
         let files = self.read_key_files(&mut report.gaps);
-        let committed = committed_versions(&files, &mut report.gaps);
+        let committed = committed_versions(&files, &mut report);
         let versions: Vec<_> = files.values().chain(&committed).collect();
         let recipients: Vec<_> = self.lists.iter().flat_map(|list| &list.keys).collect();
         let person = match Person::find(who, &versions, &recipients) {
@@ -150,29 +150,43 @@ impl Access {
 
 /// The versions of the key files in Git. They reveal a member who was added on another branch, or
 /// in a commit that was reverted.
+///
+/// A version that does not parse is a limit, not a gap. History keeps committed conflict markers
+/// after their repair, so a gap would fail the check for ever.
 fn committed_versions(
     files: &BTreeMap<PathBuf, Contents>,
-    gaps: &mut Vec<Message>,
+    report: &mut AccessReport,
 ) -> Vec<Contents> {
     // A key file may have been moved or renamed.
     let names = files.keys().filter_map(|path| path.file_name()?.to_str());
     let suffixes: BTreeSet<_> = names.chain([".team"]).map(str::to_owned).collect();
     let roots: BTreeSet<_> = files.keys().filter_map(|path| repository(path)).collect();
 
+    // Other programs may have `*.team` files too.
+    let is_key_file = |path: &Path| files.keys().any(|own| own.file_name() == path.file_name());
+
     let mut committed = Vec::new();
     for root in roots {
-        match git::versions(root, &suffixes) {
-            Ok(texts) => {
-                let parsed = texts.iter().flat_map(|text| KeyFile::parse(text, ""));
-                committed.extend(parsed.map(|file| file.contents));
+        let versions = git::key_file_versions(root, &suffixes).unwrap_or_else(|cause| {
+            let gap = message!(
+                "cannot read the earlier versions of the key files from Git",
+                cause = cause
+            );
+            let help = "use a complete clone, made without --filter";
+            report.gaps.push(gap.or_help(Some(help)));
+            Vec::new()
+        });
+
+        for version in versions {
+            match KeyFile::parse(&version.bytes, "") {
+                Ok(file) => committed.push(file.contents),
+                Err(_) if is_key_file(&version.path) => report.limits.push(format!(
+                    "who is in a version of {} that does not parse: `git show {}`",
+                    shown(&root.join(&version.path)),
+                    version.object_id
+                )),
+                Err(_) => {}
             }
-            Err(cause) => gaps.push(
-                message!(
-                    "cannot read the earlier versions of the key files from Git",
-                    cause = cause
-                )
-                .or_help(Some("use a complete clone, made without --filter")),
-            ),
         }
     }
     committed
@@ -240,7 +254,7 @@ impl Check<'_> {
             is_exposed = true;
         }
 
-        let head = git::committed(path).and_then(|bytes| KeyFile::parse(&bytes, "").ok());
+        let head = git::committed_key_file(path).and_then(|bytes| KeyFile::parse(&bytes, "").ok());
         let head = head.as_ref().map(|file| &file.contents);
         self.key_file_limits(path, contents, head);
 
