@@ -80,6 +80,7 @@ impl<'a> Suggested<'a> {
         match self.name {
             "exec" => self.arguments.contains("-- tofu ") || self.arguments == "-- COMMAND",
             "external" | "" => false,
+            "init" if self.arguments.starts_with("--print guard") => false,
             group @ ("credentials" | "state" | "team") => {
                 let (subcommand, _) = split(self.arguments);
                 affects("config", &format!("{group} {subcommand}"))

@@ -410,7 +410,7 @@ fn check_module(global: &Global, config: &Config, report: &mut Report) -> anyhow
 
     let state = TargetName::State;
     if config.has_target(&state) && !keyhost::tofu::is_unencrypted(config, &state) {
-        for note in guard::notes_below(&Path::new(".").join(directory)) {
+        for note in guard::notes_below(global, &Path::new(".").join(directory)) {
             report.note("guard", &note);
         }
     }

@@ -4,6 +4,7 @@ pub(super) mod gitignore;
 pub(super) mod guard;
 pub(super) mod passphrase;
 pub(super) mod strict;
+pub(super) mod unsearched;
 
 use std::fs;
 use std::path::{self, Path, PathBuf};
@@ -25,6 +26,7 @@ use crate::error::UsageError;
 use crate::global::{lost_config, missing_configs, utf8};
 use crate::{files, stderr};
 use strict::InheritedStrict;
+use unsearched::{refuse_below_team_key, unsearched_parent};
 
 /// Writes the files that a module needs, and reports them. Existing ones are kept.
 pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
@@ -75,19 +77,29 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
         report += &keep_config(global, &config)?;
     } else {
         check_new_config(global, &config)?;
-        let strict = InheritedStrict::of(&inherited, &config);
+        let parent = if inherits {
+            Some(inherited.clone())
+        } else {
+            unsearched_parent(&config)
+        };
+        let is_default_key = has_no_key_options && global.named_config().is_none();
+        if let Some(parent) = &parent
+            && !inherits
+            && is_default_key
+        {
+            refuse_below_team_key(parent)?;
+        }
+
+        let strict = InheritedStrict::of(parent.as_deref(), &config);
         report += &write_config(command, &config, &advice, strict)?;
-        if inherits {
-            report += &format!(
-                "it overrides {} in this directory\n",
-                files::shown(&inherited)
-            );
+        if let Some(parent) = &parent {
+            report += &format!("it overrides {} in this directory\n", files::shown(parent));
         }
         report += strict.report();
     }
 
     let used = if shares_key { &inherited } else { &config };
-    report += &guard::install_chosen(&config, used, &command.guards)?;
+    report += &guard::install_chosen(global, &config, used, &command.guards)?;
     if command.recipients.is_some() {
         report += "\nTo check your access:\n  keyhost doctor\n";
     }

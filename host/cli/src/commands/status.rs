@@ -345,7 +345,7 @@ impl Findings {
         command: &Status,
         errors: &[anyhow::Error],
     ) -> anyhow::Result<()> {
-        self.note();
+        self.note(global);
         // An error is likely to have named the same path.
         if errors.is_empty() {
             for message in &self.omissions {
@@ -382,7 +382,7 @@ impl Findings {
             + self.outdated
     }
 
-    fn note(&self) {
+    fn note(&self, global: &Global) {
         if !self.unguarded.is_empty() {
             let names: Vec<_> = self
                 .unguarded
@@ -392,8 +392,12 @@ impl Findings {
                     name => name,
                 })
                 .collect();
+            let advice = match global.named_config() {
+                Some(_) => guard::PRINT_IN_EACH_DIRECTORY,
+                None => "run `keyhost init --all-guards` beside the keyhost.hcl that applies there",
+            };
             stderr::note(&format!(
-                "note: no guard file stops tofu from writing an unencrypted state in {}; run `keyhost init --all-guards` beside the keyhost.hcl that applies there",
+                "note: no guard file stops tofu from writing an unencrypted state in {}; {advice}",
                 names.join(", ")
             ));
         }

@@ -341,7 +341,7 @@ impl Module<'_> {
 
 /// `working` is where `tofu` runs, so a guard that Terragrunt copies or generates counts.
 fn is_guarded(working: &Path) -> bool {
-    working.join(guard::FILE_NAME).exists()
+    guard::is_active(working)
         || guard::own_method(&Outline::read(working, &Inputs::default())).is_some()
 }
 

@@ -1,5 +1,6 @@
 //! Installs the guard: the override file that makes `tofu` fail when it runs without keyhost.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use keyhost::tofu::diagnosis::Finding;
@@ -13,8 +14,13 @@ use keyhost_config::terragrunt::encryption_method;
 use keyhost_secrets::message::{Message, message};
 
 use super::gitignore;
-use crate::cli::Guards;
+use crate::cli::{Global, Guards};
 use crate::files;
+
+/// How to write missing guards if `--config` or `KEYHOST_CONFIG` names the configuration. The modules
+/// need not be below that file, and an `init` that is not given it would start another key.
+pub(crate) const PRINT_IN_EACH_DIRECTORY: &str =
+    "run `keyhost init --print guard > keyhost_override.tofu` in each directory";
 
 /// The method with which the module beside `config` already encrypts its state.
 pub(super) fn own_method(config: &Path) -> Option<String> {
@@ -27,6 +33,7 @@ pub(super) fn own_method(config: &Path) -> Option<String> {
 /// that directory, but none in a directory that only holds other modules.
 /// `used` is the configuration that applies there. Returns the report for the user.
 pub(crate) fn install_chosen(
+    global: &Global,
     config: &Path,
     used: &Path,
     guards: &Guards,
@@ -50,6 +57,7 @@ pub(crate) fn install_chosen(
         let modules = [&roots[..], &unused].concat();
         report += &stop_ignoring(used, directory, &modules);
 
+        report += &report_dead(&modules);
         report += &report_unused(&unused);
         for stack in guard::unguarded_stacks(files::parent(config)) {
             let stack = stack.strip_prefix(".").unwrap_or(&stack).to_owned();
@@ -62,7 +70,8 @@ pub(crate) fn install_chosen(
         report += &install(config)?;
         let roots = find_root_modules(directory).unwrap_or_default();
         report += &stop_ignoring(used, directory, &roots);
-        report += &report_missing(&roots);
+        report += &report_dead(&[&roots[..], &[directory.to_owned()]].concat());
+        report += &report_missing(global, &roots);
         report += &report_encrypted(directory, &roots);
         report += &report_other_settings(directory, &roots);
     }
@@ -75,20 +84,45 @@ fn unguarded(modules: &[PathBuf]) -> impl Iterator<Item = &Path> {
     modules
         .iter()
         .filter(|module| {
-            let path = module.join(guard::FILE_NAME);
-            !path.exists()
-                && own_method(&path).is_none()
+            !guard::is_active(module)
+                && own_method(&module.join(guard::FILE_NAME)).is_none()
                 && module.iter().all(|part| part != ".terragrunt-stack")
         })
         .map(|module| module.strip_prefix(".").unwrap_or(module))
 }
 
-fn report_missing(modules: &[PathBuf]) -> String {
+fn has_guard_file(module: &Path) -> bool {
+    module.join(guard::FILE_NAME).symlink_metadata().is_ok()
+}
+
+/// Names the guard files that stop nothing. `init` does not overwrite them, because they may hold
+/// the user's own settings.
+fn report_dead(modules: &[PathBuf]) -> String {
+    let dead: BTreeSet<_> = unguarded(modules)
+        .filter(|module| has_guard_file(module))
+        .map(|module| module.join(guard::FILE_NAME))
+        .collect();
+
+    let mut report = String::new();
+    for path in dead {
+        report += &format!(
+            "{} does not stop tofu; to replace it, run `keyhost init --print guard > {}`\n",
+            files::shown(&path),
+            files::in_shell(&path)
+        );
+    }
+    report
+}
+
+fn report_missing(global: &Global, modules: &[PathBuf]) -> String {
     let lines: String = unguarded(modules)
+        .filter(|module| !has_guard_file(module))
         .map(|module| format!("{} has no guard yet\n", files::shown(module)))
         .collect();
     if lines.is_empty() {
         lines
+    } else if global.named_config().is_some() {
+        format!("{lines}{PRINT_IN_EACH_DIRECTORY}\n")
     } else {
         lines + "run `keyhost init --all-guards` to write them\n"
     }
@@ -184,7 +218,7 @@ Terragrunt encrypts some states itself. To move them to keyhost, run once:
 }
 
 /// The notes about missing guards below `directory`, and about guards that Git ignores.
-pub(crate) fn notes_below(directory: &Path) -> Vec<Message> {
+pub(crate) fn notes_below(global: &Global, directory: &Path) -> Vec<Message> {
     let mut roots = find_root_modules(directory).unwrap_or_default();
     roots.retain(|module| module != directory);
 
@@ -192,7 +226,7 @@ pub(crate) fn notes_below(directory: &Path) -> Vec<Message> {
     unused.retain(|module| module != directory);
 
     let mut notes = Vec::new();
-    let missing = report_missing(&roots) + &report_unused(&unused);
+    let missing = report_dead(&roots) + &report_missing(global, &roots) + &report_unused(&unused);
     if !missing.is_empty() {
         notes.push(Message::new(missing.trim_end()));
     }

@@ -11,8 +11,8 @@ pub(crate) struct InheritedStrict(bool);
 
 impl InheritedStrict {
     /// For the configuration `own`, which need not exist yet, and is about to override `parent`.
-    pub(crate) fn of(parent: &Path, own: &Path) -> Self {
-        Self(parent != own && sets_strict(parent) && !has_setting(own))
+    pub(crate) fn of(parent: Option<&Path>, own: &Path) -> Self {
+        Self(parent.is_some_and(sets_strict) && !has_setting(own))
     }
 
     pub(crate) fn add_to(self, text: String) -> String {

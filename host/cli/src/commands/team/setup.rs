@@ -23,6 +23,7 @@ use crate::cli::team::{Team, TeamInit};
 use crate::cli::{Global, Search};
 use crate::commands::init::gitignore::report_ignored;
 use crate::commands::init::strict::InheritedStrict;
+use crate::commands::init::unsearched::unsearched_parent;
 use crate::commands::init::{guard, next_steps, own_config};
 use crate::{advice, files, stderr};
 
@@ -67,20 +68,26 @@ pub(super) fn init(global: &Global, team: &Team, command: &TeamInit) -> anyhow::
         }
     }
 
-    let strict = InheritedStrict::of(&nearest, &own);
+    let inherits = nearest != own && nearest.is_file();
+    let parent = if inherits {
+        Some(nearest)
+    } else {
+        unsearched_parent(&own)
+    };
+    let strict = InheritedStrict::of(parent.as_deref(), &own);
     let mut report = if own.exists() {
         extend_config(global, &own, &keys, strict)?
     } else {
         write_config(global, &own, &keys, strict)?
     };
-    let parent = (nearest != own && nearest.is_file()).then(|| files::shown(&nearest));
+    let parent = parent.as_deref().map(files::shown);
     if let Some(parent) = &parent {
         report += &format!("it overrides {parent} in this directory\n");
     }
     report += strict.report();
 
-    report += &guard::install_chosen(&own, &own, &command.guards)?;
-    if let Some(parent) = &parent {
+    report += &guard::install_chosen(global, &own, &own, &command.guards)?;
+    if inherits && let Some(parent) = &parent {
         report += &format!(
             "\nIf states here already have the key of {parent}, run this once:\n  keyhost rekey --migrate-from parent\n"
         );
@@ -101,7 +108,7 @@ fn create_configured(
 
     let mut report = create(key, keys)?;
     if own.exists() {
-        report += &guard::install_chosen(&own, &own, &command.guards)?;
+        report += &guard::install_chosen(global, &own, &own, &command.guards)?;
     }
     if may_be_lost {
         report += "\nTo re-encrypt states whose key file is lost, pass a recovery key or the private key of a member of that file:\n  keyhost rekey --recovery-identity FILE\n";

@@ -27,7 +27,7 @@ use crate::opentofu::unit::survey::Survey;
 const ANY_METHOD: &str = "any";
 
 /// The name of the method that the guard file refers to. `TF_ENCRYPTION` overrides that reference.
-const GUARD_METHOD: &str = "run_with_keyhost_exec";
+pub(crate) const GUARD_METHOD: &str = "run_with_keyhost_exec";
 
 /// The form of the generated encryption settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

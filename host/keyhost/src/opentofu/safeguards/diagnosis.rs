@@ -224,9 +224,8 @@ pub fn examine(agent: &Agent, directory: &Path) -> Vec<Finding> {
         }
     }
 
-    let path = directory.join(guard::FILE_NAME);
-    if module.is_module && guard::own_method(&module).is_none() && !path.exists() {
-        findings.push(Finding::MissingGuard(path));
+    if module.is_module && guard::own_method(&module).is_none() && !guard::is_active(directory) {
+        findings.push(Finding::MissingGuard(directory.join(guard::FILE_NAME)));
     }
     if Listing::read(directory).is_ok_and(|listing| guard::is_unguarded_stack(&listing)) {
         findings.push(Finding::UnguardedStack(directory.to_owned()));

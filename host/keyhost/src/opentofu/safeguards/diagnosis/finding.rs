@@ -30,7 +30,7 @@ pub enum Finding {
     ErroredState(PathBuf),
     /// The module's own `encryption` block has this fallback, which applies under keyhost too.
     ModuleFallback(String),
-    /// This [guard] file does not exist.
+    /// This [guard] file does not exist, or is empty or commented out.
     MissingGuard(PathBuf),
     /// The units of the Terragrunt stack in this directory are not known to get a [guard] file.
     UnguardedStack(PathBuf),
