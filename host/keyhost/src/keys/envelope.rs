@@ -18,8 +18,8 @@ use zeroize::Zeroizing;
 
 use super::key_provider::metadata::StoredMetadata;
 
-pub(crate) use read::has_added_fields;
 pub use read::is_encrypted;
+pub(crate) use read::{GIT_CRYPT_MAGIC, has_added_fields};
 
 /// The only version of the format.
 pub const VERSION: &str = "v0";

@@ -24,7 +24,7 @@ use crate::keys::key_provider::metadata::StoredMetadata;
 const MAXIMUM_COPY_SIZE: usize = 16 << 20;
 
 /// The first bytes of a file that git-crypt has encrypted.
-const GIT_CRYPT_MAGIC: &[u8] = b"\0GITCRYPT\0";
+pub(crate) const GIT_CRYPT_MAGIC: &[u8] = b"\0GITCRYPT\0";
 
 pub(super) fn contents(
     mut bytes: Zeroizing<Vec<u8>>,

@@ -23,15 +23,13 @@ use super::metadata::GenerationRef;
 use super::notes::{self, Notes};
 use super::secrets::{self, LENGTH, Label, Secrets};
 use crate::error::{Result, failure, plain_failure};
+use crate::keys::envelope::GIT_CRYPT_MAGIC;
 
 /// The largest key file, in bytes.
 pub const MAXIMUM_SIZE: usize = 8 << 20;
 
 pub(crate) const HEADER: &str = "keyhost team key v1";
 const COMMENT: &str = "# Change this file only with `keyhost team`.";
-
-/// How every file starts in a checkout that git-crypt has locked.
-const GIT_CRYPT_HEADER: &[u8] = b"\0GITCRYPT\0";
 
 /// The maximum number of `service` lines of a member that is a key provider. There is one line for
 /// each `key_provider` block in that member's chain.
@@ -133,7 +131,7 @@ fn decode<'a>(bytes: &'a [u8], name: &str) -> std::result::Result<&'a str, TeamE
         let cause = format!("it is larger than {} MiB", MAXIMUM_SIZE >> 20);
         return Err(malformed(name, &cause, None));
     }
-    if bytes.starts_with(GIT_CRYPT_HEADER) {
+    if bytes.starts_with(GIT_CRYPT_MAGIC) {
         return Err(malformed(
             name,
             "git-crypt has encrypted it",
