@@ -52,32 +52,52 @@ fn trap(generated: &Generated<'_>, block: &Block, refusal: &Refusal) -> Option<S
 /// A failure that loses nothing and names its cause, but that validation could have prevented.
 fn late_failure(generated: &Generated<'_>, block: &Block, refusal: &Refusal) -> Option<String> {
     match refusal {
-        Refusal::Failed(_) if has_garbled_mock_url(generated, block) => None,
+        Refusal::Failed(_) if has_garbled_request(generated, block) => None,
         Refusal::Failed(message) | Refusal::Argument(message) => Some(message.clone()),
         Refusal::Trap(message) if is_tolerated(generated, block) => Some(message.clone()),
         _ => None,
     }
 }
 
-/// Whether the suite has changed the mock's URL into another text with the same scheme, such as
-/// `https:///mock.invalid`.
+/// Whether the suite has given a network component a value that may not fit into a request, such as
+/// `https:///mock.invalid` or a name with a line break.
 ///
-/// A component need not parse host names and ports, because the host refuses a request with a
-/// malformed one. It should still reject an address without a scheme, which is a common mistake.
-fn has_garbled_mock_url(generated: &Generated<'_>, block: &Block) -> bool {
-    let url = &generated.context.service.url;
-    let scheme = url.split_inclusive("://").next().unwrap_or_default();
-    let Some(main) = generated.blocks.bases().next() else {
+/// The component need not validate the syntax of URLs and headers, because the host refuses a
+/// malformed request. It should still reject an address without a scheme, which is a common mistake.
+fn has_garbled_request(generated: &Generated<'_>, block: &Block) -> bool {
+    let Generated {
+        context,
+        probe,
+        blocks,
+    } = generated;
+    let Some(main) = blocks.bases().next().filter(|_| probe.uses_network()) else {
         return false;
     };
 
-    main.block.names().any(|name| {
-        let original = main.block.get(name).and_then(Value::as_str);
-        let changed = block.get(name).and_then(Value::as_str);
-        original.is_some_and(|text| text.starts_with(url))
-            && changed.is_some_and(|text| text.starts_with(scheme))
-            && changed != original
-    })
+    let url = &context.service.url;
+    let scheme = url.split_inclusive("://").next().unwrap_or_default();
+    block
+        .differences(&main.block, &probe.attributes)
+        .into_iter()
+        .any(|attribute| {
+            let changed = block.value(attribute);
+            let is_garbled_url =
+                starts_with(main.block.value(attribute), url) && starts_with(changed, scheme);
+            is_garbled_url || changed.is_some_and(has_unusual_character)
+        })
+}
+
+fn starts_with(value: Option<&Value>, prefix: &str) -> bool {
+    value
+        .and_then(Value::as_str)
+        .is_some_and(|text| text.starts_with(prefix))
+}
+
+/// Whether a string anywhere in the value has a space, a character outside ASCII, or one that JSON
+/// has to escape.
+fn has_unusual_character(value: &Value) -> bool {
+    let json = value.to_string();
+    json.contains(|character: char| character == '\\' || !character.is_ascii_graphic())
 }
 
 /// Whether a trap for this block is only a note.
