@@ -12,7 +12,7 @@ INTRODUCTION = """\
 
 Every command accepts the [global options](#keyhost). `keyhost help COMMAND` and `keyhost man` print the text
 below, with the global options that affect each command. [Configuration](configuration.md#command-line)
-explains durations and environment variables.
+explains durations, environment variables and [the exit code of `exec`](configuration.md#exit-codes).
 """
 GLOBAL_OPTIONS = "Global options:"
 HELP_OPTION = re.compile(r"\n+  -h, --help\s+Print help.*")
