@@ -49,8 +49,8 @@ pub(crate) enum Key {
 /// The result of [`decide`].
 #[derive(Clone, Debug)]
 pub(crate) struct Decision {
-    /// The keys that read, in the order in which they are tried. The first one also writes, except
-    /// that a remote state is never written.
+    /// The keys that read, in the order in which they are tried. The first one also writes, unless
+    /// the target is a remote state.
     pub(crate) readers: Vec<Key>,
     /// Whether the methods come from a target that is `enforced`.
     pub(crate) enforced: bool,

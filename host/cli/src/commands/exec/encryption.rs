@@ -94,7 +94,11 @@ impl Setup {
             advice::use_key(&key);
         }
 
-        let encrypts = module.has_targets() && command.migrate_to.is_none();
+        // A `tofu` that encrypts nothing requests no key when it starts, so the agent cannot check it.
+        let is_plain = [TargetName::State, TargetName::Plan]
+            .iter()
+            .all(|name| tofu::is_unencrypted(module.config(), name));
+        let encrypts = module.has_targets() && !is_plain && command.migrate_to.is_none();
         if invocation.is_tofu() && !encrypts && command.env.is_empty() {
             invocation.check_hidden(&agent)?;
         }

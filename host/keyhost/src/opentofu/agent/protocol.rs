@@ -114,6 +114,11 @@ impl Call {
     pub(crate) fn is_first(&self, stored: Option<&StoredMetadata>) -> bool {
         stored.is_none() && matches!(self.role, Role::Write { .. } | Role::Export(_))
     }
+
+    /// Whether `tofu` tries to write a state or plan to which it has only read access.
+    pub(crate) fn exceeds_access(&self) -> bool {
+        matches!(self.role, Role::Encrypt) && !matches!(self.target, TargetName::Remote(_))
+    }
 }
 
 /// The keys that [`Role::Decrypt`] tries.
@@ -205,7 +210,7 @@ pub(crate) enum Role {
     Record,
     /// The last fallback: an external method that has the agent try every applicable key.
     Decrypt,
-    /// The `encrypt_command` of the [`Role::Decrypt`] method. It always fails.
+    /// The `encrypt_command` of a method that must not write. It always fails, and says why.
     Encrypt,
     /// A key provider whose key is never used. Its request gives the agent a chance to refuse a
     /// unit that must be encrypted.

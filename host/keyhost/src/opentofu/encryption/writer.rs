@@ -1,9 +1,14 @@
 //! Turns one target into key providers and methods that call the agent.
+//!
+//! `tofu` requires an encryption key from every key provider, but only [`Role::Write`] returns one
+//! that can be recovered. The others return random bytes. `tofu` encrypts with a target's first
+//! method, even for a remote state: most backends create a missing state when a data source opens
+//! it. So a first method never encrypts with such a key, and is an `external` one that fails instead.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 
-use hcl::Expression;
+use hcl::{Expression, Object};
 use keyhost_config::target::TargetName;
 use keyhost_policy::descriptor::METADATA_ALIAS_ATTRIBUTE;
 use keyhost_secrets::message::message;
@@ -158,6 +163,10 @@ impl Writer<'_> {
                 };
                 methods.push(self.aes_gcm(name, method, role, &copies)?);
             } else {
+                if is_primary {
+                    methods.push(self.refusing_method()?);
+                }
+
                 let role = Role::Read {
                     config: self.loaded.variant.identity.clone(),
                     provider: method.provider.to_string(),
@@ -211,15 +220,31 @@ impl Writer<'_> {
         for name in self.other_sources.iter().cloned().map(TargetName::Remote) {
             // When `tofu` starts, it runs the key provider of each target's first method. This
             // method has none.
-            let commands = ["encrypt_command", "decrypt_command"].map(|name| (name, fail()));
-            let first = self
-                .blocks
-                .declare(["method", "external", "keyhost-skip"], commands.into())?;
+            let first = self.refusing_method()?;
             let last = self.agent_method(&name, fail(), recorders.cloned())?;
             self.blocks
                 .target(&name, false, [&[first], default, &[last]].concat());
         }
         Ok(())
+    }
+
+    /// Declares the method that keeps `tofu` from creating a missing remote state. A real key would
+    /// not do, because the state's own module may have another.
+    fn refusing_method(&mut self) -> Result<Expression> {
+        // Given only an encryption key, `tofu` passes on to the fallbacks without starting
+        // `decrypt_command`.
+        let keys = Object::from([
+            ("encryption_key".into(), vec![0].into()),
+            ("decryption_key".into(), Expression::Array(Vec::new())),
+        ]);
+        let refuse = self.command(&TargetName::Remote(String::new()), Role::Encrypt)?;
+        let attributes = vec![
+            ("encrypt_command", refuse),
+            ("decrypt_command", fail()),
+            ("keys", Expression::Object(keys)),
+        ];
+        self.blocks
+            .declare(["method", "external", "keyhost-refuse"], attributes)
     }
 
     /// Adds a `state` target whose only method fails both to encrypt and to decrypt.
@@ -394,8 +419,7 @@ impl Writer<'_> {
     }
 }
 
-/// The shortest command that fails, for a method that nobody expects to work. For example, `tofu`
-/// never encrypts a remote state.
+/// The shortest command that fails, for one that `tofu` is not expected to start.
 fn fail() -> Expression {
     vec!["false"].into()
 }
@@ -433,7 +457,13 @@ pub(super) fn probe(encryption: &Encryption, agent: &Agent, blocks: &mut Blocks)
 fn add_probe(command: Expression, blocks: &mut Blocks) -> Result<()> {
     let attributes = vec![("command", command)];
     let keys = blocks.declare(["key_provider", "external", PROBE], attributes)?;
-    let method = blocks.aes_gcm(PROBE, keys, &[])?;
+
+    let attributes = vec![
+        ("encrypt_command", fail()),
+        ("decrypt_command", fail()),
+        ("keys", keys),
+    ];
+    let method = blocks.declare(["method", "external", PROBE], attributes)?;
     blocks.target(&TargetName::Remote(PROBE.to_owned()), false, vec![method]);
     Ok(())
 }

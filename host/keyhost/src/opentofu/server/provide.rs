@@ -106,7 +106,8 @@ impl KeyRequest<'_> {
             ..
         } = *self;
         let call = self.resolved.call;
-        // `tofu` requires an encryption key even from a provider that never encrypts.
+        // `tofu` requires an encryption key even from a provider that never encrypts. Nobody can
+        // recover this one, so `encryption::writer` gives it to no method that could write.
         let unused = Secret::new(random::bytes(32).map_err(failure)?);
 
         match &call.role {

@@ -42,7 +42,7 @@ use crate::opentofu::unit::resolver::Unit;
 use crate::opentofu::unit::site::StateVariables;
 use crate::paths::{identity, shown};
 
-/// The error with which [`Role::Encrypt`] fails.
+/// The error for a call that [exceeds its access](Call::exceeds_access).
 const READ_ONLY: &str = "keyhost started this command with read-only access to the state";
 
 /// The agent withholds its secrets from files written after it started, and the running command's
@@ -60,7 +60,7 @@ pub(super) struct Resolved<'a> {
 /// Responds to a request, and keeps the errors of `tofu`'s calls for the end of the command.
 pub(super) fn handle(agent: &Agent, request: Request, payload: &mut Payload) -> Result<Response> {
     let caller = match &request.operation {
-        Operation::Tofu(call, _) if !matches!(call.role, Role::Encrypt) => request.caller.clone(),
+        Operation::Tofu(call, _) if !call.exceeds_access() => request.caller.clone(),
         _ => return respond(agent, request, payload),
     };
 
@@ -532,12 +532,17 @@ fn respond_to_tofu(
     }
 
     match call.role {
-        Role::Encrypt => {
+        Role::Encrypt if call.exceeds_access() => {
             agent
                 .journal
                 .record(resolved.caller, |activity| activity.refusals.write = true);
             Err(failure(READ_ONLY))
         }
+        Role::Encrypt => Err(failure(message!(
+            "a terraform_remote_state reads a state that does not exist yet",
+            cause = "tofu would create it, with a key that the state's own module cannot use",
+            help = "apply that module first, or correct the data source's `workspace` and `config`"
+        ))),
         Role::Decrypt => {
             let plaintext = decrypt(agent, resolved, payload)?;
             agent
