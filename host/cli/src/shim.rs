@@ -102,18 +102,21 @@ fn needs_exec(command: &[OsString]) -> bool {
         return false;
     }
 
-    // Version and help requests bypass keyhost, because tools ask for the version at startup, in
-    // any directory.
+    let invocation = Invocation::new(command);
+    if invocation.mode != Mode::Stateless {
+        return true;
+    }
+
+    // Requests for the version, help or a completion script bypass keyhost, because tools and
+    // shells make them at startup, in any directory.
     let first = command
         .get(1)
         .and_then(|first| first.to_str())
         .map(|first| first.trim_start_matches('-'));
-    if matches!(first, Some("version" | "v" | "help" | "h")) {
+    if matches!(first, Some("version" | "v" | "help" | "h" | "completion")) {
         return false;
     }
 
-    let invocation = Invocation::new(command);
-    invocation.mode != Mode::Stateless
-        || is_set("KEYHOST_CONFIG")
+    is_set("KEYHOST_CONFIG")
         || !matches!(keyhost::unit::find_config(&invocation.directory), Ok(None))
 }

@@ -411,6 +411,11 @@ pub fn command_line(data: &[u8]) {
     let inherited = parts.next().unwrap_or_default();
     let words = tofu::command_words(parts.map(str::to_owned).collect(), inherited);
 
+    // After `--`, which quotes can disguise, any word is an operand.
+    if text.contains("--") || inherited.contains(['"', '\'', '\\']) {
+        return;
+    }
+
     // An option that was taken for an operand could be taken for the workspace.
     assert!(
         words

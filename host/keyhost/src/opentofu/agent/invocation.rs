@@ -266,11 +266,17 @@ impl Invocation {
     }
 }
 
+/// The mode that serves every reading of the command.
 fn tofu_mode(line: &CommandLine) -> Mode {
-    if ["h", "help", "v", "version"]
-        .iter()
-        .any(|name| line.has(name))
-    {
+    let mode = mode_of_reading(line);
+    match line.other_reading() {
+        Some(other) if mode_of_reading(&other) != mode => Mode::ReadWrite,
+        _ => mode,
+    }
+}
+
+fn mode_of_reading(line: &CommandLine) -> Mode {
+    if line.asks_for_help() {
         return Mode::Stateless;
     }
 
@@ -278,7 +284,8 @@ fn tofu_mode(line: &CommandLine) -> Mode {
         ["init", ..] if line.flag("backend") == Some(false) => Mode::Stateless,
         []
         | [
-            "fmt" | "get" | "login" | "logout" | "metadata" | "test" | "validate" | "version",
+            "completion" | "fmt" | "get" | "help" | "login" | "logout" | "metadata" | "test"
+            | "validate" | "version",
             ..,
         ]
         | ["providers", "lock" | "mirror", ..]

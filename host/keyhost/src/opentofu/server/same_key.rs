@@ -65,6 +65,20 @@ pub(super) fn check_inputs(
     addresses: &[Address],
     exported: Option<&Variant>,
 ) -> Result<()> {
+    for reading in caller.readings() {
+        check_reading(agent, unit, &reading, addresses, exported)?;
+    }
+    Ok(())
+}
+
+/// The part of [`check_inputs`] for one reading of the caller's command.
+fn check_reading(
+    agent: &Agent,
+    unit: &Unit,
+    caller: &Caller,
+    addresses: &[Address],
+    exported: Option<&Variant>,
+) -> Result<()> {
     let Some(theirs) = &caller.environment else {
         return Ok(());
     };
@@ -220,27 +234,9 @@ impl KeyProviders<'_> {
         let addresses = slice::from_ref(address);
         let environment = Environment::current();
         let caller = Caller::started_by_tofu(&environment).with_environment(&environment);
-        let comparison = Comparison::within(self, &environment);
-        let tofu = Tofu::typed(caller.directory(), &caller.command);
-
-        let mut doubts = Doubts::new(self, tofu.module);
-        doubts.add_inputs(&comparison, tofu, addresses);
-        // Whether the command writes can depend on its backend, so assume that it does.
-        let action = if caller.command.only_prints_state() {
-            Action::Opens
-        } else {
-            doubts.add_branch(self, addresses);
-            Action::Writes
-        };
-        let command = Command {
-            creates_missing_state: true,
-            ..action.into()
-        };
-        let case = Case::new(doubts, command).with_plan(|| proof::of_plan(self, tofu, addresses));
-        let needs_location = caller.command.writes_without_lock()
-            || Record::of_plan(&caller).is_some()
-            || overridden::check(self).is_err();
-        let is_clear = case.is_clear() && !needs_location;
+        let is_clear = caller
+            .readings()
+            .all(|reading| self.is_clear_without_location(&reading, &environment, addresses));
         let may_be_unlisted =
             caller.command.stores_data() && Download::containing(caller.directory()).is_some();
         if is_clear && !may_be_unlisted {
@@ -259,5 +255,35 @@ impl KeyProviders<'_> {
             warn_if_unlisted(&agent, &unit, &caller.command);
         }
         Ok(())
+    }
+
+    /// Whether the caller's command is allowed without a warning, whatever backend it uses.
+    fn is_clear_without_location(
+        &self,
+        caller: &Caller,
+        environment: &Environment,
+        addresses: &[Address],
+    ) -> bool {
+        let comparison = Comparison::within(self, environment);
+        let tofu = Tofu::typed(caller.directory(), &caller.command);
+
+        let mut doubts = Doubts::new(self, tofu.module);
+        doubts.add_inputs(&comparison, tofu, addresses);
+        // Whether the command writes can depend on its backend, so assume that it does.
+        let action = if caller.command.only_prints_state() {
+            Action::Opens
+        } else {
+            doubts.add_branch(self, addresses);
+            Action::Writes
+        };
+        let command = Command {
+            creates_missing_state: true,
+            ..action.into()
+        };
+        let case = Case::new(doubts, command).with_plan(|| proof::of_plan(self, tofu, addresses));
+        let needs_location = caller.command.writes_without_lock()
+            || Record::of_plan(caller).is_some()
+            || overridden::check(self).is_err();
+        case.is_clear() && !needs_location
     }
 }

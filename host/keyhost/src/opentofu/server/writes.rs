@@ -7,7 +7,10 @@ use crate::opentofu::unit::resolver::Unit;
 
 /// Whether the command puts data into a state or plan.
 pub(super) fn writes(unit: &Unit, command: &CommandLine) -> bool {
-    let is_dry_run = command.flag("dry-run") == Some(true);
+    let is_dry_run = command
+        .readings()
+        .iter()
+        .all(|reading| reading.flag("dry-run") == Some(true));
     (command.stores_data() && !is_dry_run) || copies_local_state(unit, command)
 }
 

@@ -104,6 +104,14 @@ impl Caller {
         Self { command, ..self }
     }
 
+    /// The same caller with each of the [readings](CommandLine::readings) of its command.
+    pub(crate) fn readings(&self) -> impl Iterator<Item = Self> {
+        self.command
+            .readings()
+            .into_iter()
+            .map(|command| self.clone().running(command))
+    }
+
     /// The same caller without its directory and command, for requesting a configuration's keys
     /// independently of any module.
     #[must_use]

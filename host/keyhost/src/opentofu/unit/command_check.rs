@@ -11,15 +11,40 @@ use super::state_paths::{StatePaths, Subject};
 use crate::error::{Result, UnitError};
 use crate::paths::absolute;
 
+const TWO_READINGS: &str = "OpenTofu 1.13 and earlier versions read an argument differently, such as one with white space around it";
+
 /// `tofu` requests one key per command, and does not say which state it encrypts with it. If the
 /// key depends on the workspace or the backend location, the command therefore has to be known to
-/// write only the state that `site` and `caller` describe.
+/// write only the state that `site` and `caller` describe, whichever version of `tofu` reads it.
 pub(crate) fn check_command(
     lookup: &Lookup,
     config: &Config,
     site: &Site,
     caller: &Caller,
 ) -> Result<()> {
+    check_reading(lookup, config, site, caller)?;
+
+    let Some(command) = caller.command.other_reading() else {
+        return Ok(());
+    };
+    let other = caller.clone().running(command);
+    let other_site = Site::of(lookup, &other)?;
+    check_reading(lookup, config, &other_site, &other)?;
+
+    let has_same_workspace = site.workspace(caller) == other_site.workspace(&other);
+    let subject = if config.depends_on_workspace() && !has_same_workspace {
+        Subject::Workspace.name()
+    } else if config.depends_on_location() && site.variables != other_site.variables {
+        Subject::Location.name()
+    } else {
+        return Ok(());
+    };
+    let cause = TWO_READINGS.to_owned();
+    Err(UnitError::UnclearCommand { subject, cause }.into())
+}
+
+/// The part of [`check_command`] for one reading of the command.
+fn check_reading(lookup: &Lookup, config: &Config, site: &Site, caller: &Caller) -> Result<()> {
     check_written_files(lookup, config, site, caller)?;
 
     let command = &caller.command;

@@ -1,11 +1,16 @@
 //! The arguments of a `tofu` command, read as `tofu` reads them.
 //!
 //! A key request names neither the workspace nor the backend, so keyhost has to take both from the
-//! command line. The parser accepts what is known to have one meaning in every supported version of
-//! `tofu`, and reports anything else as a [doubt](CommandLine::doubt).
+//! command line. Whatever keyhost does not understand is a [doubt](CommandLine::doubt).
+//!
+//! A command that OpenTofu's two [parsers](parser) understand differently has two
+//! [readings](CommandLine::readings). That alone is no doubt, because it rarely concerns the key, as
+//! in `-var='note=a '`. But a check that protects a state must pass for both.
 
+mod parser;
 mod vocabulary;
 
+use std::iter;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
@@ -13,12 +18,10 @@ use serde::{Deserialize, Serialize};
 use super::ancestors::{Process, ancestors};
 use super::environment::Environment;
 use super::program::is_tofu;
+use parser::{Parsed, Parser, quoted};
 
 /// The most programs that may stand between `tofu` and keyhost, such as a shell or `op run`.
 const MAXIMUM_WRAPPERS: usize = 4;
-
-/// The longest command or option name that a message quotes. A longer word may be a secret.
-const MAXIMUM_QUOTED_LENGTH: usize = 32;
 
 /// The arguments after the program's name. Empty if the caller is not `tofu`.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -26,7 +29,13 @@ pub(crate) struct CommandLine {
     arguments: Vec<String>,
     /// The arguments from `TF_CLI_ARGS_<subcommand>` and then `TF_CLI_ARGS`.
     inherited: Vec<String>,
-    /// Why these two lists may be wrong.
+    /// What [`Parser::New`] has in place of `inherited`, if that differs.
+    #[serde(default)]
+    newly_inherited: Option<Vec<String>>,
+    /// The parser for which the methods answer.
+    #[serde(default)]
+    parser: Parser,
+    /// Why the lists of arguments may be wrong.
     #[serde(default)]
     doubt: Option<String>,
     /// The running `tofu` from which the arguments were read.
@@ -41,32 +50,36 @@ impl std::fmt::Debug for CommandLine {
     }
 }
 
-/// Arguments, sorted into options and other words.
-#[derive(Default)]
-struct Parsed<'a> {
-    /// The subcommand as it was typed, and the operands.
-    words: Vec<&'a str>,
-    options: Vec<(&'a str, Option<&'a str>)>,
-    doubt: Option<String>,
-}
-
 impl CommandLine {
     pub(crate) fn new(arguments: Vec<String>, environment: &Environment) -> Self {
-        let suffix = parse(&arguments).subcommand().join("_").replace('-', "_");
         let mut line = Self {
             arguments,
             ..Self::default()
         };
+        line.inherited = line.read_variables(Parser::Old, environment);
+        let inherited = line.read_variables(Parser::New, environment);
+        line.newly_inherited = (inherited != line.inherited).then_some(inherited);
 
-        for name in [&format!("TF_CLI_ARGS_{suffix}"), "TF_CLI_ARGS"] {
-            let text = environment.get(name).unwrap_or_default().to_string_lossy();
-            let (words, is_certain) = words(&text);
-            line.inherited.extend(words);
-            if !is_certain {
-                line.doubt = Some(format!("{name} has shell syntax or an empty word"));
-            }
+        // A subcommand, option or file named `" -out=plan"` does not exist, so only the new parser
+        // can make sense of such a command.
+        if line.parsed().has_padding() {
+            line.parser = Parser::New;
         }
         line
+    }
+
+    /// Returns the arguments in `TF_CLI_ARGS…`, and records any doubt about them.
+    fn read_variables(&mut self, parser: Parser, environment: &Environment) -> Vec<String> {
+        let mut inherited = Vec::new();
+        for name in [&parser.variable(&self.arguments), "TF_CLI_ARGS"] {
+            let text = environment.get(name).unwrap_or_default().to_string_lossy();
+            let (words, is_certain) = parser.split(&text);
+            inherited.extend(words);
+            if !is_certain {
+                self.doubt = Some(format!("{name} has shell syntax or an empty word"));
+            }
+        }
+        inherited
     }
 
     /// The command line of the `tofu` that started this process, directly or through wrappers.
@@ -107,7 +120,8 @@ impl CommandLine {
 
             // The parent can be `tofu` under any name. A wrapper has keyhost's command instead.
             let may_be_tofu = distance == 0 && arguments.iter().all(|word| word != "external");
-            if is_tofu(&program) || may_be_tofu && !parse(&arguments).subcommand().is_empty() {
+            let has_subcommand = !Parser::New.parse(&arguments).subcommand().is_empty();
+            if is_tofu(&program) || may_be_tofu && has_subcommand {
                 return if is_near {
                     Self::new(arguments, environment)
                 } else {
@@ -116,6 +130,22 @@ impl CommandLine {
             }
         }
         Self::default()
+    }
+
+    /// The command as the other parser reads it, if that differs.
+    pub(crate) fn other_reading(&self) -> Option<Self> {
+        let other = Self {
+            parser: self.parser.other(),
+            ..self.clone()
+        };
+        (other.parsed() != self.parsed()).then_some(other)
+    }
+
+    /// This reading of the command, and any [other](Self::other_reading).
+    pub(crate) fn readings(&self) -> Vec<Self> {
+        iter::once(self.clone())
+            .chain(self.other_reading())
+            .collect()
     }
 
     pub(crate) fn arguments(&self) -> &[String] {
@@ -149,6 +179,16 @@ impl CommandLine {
             _ => None,
         };
         self.doubt.clone().or(parsed.doubt).or(of_words)
+    }
+
+    /// Whether an option makes `tofu` print its help or its version instead of running the command.
+    pub(crate) fn asks_for_help(&self) -> bool {
+        let values: Vec<_> = ["h", "help", "v", "version"]
+            .iter()
+            .filter_map(|name| self.flag(name))
+            .collect();
+        // OpenTofu 1.13 runs `apply -help=false`, and also `apply -h -help=false`.
+        values.contains(&true) && !values.contains(&false)
     }
 
     /// Whether the command is known never to replace an existing state's contents.
@@ -221,7 +261,7 @@ impl CommandLine {
 
     /// Whether `TF_CLI_ARGS…` names a state file or a resource for the command to work on.
     pub(crate) fn inherits_subject(&self) -> bool {
-        let Parsed { words, options, .. } = parse(&self.inherited);
+        let Parsed { words, options, .. } = self.parser.parse(self.inherited());
         !words.is_empty() || options.iter().any(|(name, _)| *name == "state")
     }
 
@@ -256,13 +296,22 @@ impl CommandLine {
             .collect()
     }
 
+    fn inherited(&self) -> &[String] {
+        match (self.parser, &self.newly_inherited) {
+            (Parser::New, Some(inherited)) => inherited,
+            _ => &self.inherited,
+        }
+    }
+
     /// `tofu` inserts the inherited arguments after the subcommand, and then parses the result.
     fn parsed(&self) -> Parsed<'_> {
-        let own = parse(&self.arguments);
-        let position = own
-            .subcommand()
-            .last()
-            .and_then(|last| self.arguments.iter().position(|word| word == last));
+        let parser = self.parser;
+        let own = parser.parse(&self.arguments);
+        let position = own.subcommand().last().and_then(|last| {
+            self.arguments
+                .iter()
+                .position(|word| parser.trim(word) == *last)
+        });
         let end = match position {
             Some(position) => position + 1,
             None => self
@@ -273,110 +322,8 @@ impl CommandLine {
         };
 
         let (before, after) = self.arguments.split_at(end);
-        parse(before.iter().chain(&self.inherited).chain(after))
+        parser.parse(before.iter().chain(self.inherited()).chain(after))
     }
-}
-
-impl<'a> Parsed<'a> {
-    /// Empty if the subcommand is unknown.
-    fn subcommand(&self) -> &[&'a str] {
-        &self.words[..vocabulary::subcommand_length(&self.words)]
-    }
-
-    fn suspect(&mut self, name: &str, problem: &str) {
-        if self.doubt.is_none() {
-            self.doubt = Some(format!("the option{} {problem}", quoted("-", name)));
-        }
-    }
-}
-
-/// Accepts options after operands. The versions of `tofu` that do not accept them fail there.
-fn parse<'a>(arguments: impl IntoIterator<Item = &'a String>) -> Parsed<'a> {
-    let mut arguments = arguments.into_iter().map(String::as_str).peekable();
-    let mut parsed = Parsed::default();
-    let mut has_ended = false;
-
-    while let Some(word) = arguments.next() {
-        match option(word) {
-            None => parsed.words.push(word),
-            Some(("", None)) => has_ended = true,
-            Some((name, mut value)) => {
-                let takes_value = vocabulary::takes_value(name);
-                if takes_value == Some(true) && value.is_none() {
-                    // Some versions remove options such as `-no-color` before they look for values.
-                    value = arguments.next_if(|next| option(next).is_none());
-                }
-
-                match (takes_value, value) {
-                    _ if has_ended => parsed.suspect(name, "follows `--`"),
-                    (None, _) => parsed.suspect(name, "is unknown"),
-                    (Some(true), None) => parsed.suspect(name, "has no value"),
-                    (Some(_), _) => {}
-                }
-                parsed.options.push((name, value));
-            }
-        }
-    }
-    parsed
-}
-
-/// Splits `-name=value`. Go's flag parser accepts one or two dashes, and `-` is an operand.
-fn option(word: &str) -> Option<(&str, Option<&str>)> {
-    let option = word.strip_prefix('-').filter(|rest| !rest.is_empty())?;
-    let option = option.strip_prefix('-').unwrap_or(option);
-    Some(match option.split_once('=') {
-        Some((name, value)) => (name, Some(value)),
-        None => (option, None),
-    })
-}
-
-/// A name for a message, after a space. Empty if the word may be a misplaced secret instead.
-fn quoted(prefix: &str, name: &str) -> String {
-    let is_name = name.len() <= MAXIMUM_QUOTED_LENGTH
-        && name
-            .bytes()
-            .all(|byte| byte.is_ascii_lowercase() || byte == b'-');
-    if is_name {
-        format!(" `{prefix}{name}`")
-    } else {
-        String::new()
-    }
-}
-
-/// Splits `text` as `tofu` does, which differs from a shell: `#` starts no comment, and a backslash
-/// escapes every character inside double quotes too.
-///
-/// Also returns whether the result is certain. It is not if `text` has an empty word, an unclosed
-/// quote, or shell syntax outside quotes, where `tofu` may drop the rest of the text.
-fn words(text: &str) -> (Vec<String>, bool) {
-    let mut words = Vec::new();
-    let mut word: Option<String> = None;
-    let mut characters = text.chars();
-    let mut quote = None;
-    let mut is_certain = true;
-
-    while let Some(character) = characters.next() {
-        match (character, quote) {
-            (_, Some(open)) if character == open => quote = None,
-            ('\\', None | Some('"')) => match characters.next() {
-                Some(escaped) => word.get_or_insert_default().push(escaped),
-                None => is_certain = false,
-            },
-            ('"' | '\'', None) => {
-                quote = Some(character);
-                word.get_or_insert_default();
-            }
-            (' ' | '\t' | '\r' | '\n', None) => words.extend(word.take()),
-            _ => {
-                is_certain &= quote.is_some() || !";&|<>`()".contains(character);
-                word.get_or_insert_default().push(character);
-            }
-        }
-    }
-
-    words.extend(word);
-    is_certain &= quote.is_none() && words.iter().all(|word| !word.is_empty());
-    (words, is_certain)
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 use keyhost_secrets::crypto::random::Random;
 
-use super::CommandLine;
+use super::{CommandLine, Parser};
 
 fn line(arguments: &str, environment: &[(&str, &str)]) -> CommandLine {
     let environment = environment
@@ -72,7 +72,6 @@ fn words_that_may_have_another_meaning_are_doubts_that_quote_no_value() {
             "",
             "the option `-var-file` has no value",
         ),
-        ("apply -- -lock", "", "the option `-lock` follows `--`"),
         ("promote prod", "", "the command `promote` is unknown"),
         (
             "workspace copy a",
@@ -96,6 +95,95 @@ fn words_that_may_have_another_meaning_are_doubts_that_quote_no_value() {
     }
     assert_eq!(line("state push -backup - -", &[]).doubt(), None);
     assert_eq!(line("plan -lint=all -lint !core:all", &[]).doubt(), None);
+}
+
+/// Describes each reading of `arguments`, which `|` separates, as its words and then its options.
+fn readings(arguments: &str, variable: &str, value: &str) -> Vec<String> {
+    let environment = [(variable.into(), value.into())].into_iter().collect();
+    let arguments = arguments.split('|').map(str::to_owned).collect();
+    let describe = |reading: &CommandLine| {
+        let options: Vec<_> = reading
+            .options()
+            .map(|(name, value)| format!("{name}={}", value.unwrap_or_default()))
+            .collect();
+        format!("{}; {}", reading.words().join("|"), options.join("|"))
+    };
+
+    let line = CommandLine::new(arguments, &environment);
+    line.readings().iter().map(describe).collect()
+}
+
+#[test]
+fn an_argument_has_a_reading_for_each_parser() {
+    for (arguments, expected) in [
+        (
+            "apply| -var-file=prod",
+            ["apply; var-file=prod", "apply| -var-file=prod; "],
+        ),
+        ("apply|saved\r", ["apply|saved; ", "apply|saved\r; "]),
+        ("apply|-state=a\r", ["apply; state=a\r", "apply; state=a"]),
+        ("apply|-var=a=b ", ["apply; var=a=b ", "apply; var=a=b"]),
+        (
+            "state|push|-|-dry-run",
+            ["state|push|-; dry-run=", "state|push|-; "],
+        ),
+        (
+            "state|rm|-backup|-dry-run",
+            ["state|rm; backup=|dry-run=", "state|rm; backup=-dry-run"],
+        ),
+    ] {
+        assert_eq!(readings(arguments, "", ""), expected, "{arguments:?}");
+    }
+}
+
+#[test]
+fn a_variable_has_a_reading_for_each_parser() {
+    assert_eq!(
+        readings("apply", "TF_CLI_ARGS", r"-var a=\t\n\r"),
+        ["apply; var=a=tnr", "apply; var=a=\t\nr"]
+    );
+    assert_eq!(
+        readings("state|move", "TF_CLI_ARGS_state_move", "-dry-run"),
+        ["state|mv; dry-run=", "state|mv; "]
+    );
+    assert_eq!(
+        readings("state|move", "TF_CLI_ARGS_state_mv", "-dry-run"),
+        ["state|mv; ", "state|mv; dry-run="]
+    );
+}
+
+#[test]
+fn the_parsers_agree_on_a_separate_value_and_on_the_end_of_the_options() {
+    for (arguments, expected) in [
+        ("apply|-var| a=b ", "apply; var= a=b "),
+        ("import|--|a.b|-abc", "import|a.b|-abc; "),
+        ("import|--|a.b| c ", "import|a.b| c ; "),
+        ("state|rm|--|-dry-run", "state|rm|-dry-run; "),
+        ("--|apply|-state=a", "apply; state=a"),
+        ("state|--|mv|-state-out=a", "state|mv; state-out=a"),
+        // Terragrunt's arguments are read for `-out`.
+        ("run|--|plan|-out=a", "run|plan; out=a"),
+    ] {
+        assert_eq!(readings(arguments, "", ""), [expected], "{arguments:?}");
+    }
+    assert_eq!(line("import -- a.b -abc", &[]).doubt(), None);
+}
+
+#[test]
+fn a_help_option_counts_unless_one_is_switched_off() {
+    for (arguments, expected) in [
+        ("-help apply", true),
+        ("apply -h", true),
+        ("--version", true),
+        ("-help=false apply", false),
+        ("apply -h=false", false),
+        ("-version=false apply", false),
+        ("apply -h -help=false", false),
+        ("import -- a.b -h", false),
+    ] {
+        let asks = line(arguments, &[]).asks_for_help();
+        assert_eq!(asks, expected, "{arguments}");
+    }
 }
 
 #[test]
@@ -147,7 +235,9 @@ fn quoted_words_are_split_into_themselves() {
             "'{}' \"{double}\"\t{escaped}",
             words[0].replace('\'', "'\\''")
         );
-        assert_eq!(super::words(&text), (words.to_vec(), true), "{text}");
+        for parser in [Parser::Old, Parser::New] {
+            assert_eq!(parser.split(&text), (words.to_vec(), true), "{text}");
+        }
         // Unquoted, it may mean anything, but has to be parsed.
         let _ = line(&words[0], &[("TF_CLI_ARGS", &words.concat())]).doubt();
     }

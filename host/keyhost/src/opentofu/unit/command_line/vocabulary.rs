@@ -1,8 +1,8 @@
 //! The commands and options of OpenTofu 1.10 to 1.13.
 
-const COMMANDS: &str = "apply console destroy env fmt force-unlock get graph import init login \
-    logout metadata output plan providers refresh show state taint test untaint validate version \
-    workspace";
+const COMMANDS: &str = "apply completion console destroy env fmt force-unlock get graph help \
+    import init login logout metadata output plan providers refresh show state taint test untaint \
+    validate version workspace";
 
 /// The options that take a value, as `-name=value` or `-name value`. In `tofu show`, `-config` and
 /// `-state` take none, which does not matter, because that command writes nothing.
