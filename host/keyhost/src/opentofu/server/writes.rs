@@ -50,7 +50,8 @@ pub(super) fn creates_missing_state(unit: &Unit, command: &CommandLine, backend:
 fn creates_on_opening(backend: &Backend, workspace: &str) -> bool {
     match backend.kind.as_str() {
         "http" | "local" => false,
-        "consul" | "s3" => workspace != keyhost_config::workspace::DEFAULT,
+        // These take the default workspace to exist, with or without a state.
+        "consul" | "cos" | "oss" | "pg" | "s3" => workspace != keyhost_config::workspace::DEFAULT,
         _ => true,
     }
 }
@@ -83,4 +84,25 @@ fn state_file_backend(unit: &Unit, command: &CommandLine) -> Option<Backend> {
         settings.into_iter().collect(),
         &site.working,
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Backend, creates_on_opening};
+
+    /// The expected values follow each backend's `StateMgr` and `Workspaces` in OpenTofu's source.
+    #[test]
+    fn opening_creates_a_state_depending_on_the_backend_and_workspace() {
+        for (kinds, expected) in [
+            ("http local", [false, false]),
+            ("consul cos oss pg s3", [false, true]),
+            ("azurerm gcs kubernetes", [true, true]),
+        ] {
+            for kind in kinds.split(' ') {
+                let backend = Backend::new(kind, Default::default(), "/".as_ref());
+                let creates = ["default", "prod"].map(|name| creates_on_opening(&backend, name));
+                assert_eq!(creates, expected, "{kind}");
+            }
+        }
+    }
 }

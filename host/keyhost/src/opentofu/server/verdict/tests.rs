@@ -7,7 +7,7 @@ use std::sync::Arc;
 use keyhost_config::target::TargetName;
 use tempfile::TempDir;
 
-use super::{Action, Case, Command, Doubts, Proof, Result};
+use super::{Action, Case, Command, Doubts, Kind, Proof, Result, verdict};
 use crate::keys::key_provider::selection::writer;
 use crate::opentofu::agent::difference::{Comparison, Tofu};
 use crate::opentofu::unit::command_line::CommandLine;
@@ -188,6 +188,27 @@ fn the_state_is_read_only_if_it_could_change_the_verdict() {
             .decide(prove)
             .expect("allowed");
         assert_eq!(was_read, expected, "{inputs} tofu {line}, {plan:?}");
+    }
+}
+
+#[test]
+fn opening_a_state_counts_as_a_write_only_if_that_creates_it() {
+    for kind in [Kind::PassedOver, Kind::ReplacedAttribute] {
+        for (creates_missing_state, state, expected) in [
+            (true, Proof::Absent, true),
+            (true, Proof::Unreadable, false),
+            (true, Proof::Confirms, false),
+            (false, Proof::Absent, false),
+        ] {
+            let command = Command {
+                creates_missing_state,
+                ..Action::Opens.into()
+            };
+            let strict = verdict(kind, command, true, state, Proof::Absent);
+
+            let is_refused = matches!(strict, super::Verdict::Refuse(_));
+            assert_eq!(is_refused, expected, "{creates_missing_state}, {state:?}");
+        }
     }
 }
 
