@@ -43,6 +43,14 @@ static FUNCTIONS: [(Option<Type>, Table); 4] = [
     (None, OTHERS),
 ];
 
+/// The other functions of OpenTofu 1.13.
+const UNSUPPORTED: &str = "\
+    assumeequal assumelistlength assumelistlengthmax assumelistlengthmin assumemaplength \
+    assumemaplengthmax assumemaplengthmin assumenotnull assumesetlength assumesetlengthmax \
+    assumesetlengthmin assumestringprefix base64gunzip base64gzip bcrypt convert ephemeralasnull \
+    fileset formatdate issensitive log plantimestamp rsadecrypt setproduct templatefile \
+    templatestring timeadd timecmp timestamp uuid yamlencode";
+
 const STRINGS: Table = &[
     ("abspath", files::abspath),
     ("base64decode", encoding::base64decode),
@@ -183,6 +191,11 @@ fn find(name: &str) -> Option<(Option<Type>, Function)> {
 /// Whether a function named `name` exists.
 pub(super) fn is_known(name: &str) -> bool {
     find(name).is_some()
+}
+
+/// Whether OpenTofu has a function named `name`, which keyhost lacks.
+pub(super) fn is_unsupported(name: &str) -> bool {
+    UNSUPPORTED.split(' ').any(|other| other == name)
 }
 
 /// The type of a function's result, unless it depends on the arguments or is a collection.

@@ -315,6 +315,12 @@ impl Visit for NameChecker<'_> {
             self.refuse(message);
         } else if self.symbols.is_restricted {
             self.refuse(RESTRICTED);
+        } else if is_built_in && functions::is_unsupported(name) {
+            let known = functions::names();
+            self.refuse(message!(
+                "keyhost does not support the function `{name}`",
+                help = "the functions are {known}"
+            ));
         } else if !is_built_in || !functions::is_known(name) {
             // Omit the name, because it may be a secret whose quotes were forgotten.
             let known = functions::names();

@@ -244,8 +244,16 @@ fn errors_do_not_reveal_values() {
         ("lower([])", "lower: expected a string"),
         ("upper()", "upper: expected one argument"),
         (
-            r#"bcrypt("a")"#,
+            r#"hunter2("a")"#,
             "unknown function\nhelp: the functions are abs, abspath",
+        ),
+        (
+            r#"try(convert("hunter2", string), "")"#,
+            "keyhost does not support the function `convert`\nhelp: the functions are abs",
+        ),
+        (
+            r#"core::assumenotnull("hunter2")"#,
+            "keyhost does not support the function `assumenotnull`",
         ),
         (
             r#"try([1][1234 / 0], "hunter2")"#,
