@@ -6,7 +6,7 @@ use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::shown_text::sanitize;
 
 use crate::error::Blame;
-use crate::paths::{is_absent, module_name, shown};
+use crate::paths::{canonical, is_absent, module_name, shown};
 
 /// The advice for modules that cannot share one `TF_ENCRYPTION`.
 pub(crate) const USE_SHIM: &str = "if one command needs both modules, put keyhost's `tofu` shim first in PATH, and run it without `exec`";
@@ -281,7 +281,7 @@ impl Explain for UnitError {
                 help = "correct the label, or remove the block"
             ),
             Self::SharedState { other, location } => message!(
-                "{} has the same state, but another key",
+                "{} has the same state, but another keyhost.hcl or other `var_files`",
                 shown(other),
                 cause = location,
                 help = "give each its own location, or exclude one of them in the `states` block"
@@ -325,8 +325,9 @@ impl Explain for UnitError {
             ),
             Self::LinkedUnit { unit, config } => unclear_configuration(unit)
                 .cause(&format!(
-                    "it is below {}, but a symbolic link leads out of that directory",
-                    shown(config)
+                    "{} is in a parent directory, but a symbolic link leads out of it, to {}",
+                    shown(config),
+                    shown(&canonical(unit))
                 ))
                 .help("replace the link with a unit whose terragrunt.hcl includes the shared one"),
             Self::OmittedConfiguration(config) => message!(
