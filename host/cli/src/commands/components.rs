@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use keyhost::key_provider::Registry;
 use keyhost_config::components::Listing;
 use keyhost_config::source::ConfigError;
+use keyhost_secrets::message::message;
 
 use super::inspect::Inspection;
 use crate::cli::{Components, Format, Global};
@@ -33,8 +34,29 @@ pub(crate) fn run(global: &Global, command: &Components) -> anyhow::Result<()> {
 
 /// Reads the `component` blocks that some operands stand for, and prints any errors.
 pub(super) fn read_listing(global: &Global, operands: &[PathBuf]) -> Result<Listing, CommandEnded> {
-    let selected = global.named_config();
+    let has_directory = operands.iter().any(|operand| operand.is_dir());
+    let selected = has_directory.then(|| selected_config(global)).flatten();
     Listing::read_with_selected(operands, selected.as_deref()).map_err(print_errors)
+}
+
+/// The configuration that `--config` or `KEYHOST_CONFIG` names.
+///
+/// A job sets the variable for all of its steps. Its path may be relative to the directory in which
+/// `tofu` runs, or name a file that a later step writes. So a missing file is only a warning.
+fn selected_config(global: &Global) -> Option<PathBuf> {
+    let selected = global.named_config()?;
+    let is_missing =
+        !files::is_standard_stream(&selected) && selected.try_exists().is_ok_and(|exists| !exists);
+    if global.config.is_some() || !is_missing {
+        return Some(selected);
+    }
+
+    stderr::warning(&message!(
+        "skipped {}, which KEYHOST_CONFIG names, because it does not exist here",
+        files::shown(&selected),
+        help = "if a job loads that file, also pass its path from this directory"
+    ));
+    None
 }
 
 /// The note for an empty list goes to standard error, so that two lists can still be compared.

@@ -12,7 +12,7 @@ use keyhost_secrets::message::message;
 use keyhost_secrets::{env_path, shown_text};
 
 use super::lookup::{self, CACHES, relative_to};
-use super::module::{ModuleFiles, OWN_FILES};
+use super::module::OWN_FILES;
 use super::paths::{absolute, canonical, identity};
 use crate::source::ConfigError;
 
@@ -80,11 +80,10 @@ pub(crate) fn configurations(
         }
     }
 
-    if has_directory
-        && let Some(selected) = selected
-        && let Some(file) = selected_file(selected)?
-    {
-        add(file, FoundBy::Selection);
+    if has_directory && let Some(selected) = selected {
+        for path in selected_files(selected) {
+            add(path, FoundBy::Selection);
+        }
     }
 
     files.sort_by_cached_key(|file| (file.path.clone(), file.found_by));
@@ -107,16 +106,21 @@ pub(crate) fn configurations(
     Ok(files)
 }
 
-/// The file with the `component` blocks of a selected configuration. That may be a module's
+/// The files with the `component` blocks of a selected configuration. That may be a module's
 /// directory, which need not have such a file, or `-` for standard input.
-fn selected_file(selected: &Path) -> Result<Option<PathBuf>, ConfigError> {
+fn selected_files(selected: &Path) -> Vec<PathBuf> {
     if selected == Path::new("-") {
-        return Ok(Some("/dev/stdin".into()));
+        return vec!["/dev/stdin".into()];
     }
-    if selected.is_dir() {
-        return Ok(ModuleFiles::find(selected)?.own.as_deref().map(relative));
+    if !selected.is_dir() {
+        return vec![relative(selected)];
     }
-    Ok(Some(relative(selected)))
+
+    OWN_FILES
+        .iter()
+        .map(|name| relative(&selected.join(name)))
+        .filter(|path| path.symlink_metadata().is_ok())
+        .collect()
 }
 
 /// The path without `.` components. The working directory itself is the empty path.
