@@ -206,6 +206,19 @@ pub fn is_listed_by_git(path: &Path, options: &[&str]) -> bool {
     run(&canonical(path.parent().unwrap_or(path)), &arguments).is_some_and(|list| !list.is_empty())
 }
 
+/// Whether the repository around the absolute directory `top` has it as a submodule. Returns `false`
+/// if Git fails.
+pub(super) fn is_submodule(top: &Path) -> bool {
+    let (Some(parent), Some(name)) = (top.parent(), top.file_name()) else {
+        return false;
+    };
+    let list = ["--literal-pathspecs", "ls-files", "--stage", "-z", "--"].map(OsStr::new);
+    let entries = run(parent, &[&list[..], &[name]].concat()).unwrap_or_default();
+
+    // An ordinary directory has no entry of its own, but one for each tracked file in it.
+    entries.ends_with(&[b"\t", name.as_bytes(), b"\0"].concat())
+}
+
 /// The untracked paths below the absolute directory `top` that Git ignores. A directory stands for
 /// all of its contents. Empty if Git fails.
 pub(super) fn ignored_paths(top: &Path) -> HashSet<PathBuf> {
