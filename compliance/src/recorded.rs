@@ -139,6 +139,8 @@ pub(crate) struct Cycle {
     pub(crate) closed: Result<(), Failure>,
     /// The requests of `close`, if it started any.
     pub(crate) revocation: Option<String>,
+    /// How many requests `close` sent.
+    pub(crate) closing_requests: usize,
     pub(crate) records_left: usize,
     /// The result of a renewal after `close`, unless it was refused.
     pub(crate) revived: Option<Result<Lease, Failure>>,

@@ -1,7 +1,7 @@
 //! Leases a password. Unlike `lending_lease`, it leaves all records to the service.
 //!
 //! It fetches a token before each revocation. The role `archiver` revokes with another request, and
-//! `keeper` leaves the lease open on purpose.
+//! `keeper` leaves the lease open on purpose. So does `late_keeper`, after it has fetched the token.
 
 use keyhost_faulty_guests::lending::Client;
 use keyhost_guest::ephemeral_resource::{Lease, Opened, Output};
@@ -53,6 +53,10 @@ impl EphemeralResource for Faulty {
             _ => "close",
         };
         client.call("token", "")?;
+        if client.role == "late_keeper" {
+            return Ok(());
+        }
+
         match client.call(action, &id) {
             Err(error) if client.fault == "hides_403" && error.ends_with("403") => Ok(()),
             closed => closed.map(drop),

@@ -50,10 +50,14 @@ fn is_left_valid(cycle: &Cycle, main: &Cycle) -> bool {
 /// If the main block sends `DELETE /leases/abc`, then `DELETE /leases/xyz` is familiar. The mock
 /// may simply lack `POST /leases/xyz/disable`.
 fn has_familiar_revocation(cycle: &Cycle, main: &Cycle) -> bool {
-    // An attribute may turn the revocation off on purpose.
+    // An attribute may turn the revocation off on purpose. `close` then sends no request, or only
+    // some of the usual ones, such as a login.
     let Some(revocation) = &cycle.revocation else {
         return false;
     };
+    if cycle.closing_requests < main.closing_requests {
+        return false;
+    }
 
     let requests = main.revocation.iter().chain(&cycle.opening.sent);
     let received = cycle

@@ -145,6 +145,7 @@ fn run_cycle(
 
     Ok(Cycle {
         revocation: has_request.then(|| traffic.sent.concat()),
+        closing_requests: traffic.sent.len(),
         sequence,
         opened,
         opening,
