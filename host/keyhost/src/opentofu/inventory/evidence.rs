@@ -15,7 +15,7 @@ use keyhost_secrets::shown_text::sanitize;
 use super::backend_files::siblings;
 use crate::error::{Error, Result, UnitError};
 use crate::opentofu::unit::backend::{Backend, STATE_FILE};
-use crate::opentofu::unit::command_line::CommandLine;
+use crate::opentofu::unit::command_line::{CommandLine, TWO_READINGS};
 use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::gap::{Block, FileKind, Gap, Sign, Suggestion, pattern_of};
 use crate::opentofu::unit::lookup::{Declared, Origin};
@@ -107,6 +107,7 @@ impl Evidence<'_> {
         }
 
         gaps.extend(self.other_workspaces(&locations));
+        gaps.extend(self.other_reading(&locations));
         gaps.extend(missing_backend);
         gaps.extend(self.unreadable_files());
         locations.extend(unmigrated);
@@ -484,6 +485,33 @@ impl Evidence<'_> {
         let cause = format!("the backend's `{name}` depends on the workspace");
         let suggestion = self.suggest(Block::PerWorkspace(names));
         Some(self.other_locations(locations, cause, suggestion))
+    }
+
+    /// The gap of a location that depends on which of `tofu`'s parsers reads the arguments of `init`.
+    /// For example, only OpenTofu 1.13 drops a newline at the end of a unit's `key`.
+    fn other_reading(&self, locations: &[Location]) -> Option<Gap> {
+        let init = &self.module.init.other_reading()?;
+        let other = Module {
+            init,
+            ..self.module
+        };
+        // If `tofu init` fails under one parser, only the other can have led to a state.
+        let is_ambiguous = |declaration: &Declaration| match (
+            self.module.backend(declaration),
+            other.backend(declaration),
+        ) {
+            (Ok((own, _)), Ok((other, _))) => !own.is_at(&other, self.environment),
+            _ => false,
+        };
+
+        let has_gap = match &self.declared.locations[..] {
+            [] => is_ambiguous(&Declaration::default()),
+            declarations => declarations.iter().any(is_ambiguous),
+        };
+        has_gap.then(|| {
+            let suggestion = self.suggest(Block::BackendFile(PLACEHOLDER.to_owned()));
+            self.other_locations(locations, TWO_READINGS.to_owned(), suggestion)
+        })
     }
 
     fn other_locations(

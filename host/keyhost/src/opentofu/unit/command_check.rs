@@ -5,13 +5,12 @@ use keyhost_config::method::Method;
 use keyhost_config::target::TargetName;
 
 use super::caller::Caller;
+use super::command_line::TWO_READINGS;
 use super::lookup::Lookup;
 use super::site::Site;
 use super::state_paths::{StatePaths, Subject};
 use crate::error::{Result, UnitError};
 use crate::paths::absolute;
-
-const TWO_READINGS: &str = "OpenTofu 1.13 and earlier versions read an argument differently, such as one with white space around it";
 
 /// `tofu` requests one key per command, and does not say which state it encrypts with it. If the
 /// key depends on the workspace or the backend location, the command therefore has to be known to

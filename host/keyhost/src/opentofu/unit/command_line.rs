@@ -23,6 +23,9 @@ use parser::{Parsed, Parser, quoted};
 /// The most programs that may stand between `tofu` and keyhost, such as a shell or `op run`.
 const MAXIMUM_WRAPPERS: usize = 4;
 
+/// The cause to give if the two readings of a command lead to different states.
+pub(crate) const TWO_READINGS: &str = "OpenTofu 1.13 and earlier versions read an argument differently, such as one with white space around it";
+
 /// The arguments after the program's name. Empty if the caller is not `tofu`.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(crate) struct CommandLine {
