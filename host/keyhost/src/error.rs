@@ -379,9 +379,10 @@ impl Error {
             {
                 help
             }
-            // AES-GCM cannot tell a wrong key from damaged data.
+            // AES-GCM cannot tell a wrong key from damaged data. Someone with an outdated key believes
+            // it to be right, and can decrypt an old backup, so this must not advise restoring one.
             Self::Closed { .. } => {
-                "check the passphrase or key; if it was changed, add the old method as a fallback, and if it is right, restore a backup"
+                "check the passphrase or key; if it was changed, add the old method as a fallback; suspect damage only if whoever wrote the data cannot decrypt it either"
             }
             Self::Seal { .. } | Self::Unproven { .. } => "check the method's settings",
             Self::Recovery(_) => "`keyhost state inspect` lists a file's recovery keys",

@@ -585,7 +585,7 @@ impl Undecryptable<'_> {
             return message;
         }
         message.help(
-            "if the key is right, the state is damaged; see docs/guide/recovery.md#a-damaged-state",
+            "if whoever last wrote the state cannot decrypt it either, it may be damaged; see docs/guide/recovery.md#a-damaged-state",
         )
     }
 
