@@ -4,7 +4,7 @@
 use std::sync::{Arc, LazyLock};
 
 use keyhost::credentials::object::CredentialsObject;
-use keyhost::envelope::{Contents, Kind};
+use keyhost::envelope::{Contents, Envelope, Kind};
 use keyhost::external_key_provider::read_request;
 use keyhost::key_provider::kms::fuzzing as kms;
 use keyhost::key_provider::metadata::check;
@@ -23,6 +23,7 @@ use keyhost_policy::grants::Grants;
 use keyhost_policy::limits::Limits;
 use keyhost_sandbox::component::imports::Interface;
 use keyhost_sandbox::component::weigh;
+use keyhost_secrets::crypto::aead;
 use keyhost_secrets::process_table::procargs::ProcArgs;
 use keyhost_storage::{KEY_LENGTH, MemoryStorage, SealedStorage, Storage};
 use keyhost_terraform_plugin as terraform;
@@ -369,6 +370,7 @@ encryption {{
 /// Parses a state or plan, encrypted or not. Any plaintext that is recovered must round-trip.
 pub fn envelope(data: &[u8]) {
     indent(data);
+    decrypted_state(data);
     assert!(!tofu::loses_own_fields(data));
 
     let Ok(contents) = Contents::of(data.to_vec().into()) else {
@@ -391,6 +393,26 @@ pub fn envelope(data: &[u8]) {
         let again = states.open(again, Kind::State).expect("decrypts");
         assert!(again.plaintext == opened.plaintext);
     }
+}
+
+/// Takes the input for an authenticated plaintext. `state decrypt`, which parses only its start, must
+/// accept whatever the whole parse accepts.
+fn decrypted_state(data: &[u8]) {
+    let key = Secret::new((0..16).collect());
+    let parsed = Contents::with_identity(data.to_vec().into());
+    let envelope = Envelope {
+        identity: parsed.ok().and_then(|(_, identity)| identity),
+        metadata: [].into(),
+        encrypted_data: aead::seal_in_place(&key, data.to_vec().into(), &[]).expect("encrypted"),
+    };
+
+    let providers = KeyProviders::new(&CONFIG, Cache::none(), Arc::new(NoLog));
+    let target = CONFIG.target(&TargetName::State).expect("target");
+    let states = StateEncryption::new(target, &providers);
+
+    let whole = states.open(Contents::Encrypted(envelope.clone()), Kind::State);
+    let leading = states.open_for_output(Contents::Encrypted(envelope), Kind::State);
+    assert!(whole.is_err() || leading.is_ok());
 }
 
 /// Parses a response from an external method or key provider.

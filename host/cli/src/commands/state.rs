@@ -56,7 +56,7 @@ fn decrypt(global: &Global, command: &StateDecrypt) -> anyhow::Result<()> {
         let contents = Contents::of(bytes)?;
         let (encryption, kind) = targets.of(&contents)?;
         let changed = matches!(contents, Contents::Encrypted(_));
-        let opened = encryption.open(contents, kind)?;
+        let opened = encryption.open_for_output(contents, kind)?;
 
         let outcome = Outcome {
             changed,

@@ -70,6 +70,14 @@ impl Identity {
     }
 }
 
+/// How much of a decrypted state is parsed to compare it with its envelope.
+#[derive(Clone, Copy)]
+pub(crate) enum ParseExtent {
+    Whole,
+    /// Only [up to the serial and lineage](read::leading).
+    UpToIdentity,
+}
+
 /// An encrypted state or plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Envelope {
@@ -101,7 +109,8 @@ impl Envelope {
     /// [`EnvelopeError::Mismatch`] if the envelope was modified, and [`EnvelopeError::Content`] if
     /// the plaintext is not of this `kind`.
     pub fn verify(&self, plaintext: &[u8], kind: Kind) -> Result<(), EnvelopeError> {
-        self.verified_identity(plaintext, kind).map(drop)
+        self.verified_identity(plaintext, kind, ParseExtent::Whole)
+            .map(drop)
     }
 
     /// Like [`Envelope::verify`], and returns the identity of the decrypted state.
@@ -109,6 +118,7 @@ impl Envelope {
         &self,
         plaintext: &[u8],
         kind: Kind,
+        extent: ParseExtent,
     ) -> Result<Option<Identity>, EnvelopeError> {
         if kind == Kind::Plan {
             if !is_plan(plaintext) {
@@ -117,7 +127,10 @@ impl Envelope {
             return Ok(None);
         }
 
-        let decrypted = Identity::of_state(plaintext)?;
+        let decrypted = match extent {
+            ParseExtent::Whole => Identity::of_state(plaintext)?,
+            ParseExtent::UpToIdentity => read::leading::identity(plaintext)?,
+        };
         // Every release of OpenTofu writes both fields, so a missing field was removed later. It is
         // compared as zero or empty rather than skipped.
         let claimed = self.identity.clone().unwrap_or_default();

@@ -16,7 +16,9 @@ use keyhost_secrets::secret::Secret;
 use keyhost_secrets::threads::side_by_side;
 
 use crate::error::{Error, Result};
-use crate::keys::envelope::{Contents, Envelope, EnvelopeError, Identity, Kind, is_plan};
+use crate::keys::envelope::{
+    Contents, Envelope, EnvelopeError, Identity, Kind, ParseExtent, is_plan,
+};
 use crate::keys::external_key_provider::metadata::{Wrapping, unwrap};
 use crate::keys::external_key_provider::names;
 use crate::keys::key_provider::KeyProviders;
@@ -107,7 +109,16 @@ impl<'a> StateEncryption<'a> {
     /// If no method decrypts the file, or the plaintext does not match its envelope or `kind`. Data
     /// that fails authentication is never returned.
     pub fn open(&self, contents: Contents, kind: Kind) -> Result<Opened> {
-        let (opened, _) = self.open_with_source(contents, kind)?;
+        let (opened, _) = self.open_with_source(contents, kind, ParseExtent::Whole)?;
+        Ok(opened)
+    }
+
+    /// Like [`StateEncryption::open`], for a caller that only hands the plaintext on. A state that
+    /// `aes_gcm` has authenticated is parsed only up to its serial and lineage, so the rest may be
+    /// malformed.
+    #[doc(hidden)]
+    pub fn open_for_output(&self, contents: Contents, kind: Kind) -> Result<Opened> {
+        let (opened, _) = self.open_with_source(contents, kind, ParseExtent::UpToIdentity)?;
         Ok(opened)
     }
 
@@ -139,8 +150,8 @@ impl<'a> StateEncryption<'a> {
 
     /// Decrypts a state or plan and re-encrypts it with a new key.
     pub fn rotate(&self, contents: Contents, kind: Kind) -> Result<Rotated> {
-        let (new_key, opened) =
-            side_by_side(|| self.new_key(), || self.open_with_source(contents, kind));
+        let open = || self.open_with_source(contents, kind, ParseExtent::Whole);
+        let (new_key, opened) = side_by_side(|| self.new_key(), open);
         let (opened, source) = opened?;
         Ok(Rotated {
             sealed: self.seal_with_key(opened.plaintext, kind, new_key?, source)?,
@@ -167,7 +178,7 @@ impl<'a> StateEncryption<'a> {
     /// As for [`StateEncryption::open`] and [`StateEncryption::changes_readers`].
     #[doc(hidden)]
     pub fn needs_rotation(&self, contents: Contents, kind: Kind) -> Result<bool> {
-        let (opened, source) = self.open_with_source(contents, kind)?;
+        let (opened, source) = self.open_with_source(contents, kind, ParseExtent::Whole)?;
         if opened.by_fallback || opened.is_altered {
             return Ok(true);
         }
@@ -178,7 +189,13 @@ impl<'a> StateEncryption<'a> {
         Ok(Drift::of(self.providers, address, &source.metadata)?.is_outdated())
     }
 
-    fn open_with_source(&self, contents: Contents, kind: Kind) -> Result<(Opened, Source)> {
+    /// `if_authenticated` applies to a state that `aes_gcm` decrypts. Any other is parsed whole.
+    fn open_with_source(
+        &self,
+        contents: Contents,
+        kind: Kind,
+        if_authenticated: ParseExtent,
+    ) -> Result<(Opened, Source)> {
         let mut envelope = match contents {
             Contents::Encrypted(envelope) => envelope,
             Contents::Plain(actual, plaintext) => {
@@ -206,7 +223,11 @@ impl<'a> StateEncryption<'a> {
             };
             self.refuse_storage_key(&plaintext, kind)?;
 
-            match envelope.verified_identity(plaintext.expose(), kind) {
+            let extent = match method {
+                Method::AesGcm { .. } => if_authenticated,
+                _ => ParseExtent::Whole,
+            };
+            match envelope.verified_identity(plaintext.expose(), kind, extent) {
                 // An external method need not authenticate, so it may return garbage for the
                 // ciphertext of another method. Go on to the next method.
                 Err(error) if matches!(method, Method::External(_)) => {

@@ -1,5 +1,7 @@
 //! Parses a state, a plan or an envelope.
 
+pub(super) mod leading;
+
 use std::borrow::Cow;
 use std::fmt;
 use std::ops::Range;
