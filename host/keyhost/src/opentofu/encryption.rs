@@ -33,7 +33,7 @@ use crate::keys::migration::{Migration, OtherMethod};
 use crate::keys::overridden;
 use crate::paths::{canonical, directory_of};
 use blocks::Blocks;
-use targets::{Target, other_sources, plaintext, targets};
+use targets::{Target, ensure_state_target, other_sources, plaintext, targets};
 use writer::{Writer, probe};
 
 /// Options for the generated `TF_ENCRYPTION`.
@@ -224,7 +224,10 @@ impl Encryption {
         agent.callback_program.get_or_init(|| self.program.clone());
 
         let session = agent.session(&unit.loaded);
-        let targets = targets(session.providers(), survey, &self.migration)?;
+        let mut targets = targets(session.providers(), survey, &self.migration)?;
+        if self.scope == Scope::State && self.access == Access::ReadOnly {
+            ensure_state_target(&mut targets);
+        }
         let other_sources = other_sources(agent, invocation, survey, &targets);
         let state = session.providers().decide(&TargetName::State)?;
         let writes_states = self.access != Access::ReadOnly && state.writer().is_plaintext();

@@ -118,6 +118,24 @@ pub(super) fn targets(
     Ok(targets)
 }
 
+/// Adds an unencrypted `state` target for a configuration that encrypts only plans. Without a target,
+/// nothing could refuse a write, and backends such as `gcs` create a missing state even for a read.
+pub(super) fn ensure_state_target(targets: &mut Vec<Target>) {
+    if targets
+        .iter()
+        .any(|target| target.name == TargetName::State)
+    {
+        return;
+    }
+
+    let state = Target {
+        name: TargetName::State,
+        enforced: false,
+        methods: vec![UNENCRYPTED],
+    };
+    targets.insert(0, state);
+}
+
 /// Whether `tofu` needs a `default` for remote states that the configuration only implies. `tofu`
 /// warns about the `unencrypted` method in it, so it is left out where no module uses it.
 fn needs_remote_default(providers: &KeyProviders<'_>, survey: &Survey) -> bool {
