@@ -33,7 +33,10 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
     let who = super::team::identify(&command.without)?;
     let purpose = purpose(global, command, &who)?;
 
-    let encryption = global.tofu_encryption()?.recovery_drill(is_drill);
+    let encryption = global
+        .tofu_encryption()?
+        .access(tofu::Access::ReadOnly)
+        .recovery_drill(is_drill);
     let migration = command.modules.migration();
     let mut inventory = modules::select(global, &command.modules, encryption, migration)?;
 

@@ -304,10 +304,13 @@ impl Module<'_> {
     }
 
     fn examine(&self, workspace: &str) -> Result<(Status, Observed)> {
+        let location = self.location(workspace);
+        if let Some(read) = self.take_first_read(workspace) {
+            return Ok((Status::of_existing(&read, location), read));
+        }
+
         let encryption = &self.encryption(Access::ReadOnly, Migration::None);
         let read = self.read(workspace, encryption)?;
-        let location = self.location(workspace);
-
         if read.has_no_state() {
             self.note_empty(workspace);
             let status = Status {
@@ -319,23 +322,7 @@ impl Module<'_> {
         if !read.process.succeeded && read.failure.is_none() && !read.has_unencrypted_state() {
             return Err(read.error("tofu failed to read the state").into());
         }
-
-        let providers = read
-            .stored
-            .keys()
-            .filter(|key| ![RECOVERY_KEY, LOCATION_KEY].contains(&key.as_str()));
-        let status = Status {
-            exists: true,
-            encrypted: read.method.is_some() || read.failure.is_some(),
-            method: read.method.clone().map(|(method, _)| method),
-            providers: providers.map(|key| sanitize(key)).collect(),
-            readers: Readers::of(&read.stored),
-            problems: Vec::from_iter(read.failure.clone()),
-            location,
-            has_other_key: matches!(read.method, Some((_, false))),
-            ..Status::default()
-        };
-        Ok((status, read))
+        Ok((Status::of_existing(&read, location), read))
     }
 }
 
@@ -370,6 +357,25 @@ fn may_use_other_key(providers: &KeyProviders<'_>, block: &Address) -> Result<bo
 }
 
 impl Status {
+    /// What `read` shows about a state, before it is compared with the configuration.
+    fn of_existing(read: &Observed, location: String) -> Self {
+        let providers = read
+            .stored
+            .keys()
+            .filter(|key| ![RECOVERY_KEY, LOCATION_KEY].contains(&key.as_str()));
+        Self {
+            exists: true,
+            encrypted: read.method.is_some() || read.failure.is_some(),
+            method: read.method.clone().map(|(method, _)| method),
+            providers: providers.map(|key| sanitize(key)).collect(),
+            readers: Readers::of(&read.stored),
+            problems: Vec::from_iter(read.failure.clone()),
+            location,
+            has_other_key: matches!(read.method, Some((_, false))),
+            ..Self::default()
+        }
+    }
+
     /// Whether the state's only problem is that this user cannot decrypt it. That can result from a
     /// cancelled prompt or a missing key, so it does not show that the state differs from the
     /// configuration.

@@ -9,15 +9,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Condvar, Mutex, PoisonError};
 use std::time::Duration;
 
+use keyhost_config::workspace;
 use keyhost_secrets::threads;
 
 use super::users::{SelectedFile, Use};
 use super::{Entry, Gap, Inventory, Location, Verdict};
 use crate::error::{Error, Result, TofuError};
 use crate::keys::cache::lock;
+use crate::opentofu::encryption::Access;
 use crate::opentofu::runner::Runner;
 use crate::opentofu::runner::first_keys::FirstKeys;
-use crate::opentofu::runner::module::{Coverage, Module};
+use crate::opentofu::runner::module::{Coverage, InitKeys, Module};
+use crate::opentofu::unit::site::Site;
 
 /// The settings of [`Inventory::visit`].
 pub struct Schedule<'a> {
@@ -46,6 +49,9 @@ pub struct Visited<T> {
 impl Inventory<'_> {
     /// Runs `work` on each state of the `entries`, even if it fails for some of them. Once `report`
     /// returns [`ControlFlow::Break`], no more states are started.
+    ///
+    /// If the inventory's encryption has [`Access::ReadOnly`], [`Module::status`] may report the
+    /// default workspace as it was when its backend was configured, which saves a download.
     #[doc(hidden)]
     pub fn visit<T: Send>(
         &self,
@@ -206,17 +212,14 @@ impl<'a, T: Send> Visit<'a, T> {
         }
 
         let runner = self.runners[location.server].clone();
-        let module = Module::at(runner, location.inner, location.launch);
+        let keys = self.init_keys(&runner, &location.inner.site);
+        let module = Module::with_init_keys(runner, location.inner, location.launch, keys);
         Some(module.and_then(|mut module| {
             let (mut workspaces, mut gap) = module.list_workspaces()?;
-            match self.workspace {
-                Some(selected) => workspaces.retain(|name| name == selected),
-                None => gap = module.wildcard_gap(&workspaces).or(gap),
+            if self.workspace.is_none() {
+                gap = module.wildcard_gap(&workspaces).or(gap);
             }
-            if let Some(file) = self.key_file {
-                let usage = |unit| file.use_by(module.runner.agent(), &unit, false);
-                workspaces.retain(|name| module.unit(name).map_or(Use::Own, usage) == Use::Own);
-            }
+            workspaces.retain(|name| self.is_selected(&module.runner, &module.location.site, name));
 
             let backend = &module.location.site.backend;
             let states = workspaces
@@ -233,6 +236,35 @@ impl<'a, T: Send> Visit<'a, T> {
                 gap,
             })
         }))
+    }
+
+    /// `tofu init` opens the default workspace. If that is not selected, it must not cause a prompt
+    /// or a request to a key service.
+    fn init_keys(&self, runner: &Runner<'_>, site: &Site) -> InitKeys {
+        if runner.encryption.access == Access::ReadOnly
+            && self.is_selected(runner, site, workspace::DEFAULT)
+        {
+            InitKeys::ReadOnly
+        } else {
+            InitKeys::None
+        }
+    }
+
+    /// Whether a state has the selected workspace and key file. One whose configuration does not
+    /// load might have that key file.
+    fn is_selected(&self, runner: &Runner<'_>, site: &Site, workspace: &str) -> bool {
+        if self.workspace.is_some_and(|selected| selected != workspace) {
+            return false;
+        }
+        let Some(file) = self.key_file else {
+            return true;
+        };
+
+        let resolver = &runner.agent().resolver;
+        match resolver.resolve_site(&resolver.lookup, site.clone(), workspace) {
+            Ok(unit) => file.use_by(runner.agent(), &unit, false) == Use::Own,
+            Err(_) => true,
+        }
     }
 
     fn state(&self, module: &Module<'_>, workspace: &str) -> Option<Result<T>> {

@@ -20,6 +20,12 @@ pub(crate) const METHOD_FAILED: [&str; 2] = ["decryption failed", "encryption fa
 pub(super) const NO_WORKSPACES: &str = "workspaces not supported";
 pub(super) const NOT_INITIALIZED: &str = "Backend initialization required";
 
+/// `tofu init` prints this once it has its keys.
+pub(super) const INIT_BACKEND_STEP: &str = "Initializing the backend";
+
+/// `tofu init` prints this line after it has parsed the state, even if no provider is needed.
+const INIT_PROVIDER_STEP: &str = "Initializing provider plugins...";
+
 /// The beginnings of a line that starts an error. A wrapper of `tofu` may print other lines before it.
 pub(super) const ERROR_STARTS: [&str; 3] = ["Error", "Failed", NO_STATE];
 
@@ -113,6 +119,15 @@ pub(crate) fn find_state(output: &[u8]) -> Option<Range<usize>> {
     let mut values = Deserializer::from_slice(&output[start..]).into_iter::<IgnoredAny>();
     values.next()?.ok()?;
     Some(start..start + values.byte_offset())
+}
+
+/// Whether the standard output of `tofu init` has [`INIT_PROVIDER_STEP`] before any error. A wrapper
+/// may print errors there too, and they can quote a lineage that someone has forged.
+pub(super) fn reached_provider_step(output: &str) -> bool {
+    output
+        .lines()
+        .take_while(|line| !ERROR_STARTS.iter().any(|start| line.contains(start)))
+        .any(|line| line == INIT_PROVIDER_STEP)
 }
 
 /// The names in the output of `tofu workspace list`.

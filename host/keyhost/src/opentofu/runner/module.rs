@@ -3,6 +3,7 @@
 //! This file opens a location, and prepares the commands for it.
 
 mod backend;
+mod first_read;
 mod observe;
 mod workspaces;
 
@@ -20,7 +21,7 @@ use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::shown_text::{self, Redactions};
 
 use super::command::{self, start_quickly};
-use super::process::{self, Finished};
+use super::process::{self, Finished, Observed};
 use super::scratch::Scratch;
 use super::variables::Variables;
 use super::{Launch, Runner};
@@ -35,6 +36,8 @@ use crate::opentofu::unit::neighbour;
 use crate::opentofu::unit::resolver::Unit;
 use crate::opentofu::unit::site::Location;
 use crate::paths::module_name;
+
+pub(crate) use first_read::InitKeys;
 
 const LIST_WORKSPACES: [&str; 3] = ["workspace", "list", "-no-color"];
 
@@ -57,6 +60,8 @@ pub struct Module<'a> {
     unconfirmed: Option<Message>,
     /// The workspaces that have turned out to have no state. `None` unless that could be a gap.
     empty: Mutex<Option<BTreeSet<String>>>,
+    /// The default workspace's state, if `tofu init` has [read](first_read) it.
+    first_read: Mutex<Option<Observed>>,
 }
 
 /// Which other states a command covers, seen from one of them.
@@ -69,6 +74,15 @@ pub(crate) struct Coverage {
 
 impl<'a> Module<'a> {
     pub(crate) fn at(runner: Runner<'a>, location: Location, launch: Launch) -> Result<Self> {
+        Self::with_init_keys(runner, location, launch, InitKeys::None)
+    }
+
+    pub(crate) fn with_init_keys(
+        runner: Runner<'a>,
+        location: Location,
+        launch: Launch,
+        keys: InitKeys,
+    ) -> Result<Self> {
         let site = &location.site;
         if site.backend.receives_plaintext() {
             let kind = site.backend.kind.clone();
@@ -85,6 +99,7 @@ impl<'a> Module<'a> {
             variables: Arc::default(),
             unconfirmed: None,
             empty: Mutex::default(),
+            first_read: Mutex::default(),
             lock_timeout: Duration::from_secs(60),
             coverage: Coverage::default(),
             runner,
@@ -108,7 +123,8 @@ impl<'a> Module<'a> {
             let Err(error) = confirmed else {
                 let mut location = module.location.clone();
                 location.site.backend = backend;
-                return Self::at(module.runner.clone(), location, module.launch.clone());
+                let runner = module.runner.clone();
+                return Self::with_init_keys(runner, location, module.launch.clone(), keys);
             };
             // The environment may have credentials that work.
             module.unconfirmed = Some(message!(
@@ -118,7 +134,7 @@ impl<'a> Module<'a> {
             ));
         }
 
-        match module.initialize() {
+        match module.initialize(keys) {
             // A module is initialized for one location at a time. An earlier run may have migrated
             // this one, which then needs only keyhost's own keys.
             Err(Error::Tofu(TofuError::NotInitialized))
@@ -156,13 +172,14 @@ impl<'a> Module<'a> {
             variables: self.variables.clone(),
             unconfirmed: None,
             empty: Mutex::default(),
+            first_read: Mutex::default(),
         };
         module.register();
 
         if let Some(mirror) = &module.scratch
             && mirror.is_mirror
         {
-            module.initialize()?;
+            module.initialize(InitKeys::None)?;
             let site = &module.location.site;
             let data_directory = self.launch.environment.data_directory(&site.working);
             mirror

@@ -20,7 +20,8 @@ use crate::error::TofuError;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::opentofu::agent::journal::Refusals;
 
-const MAXIMUM_STDERR: u64 = 1 << 20;
+/// How many bytes are read from a file that has a program's messages.
+const MAXIMUM_MESSAGES: u64 = 1 << 20;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -46,6 +47,20 @@ pub(crate) struct Finished {
 
 pub(crate) fn run(command: &mut Command, stdout: Stdio) -> Result<Finished, TofuError> {
     start(command, stdout)?.finish()
+}
+
+/// Like [`run`], for a program whose standard output has only messages. They go to a file, like
+/// [`Running::stderr`]. A pipe would also stay open as long as a tunnel that a wrapper has started.
+pub(super) fn run_with_output_file(command: &mut Command) -> Result<Finished, TofuError> {
+    let mut file = tempfile::tempfile().map_err(TofuError::temporary)?;
+    let copy = file.try_clone().map_err(TofuError::temporary)?;
+    let mut finished = run(command, copy.into())?;
+
+    file.rewind().map_err(TofuError::temporary)?;
+    file.take(MAXIMUM_MESSAGES)
+        .read_to_end(&mut finished.stdout)
+        .map_err(TofuError::temporary)?;
+    Ok(finished)
 }
 
 /// Like [`run`], for a program that reads all of `input` before it prints anything.
@@ -124,7 +139,7 @@ impl Running {
 fn read_stderr(mut file: &File, status: ExitStatus) -> io::Result<String> {
     let mut stderr = Vec::new();
     file.rewind()?;
-    file.take(MAXIMUM_STDERR).read_to_end(&mut stderr)?;
+    file.take(MAXIMUM_MESSAGES).read_to_end(&mut stderr)?;
     if status.success() || !stderr.is_empty() {
         return Ok(String::from_utf8_lossy(&stderr).into_owned());
     }

@@ -7,6 +7,7 @@
 use std::ffi::OsString;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::sync::Mutex;
 use std::{fs, io};
 
@@ -160,8 +161,12 @@ impl Scratch {
         option
     }
 
-    /// An empty directory to pass as `-plugin-dir`. That option turns off every other source of
-    /// providers.
+    /// Keeps a `tofu init` from installing the providers that a state names, or contacting their
+    /// registries. `-plugin-dir` turns off every other source of providers.
+    pub(super) fn forbid_providers(&self, init: &mut Command) {
+        init.arg("-plugin-dir").arg(self.empty_directory());
+    }
+
     pub(crate) fn empty_directory(&self) -> PathBuf {
         self.directory.path().join("empty")
     }

@@ -5,14 +5,16 @@ use std::process::Stdio;
 use keyhost_config::workspace;
 use keyhost_secrets::message::message;
 
-use super::{LIST_WORKSPACES, Module};
+use super::{InitKeys, LIST_WORKSPACES, Module};
 use crate::error::{Result, TofuError, UnitError};
 use crate::opentofu::runner::messages::{NO_PROVIDERS, NO_WORKSPACES, NOT_INITIALIZED};
-use crate::opentofu::runner::process;
-use crate::opentofu::runner::scratch::OVERRIDE_FILE;
+use crate::opentofu::runner::process::{self, Finished};
+use crate::opentofu::runner::scratch::{OVERRIDE_FILE, Scratch};
 use crate::opentofu::runner::variables::Variables;
 use crate::opentofu::runner::version::warn_about_other_version;
 use crate::opentofu::unit::backend::Backend;
+
+pub(super) const INIT: [&str; 3] = ["init", "-no-color", "-get=false"];
 
 impl Module<'_> {
     /// Fails if the `backend` block has changed since `tofu init`. Only `tofu` can detect that, so
@@ -54,17 +56,28 @@ impl Module<'_> {
         }
     }
 
-    pub(super) fn initialize(&self) -> Result<()> {
+    pub(super) fn initialize(&self, keys: InitKeys) -> Result<()> {
         let Some(scratch) = &self.scratch else {
             return self.initialize_in_place();
         };
 
-        let mut command = self.backend_command(&["init", "-no-color", "-get=false"])?;
-        command.arg("-plugin-dir").arg(scratch.empty_directory());
-        // The exit status is ignored: `tofu init` configures the backend, and then fails to read
-        // the state if there is one.
-        let init = self.run_for_backend(&mut command, Stdio::null())?;
+        if keys == InitKeys::ReadOnly
+            && let Some(init) = self.init_with_keys(scratch)
+        {
+            self.check_scratch_backend(scratch, &init.process)?;
+            self.keep_first_read(init);
+            return Ok(());
+        }
 
+        let mut command = self.backend_command(&INIT)?;
+        scratch.forbid_providers(&mut command);
+        let init = self.run_for_backend(&mut command, Stdio::null())?;
+        self.check_scratch_backend(scratch, &init)
+    }
+
+    /// Fails unless `init` has configured this location. Its exit status is ignored, because it
+    /// saves the backend first, and may then fail to read the state or to find its providers.
+    fn check_scratch_backend(&self, scratch: &Scratch, init: &Finished) -> Result<()> {
         match scratch.saved_backend() {
             None => {
                 self.warn_if_unconfirmed();

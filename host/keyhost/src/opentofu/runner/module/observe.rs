@@ -1,7 +1,7 @@
 //! Runs `tofu` on one state, and collects what the agent saw of it.
 
 use std::fs;
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use keyhost_config::target::TargetName;
@@ -90,6 +90,28 @@ impl Module<'_> {
             self.warn_about_lock(workspace);
         }
 
+        let mut observed = self.collect(process, workspace, encryption)?;
+        let is_unreadable = observed.failure.is_some() || observed.has_unencrypted_state();
+        if self.runner.has_dropped_migration && is_unreadable {
+            return Err(TofuError::NotInitialized.into());
+        }
+
+        if !observed.process.succeeded {
+            self.check_failed_read(&observed)?;
+        }
+        if observed.has_unencrypted_state() && self.is_neighbour() {
+            observed.instead_of_migration = Some(neighbour::advice(self.location.site.source()));
+        }
+        Ok(observed)
+    }
+
+    /// Takes from the journal what the agent saw of a `process` that ran with `encryption`.
+    pub(super) fn collect(
+        &self,
+        process: Finished,
+        workspace: &str,
+        encryption: &Encryption,
+    ) -> Result<Observed> {
         let mut observed = Observed {
             process: process.redacting(self.secrets()),
             has_other_method: matches!(
@@ -118,18 +140,6 @@ impl Module<'_> {
                 EventKind::Failed(reason) => observed.failure = Some(reason),
                 _ => {}
             }
-        }
-
-        let is_unreadable = observed.failure.is_some() || observed.has_unencrypted_state();
-        if self.runner.has_dropped_migration && is_unreadable {
-            return Err(TofuError::NotInitialized.into());
-        }
-
-        if !observed.process.succeeded {
-            self.check_failed_read(&observed)?;
-        }
-        if observed.has_unencrypted_state() && self.is_neighbour() {
-            observed.instead_of_migration = Some(neighbour::advice(self.location.site.source()));
         }
         Ok(observed)
     }
@@ -177,12 +187,7 @@ impl Module<'_> {
         lock_timeout: Duration,
     ) -> Result<Finished> {
         let mut command = self.command(workspace, encryption, arguments)?;
-        if self
-            .state_size(workspace)
-            .is_some_and(|size| size <= SMALL_STATE)
-        {
-            start_quickly(&mut command);
-        }
+        self.start_quickly_if_small(&mut command, workspace);
 
         let journal = &self.runner.agent().journal;
         let mut wait = LockWait::new(self, workspace, lock_timeout);
@@ -212,6 +217,16 @@ impl Module<'_> {
                 return Ok(process);
             }
             delay = (delay * 2).min(MAXIMUM_LOCK_DELAY);
+        }
+    }
+
+    /// Applies [`start_quickly`] to a command that parses a state, if that is known to be small.
+    pub(super) fn start_quickly_if_small(&self, command: &mut Command, workspace: &str) {
+        if self
+            .state_size(workspace)
+            .is_some_and(|size| size <= SMALL_STATE)
+        {
+            start_quickly(command);
         }
     }
 
