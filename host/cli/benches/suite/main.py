@@ -24,17 +24,19 @@ from report import machine, processor, with_sections
 
 PROGRAMS = ["keyhost", "terraform-provider-keyhost"]
 TOOLS = ["age", "age-keygen", "argon2", "bao", "go", "openssl", "ssh-keygen", "terragrunt", "tofu"]
-SECTIONS = ["plans", "components", "many states", "keys", "large states", "programs"]
+SECTIONS = ["plans", "components", "many states", "status", "keys", "large states", "programs"]
 WITH_DIST = {"many states", "programs"}
 
 
-def check_inputs(builds: list[Path], guests: Path, peers: Path) -> None:
-    """Fail now rather than minutes into the run."""
+def check_inputs(names: list[str], builds: list[Path], guests: Path, peers: Path) -> None:
+    """Fail now rather than minutes into the run of these `SECTIONS`."""
     if platform.system() != "Linux":
         raise SystemExit("error: the benchmarks run only on Linux")
     files = [directory / name for directory in builds for name in PROGRAMS]
-    files += [guests / name for name in languages.COMPONENTS.values()]
-    files += [peers / "in-guest.wasm", peers / "release/plain-pbkdf2"]
+    if "components" in names:
+        files += [guests / name for name in languages.COMPONENTS.values()]
+    if "keys" in names:
+        files += [peers / "in-guest.wasm", peers / "release/plain-pbkdf2"]
     missing = [str(file) for file in files if not file.exists()]
     missing += [tool for tool in [*TOOLS, plans.RANDOM] if not shutil.which(tool)]
     if missing:
@@ -103,6 +105,7 @@ def run(context: Context, names: list[str], guests: Path, peers: Path) -> dict[s
             case "many states":
                 plans.terragrunt(context, ways)
                 plans.many_plans(context, ways)
+            case "status":
                 modules.compare(context, ways[setups.TEAM_SSH])
             case "keys":
                 keys.pbkdf2(context, peers)
@@ -145,7 +148,7 @@ def main() -> None:
     names = arguments.section or SECTIONS
     programs, guests = arguments.programs.resolve(), arguments.guests.resolve()
     dist, peers = arguments.dist.resolve(), arguments.peers.resolve()
-    check_inputs([programs, dist] if WITH_DIST.intersection(names) else [programs], guests, peers)
+    check_inputs(names, [programs, dist] if WITH_DIST.intersection(names) else [programs], guests, peers)
     page = REPOSITORY / "docs/benchmarks.md"
     # A page without the markers fails now rather than after the run.
     with_sections(page, dict.fromkeys([*SECTIONS, "setting"], ""))

@@ -1,5 +1,6 @@
 """`keyhost status` and `keyhost rekey` on many modules and Terragrunt units."""
 
+import os
 from dataclasses import replace
 from pathlib import Path
 from statistics import median
@@ -8,7 +9,9 @@ import backend
 from backend import Backend
 from context import MB, Context
 from measure import Command, Sample
+from report import spread
 from setups import MODULE, Setup, encrypt, plain_state, units
+from states import write_state
 
 LATENCY_MS = 100
 # keyhost's default for `--jobs`.
@@ -65,8 +68,7 @@ def with_backend(context: Context, setup: Setup) -> list[list[str]]:
         in_each_module(plain, "init").run()
         baseline = {f"`tofu state pull`, {JOBS} at a time": in_each_module(plain, "state pull")}
         small = commands(repository(context, server, setup, few), setup)
-        dist = {f"{REKEY}, from `make dist`": context.with_dist(small[REKEY])}
-        results = context.measure(baseline | small | dist, seconds=80, is_headline=True)
+        results = context.measure(baseline | small, seconds=60, is_headline=True)
         large = commands(repository(context, server, setup, many), setup)
         large_results = {name: [command.run()] for name, command in large.items()}
     caption = (
@@ -109,6 +111,34 @@ def with_terragrunt(context: Context, setup: Setup) -> list[list[str]]:
     return [per_state(STATUS, few, "units", results[STATUS]), per_state(STATUS, many, "units", [large])]
 
 
+def with_large_state(context: Context, setup: Setup) -> None:
+    """Report the memory of the largest process, which is a `tofu` that parses the state."""
+    size = 1 if context.smoke else 20
+    with backend.serve(context) as server:
+        plain = context.directory({"main.tf": server.block("plain")})
+        Command(plain, ["tofu", "init"]).run()
+        root = context.directory(setup.files | {"main.tf": server.block("encrypted")})
+        for name in ["plain", "encrypted"]:
+            write_state(server.states / name, size * MB)
+        encrypt(root, setup, [server.states / "encrypted"])
+
+        lines = {
+            "`tofu state list`": Command(plain, ["tofu", "state", "list"], stdout=os.devnull),
+            STATUS: replace(commands(root, setup)[STATUS], watch_memory=False),
+        }
+        results = context.measure(lines, seconds=15)
+
+    rows = [
+        [name, spread([sample.ms for sample in samples], 0), spread([sample.peak_bytes / MB for sample in samples], 0)]
+        for name, samples in results.items()
+    ]
+    caption = (
+        "The http backend has no delay. In the `tofu` row, the state is unencrypted. The memory is that "
+        f"of the largest process. Rounds: {len(results[STATUS])}."
+    )
+    context.report.section(f"One state of {size} MB", caption, ["", "Time (ms)", "Peak memory (MB)"], rows)
+
+
 def compare(context: Context, setup: Setup) -> None:
     rows = with_backend(context, setup) + with_terragrunt(context, setup)
     caption = (
@@ -117,3 +147,4 @@ def compare(context: Context, setup: Setup) -> None:
     )
     header = ["", "Time per state (ms)", "Peak memory (MB)"]
     context.report.section("Larger repositories", caption, header, rows)
+    with_large_state(context, setup)

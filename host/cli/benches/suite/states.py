@@ -14,7 +14,12 @@ STATE = ["keyhost", "state"]
 def write_state(path: Path, size: int) -> None:
     """Write in pieces, because Linux counts a parent's peak memory toward its children's."""
     attributes = {f"attribute_{number}": f"value of {number}" for number in range(30)}
-    resource = {"mode": "managed", "type": "example", "instances": [{"attributes": attributes}]}
+    resource = {
+        "mode": "managed",
+        "type": "example",
+        "provider": 'provider["example.com/acme/example"]',
+        "instances": [{"attributes": attributes}],
+    }
     with path.open("w") as file:
         written = file.write('{"version":4,"terraform_version":"1.11.5","serial":1,')
         written += file.write('"lineage":"benchmark","outputs":{},"resources":[')
