@@ -141,15 +141,19 @@ fn has_outside_comments(hcl_file: &Path, word: &str) -> bool {
 }
 
 /// Removes HCL's three kinds of comments. A string can have their markers, as `"**/*.tf"` does.
+///
+/// This does not recognize a heredoc or a string inside `${}`. A glob such as `build/*` there must not
+/// hide the rest of the file, so `/*` starts a comment only at the start of a word.
 fn without_comments(hcl: &[u8]) -> Vec<u8> {
     let mut code = Vec::new();
     let mut is_in_string = false;
     let mut rest = hcl;
     loop {
+        let starts_word = !is_in_string && code.last().is_none_or(u8::is_ascii_whitespace);
         rest = match rest {
             [] => return code,
             [b'#', ..] | [b'/', b'/', ..] if !is_in_string => after(rest, b"\n"),
-            [b'/', b'*', comment @ ..] if !is_in_string => after(comment, b"*/"),
+            [b'/', b'*', comment @ ..] if starts_word => after(comment, b"*/"),
             [byte, tail @ ..] => {
                 match byte {
                     b'"' => is_in_string = !is_in_string,
