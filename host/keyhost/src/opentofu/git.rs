@@ -9,6 +9,7 @@
 //! `team merge` and `status --without` undo that for a key file, which runs the filter's program. No
 //! query of a plan or a write does.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeSet, HashSet};
 use std::ffi::{OsStr, OsString};
 use std::fs;
@@ -42,6 +43,16 @@ pub(super) fn staged(file: &Path, stage: u8) -> Result<Option<Vec<u8>>, Message>
 /// Reads `path`, which is relative to `directory`, from the index. Stage 0 has no conflict.
 pub(super) fn indexed(directory: &Path, path: &Path, stage: u8) -> Option<Vec<u8>> {
     blob(directory, &format!(":{stage}"), path).ok()
+}
+
+/// Like [`indexed`] for stage 0, but `None` if a filter may make Git store other bytes than the file's.
+pub(super) fn indexed_unfiltered(directory: &Path, path: &Path) -> Option<Vec<u8>> {
+    let query = ["check-attr", "-z", "filter", "--"].map(OsStr::new);
+    let answer = run(directory, &[&query[..], &[path.as_os_str()]].concat())?;
+    if !answer.ends_with(b"\0unspecified\0") && !answer.ends_with(b"\0unset\0") {
+        return None;
+    }
+    indexed(directory, path, 0)
 }
 
 /// Reads a file from the current commit, as Git stores it.
@@ -86,18 +97,37 @@ fn undo_filter(stored: Vec<u8>, directory: &Path, object: &[&OsStr]) -> Vec<u8> 
     run(directory, &[&command, object].concat()).unwrap_or(stored)
 }
 
-/// Reads a key file through each filter that Git's configuration defines, until one reveals it. Once
-/// the file has been exempted from a filter or moved, no attribute says how its history is stored.
-fn try_every_filter(root: &Path, object_id: &str) -> Option<Vec<u8>> {
+/// The configured filters that some commit's `.gitattributes` names. A user's global configuration
+/// also has filters for other repositories, and those could prompt, contact a server or install hooks.
+fn filters_in_history(root: &Path) -> Vec<String> {
     let pattern = r"^filter\..+\.(smudge|process)$";
-    let settings = run(root, &["config", "--name-only", "--get-regexp", pattern])?;
+    let settings =
+        run(root, &["config", "--name-only", "--get-regexp", pattern]).unwrap_or_default();
     let settings = String::from_utf8_lossy(&settings);
-    let filters: BTreeSet<_> = settings
+    let configured: BTreeSet<_> = settings
         .lines()
         .filter_map(|setting| setting.strip_prefix("filter.")?.rsplit_once('.'))
         .map(|(filter, _)| filter)
         .collect();
 
+    let is_in_history = |filter: &&str| {
+        let log = "-c log.follow=false log --all --reflog --full-history --root --max-count=1 \
+            --no-renames --no-textconv --no-show-signature --format=%H";
+        let search = format!("-Sfilter={filter}");
+        let mut arguments: Vec<_> = log.split(' ').collect();
+        arguments.extend([search.as_str(), "--", "*.gitattributes"]);
+        run(root, &arguments).is_some_and(|commit| !commit.is_empty())
+    };
+    configured
+        .into_iter()
+        .filter(is_in_history)
+        .map(str::to_owned)
+        .collect()
+}
+
+/// Reads a key file through each of the `filters`, until one reveals it. Once the file has been
+/// exempted from a filter or moved, no attribute says how its history is stored.
+fn try_filters(root: &Path, filters: &[String], object_id: &str) -> Option<Vec<u8>> {
     let attributes = NamedTempFile::new().ok()?;
     let setting = format!("core.attributesFile={}", attributes.path().to_str()?);
     // The repository's own attributes win over that file, so the path is one that they do not name.
@@ -152,6 +182,7 @@ pub(super) fn key_file_versions(
     let arguments: Vec<_> = log.split(' ').map(str::to_owned).chain(patterns).collect();
     let changes = output(root, &arguments)?;
 
+    let filters = LazyCell::new(|| filters_in_history(root));
     let mut versions = Vec::new();
     for (path, id) in written_files(&changes) {
         let stored = output(root, &["cat-file", "blob", id])?;
@@ -160,7 +191,7 @@ pub(super) fn key_file_versions(
 
         let mut bytes = undo_filter(stored, root, &[&path_option, id.as_ref()]);
         if !has_header(&bytes) {
-            bytes = try_every_filter(root, id).unwrap_or(bytes);
+            bytes = try_filters(root, &filters, id).unwrap_or(bytes);
         }
 
         versions.push(KeyFileVersion {

@@ -62,10 +62,11 @@ impl Omitted {
     }
 }
 
-/// Whether an omitted configuration may declare `var_files`. A partial clone lacks its contents.
+/// Whether an omitted configuration may declare `var_files`. A partial clone lacks its contents, and
+/// a filter such as git-crypt hides them.
 pub(super) fn may_declare_variables(config: &Path) -> bool {
-    let text =
-        repository(config).and_then(|top| git::indexed(top, config.strip_prefix(top).ok()?, 0));
+    let text = repository(config)
+        .and_then(|top| git::indexed_unfiltered(top, config.strip_prefix(top).ok()?));
     text.is_none_or(|text| memchr::memmem::find(&text, b"var_files").is_some())
 }
 
