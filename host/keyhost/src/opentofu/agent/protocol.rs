@@ -365,6 +365,9 @@ pub(crate) struct Expected {
     pub(crate) workspace: String,
     /// If this is false, the command accesses no state, and any workspace will do.
     pub(crate) has_state: bool,
+    /// Whether the command can read a state, but must not install the providers that it names.
+    /// keyhost gives such an `init` one empty `-plugin-dir`, and `tofu` also searches any others.
+    pub(crate) forbids_providers: bool,
 }
 
 impl Expected {
@@ -376,6 +379,8 @@ impl Expected {
             Some("TF_DATA_DIR")
         } else if self.has_state && self.workspace != caller.workspace() {
             Some("TF_WORKSPACE")
+        } else if self.forbids_providers && caller.command.values("plugin-dir").len() > 1 {
+            Some("-plugin-dir")
         } else {
             caller.command.inherits_subject().then_some("TF_CLI_ARGS")
         }

@@ -367,6 +367,7 @@ impl<'a> Module<'a> {
             data_directory: data_directory.into(),
             workspace: workspace.to_owned(),
             has_state: encryption.scope != Scope::Backend,
+            forbids_providers: encryption.scope == Scope::State,
         }));
 
         let code_directory = match scratch {

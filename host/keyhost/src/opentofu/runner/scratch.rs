@@ -162,7 +162,8 @@ impl Scratch {
     }
 
     /// Keeps a `tofu init` from installing the providers that a state names, or contacting their
-    /// registries. `-plugin-dir` turns off every other source of providers.
+    /// registries. `-plugin-dir` turns off every other source of providers, except another
+    /// `-plugin-dir`. If a wrapper adds one, the agent refuses the keys for the state.
     pub(super) fn forbid_providers(&self, init: &mut Command) {
         init.arg("-plugin-dir").arg(self.empty_directory());
     }

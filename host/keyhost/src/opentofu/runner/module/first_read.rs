@@ -35,8 +35,9 @@ impl Module<'_> {
     /// Runs `tofu init` with the read-only keys.
     ///
     /// Returns `None` if the keys are of no use, or kept `init` from trying the backend. They may be
-    /// unavailable for the default workspace alone, so the caller then runs `init` without them, and
-    /// each workspace reports its own error.
+    /// unavailable for the default workspace alone, or withheld because a wrapper adds a source of
+    /// providers. So the caller then runs `init` without them, and each workspace reports its own
+    /// error.
     pub(super) fn init_with_keys(&self, scratch: &Scratch) -> Option<Observed> {
         if !self.can_read_during_init() {
             return None;
