@@ -21,6 +21,7 @@ use super::encryption::Access;
 use super::runner::module::Module;
 use super::runner::process::Observed;
 use super::safeguards::guard;
+use super::server::decrypt::RESTORE_STATE_BLOCK;
 use super::server::proof::Proof;
 use super::server::rewrites::review_inputs;
 use super::unit::neighbour;
@@ -148,6 +149,12 @@ impl Module<'_> {
         let variable = review_inputs(self, providers, workspace, proof)?;
         if !matches!(proof, Proof::Absent | Proof::Confirms) {
             status.instead_of_rekey = PassedOver::find(providers, unit.site.source()).advice();
+        }
+        if status.encrypted
+            && status.method.is_none()
+            && !providers.config.has_target(&TargetName::State)
+        {
+            status.instead_of_rekey = Some(RESTORE_STATE_BLOCK.to_owned());
         }
         if status.is_foreign {
             status.instead_of_rekey = Some(neighbour::advice(unit.site.source()));

@@ -2,7 +2,9 @@
 
 use std::path::Path;
 
+use keyhost_config::reference::Address;
 use keyhost_config::target::{NamedMethod, TargetName};
+use keyhost_policy::kind::PluginKind;
 
 use crate::keys::migration::{Migration, OtherMethod};
 use crate::keys::team::TeamBlock;
@@ -22,6 +24,9 @@ pub(crate) enum Use {
     /// Only the configuration of a parent directory has the key file, and the module uses that key
     /// only with `--migrate-from parent`.
     OnRequest,
+    /// The module's own configuration has the key file, but not for states. It may always have
+    /// encrypted only plans, or have lost its `state` block. Only the states can tell.
+    Declared,
     /// `TF_ENCRYPTION` has replaced the configuration's settings, which might have the key file.
     Unseen,
     None,
@@ -82,8 +87,13 @@ impl<'a> SelectedFile<'a> {
             Use::Inherited
         } else if is_used_with(Migration::From(OtherMethod::Parent)) {
             Use::OnRequest
-        } else {
+        } else if !self.is_declared_by(&own, in_any_variant) {
             Use::None
+        } else if own.has_targets() {
+            Use::Declared
+        } else {
+            // A configuration that encrypts neither states nor plans is invalid too.
+            Use::Own
         }
     }
 
@@ -94,11 +104,24 @@ impl<'a> SelectedFile<'a> {
     /// Whether a method takes its keys from this key file. Returns `true` if that is unknown.
     fn is_used_by(self, session: &Session, named: &NamedMethod, in_any_variant: bool) -> bool {
         let blocks = &session.providers().blocks;
-        let config = session.config();
-        blocks.team_of_method(named).is_some_and(|team| {
-            in_any_variant && config.varying_attributes(&team).contains(&"file")
-                || TeamBlock::evaluate(blocks, &team)
-                    .map_or(true, |block| self.has_path(&block.path))
-        })
+        blocks
+            .team_of_method(named)
+            .is_some_and(|team| self.is_file_of(session, &team, in_any_variant))
+    }
+
+    /// Whether a configuration has this key file, other than to read another team's remote states.
+    fn is_declared_by(self, session: &Session, in_any_variant: bool) -> bool {
+        let blocks = &session.providers().blocks;
+        session
+            .config()
+            .addresses(PluginKind::KeyProvider)
+            .filter(|address| blocks.is_team(address) && !blocks.is_only_for_remote_states(address))
+            .any(|team| self.is_file_of(session, team, in_any_variant))
+    }
+
+    fn is_file_of(self, session: &Session, team: &Address, in_any_variant: bool) -> bool {
+        in_any_variant && session.config().varying_attributes(team).contains(&"file")
+            || TeamBlock::evaluate(&session.providers().blocks, team)
+                .map_or(true, |block| self.has_path(&block.path))
     }
 }

@@ -40,6 +40,10 @@ use crate::opentofu::unit::neighbour;
 use crate::opentofu::unit::resolver::{Unit, module_suffix, state_metadata};
 use crate::paths::{canonical, shown};
 
+/// The advice for an encrypted state whose configuration encrypts only plans.
+pub(crate) const RESTORE_STATE_BLOCK: &str =
+    "restore the configuration's `state` block, with the method that encrypted the state";
+
 /// Decrypts the ciphertext of a module's local state, with the same keys that the agent would
 /// try for `tofu`.
 pub(crate) fn decrypt_local(
@@ -545,6 +549,8 @@ impl Undecryptable<'_> {
             message.or_help(Some(
                 "check the passphrase or key; if it was changed, add the old method as a fallback",
             ))
+        } else if !self.session.config().has_target(&TargetName::State) {
+            message.or_help(Some(RESTORE_STATE_BLOCK))
         } else if self.causes.is_empty() {
             message.or_help(Some("run `keyhost rekey --migrate-from opentofu` if OpenTofu encrypted it with the same settings, or `keyhost rekey --migrate-from method.TYPE.NAME` for a method of the module"))
         } else {

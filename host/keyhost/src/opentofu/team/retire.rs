@@ -157,6 +157,20 @@ impl Retirement<'_> {
             return Some(warning.to_string());
         }
 
+        // A team that encrypts only plans has never had to make its states reachable for keyhost.
+        if usage == Use::Declared {
+            let obstacle = match failure {
+                Some(error) => error.explain(),
+                None => gaps.first()?.explain(),
+            };
+            let file = self.key.block.name();
+            let warning = message!(
+                "cannot check whether {name} has a state that still uses {file}",
+                cause = obstacle.summary()
+            );
+            return Some(warning.to_string());
+        }
+
         let mut blockers: Vec<_> = gaps.iter().map(Gap::explain).collect();
         if let Some(error) = failure {
             let plain = message!("{name}: ", then = error).or_help(error.help());
@@ -438,12 +452,24 @@ impl Retirement<'_> {
         let agent = module.runner.agent();
         let unit = module.unit(workspace)?;
         let file = self.file();
-        if file.use_by(agent, &unit, false) == Use::None {
+        let usage = file.use_by(agent, &unit, false);
+        if usage == Use::None {
             return Ok(None);
         }
 
         let session = agent.session(&unit.loaded);
         let status = module.compare(workspace, &session)?;
+        if usage == Use::Declared {
+            if let Some(generation) = self.retiring_generation(&status, &session) {
+                self.blockers.push(message!(
+                    "{name}: its state uses generation {generation}, but {} no longer encrypts states with this key",
+                    shown(session.path()),
+                    help = "restore the `state` block that used this key, then run `keyhost rekey`"
+                ));
+            }
+            return Ok(Some(status.exists));
+        }
+
         if status.is_foreign {
             if status.encrypted && self.edited.is_some() {
                 let blocker = message!("{name}: its state may need a fallback");
@@ -508,9 +534,7 @@ impl Retirement<'_> {
     /// For a module that is configured with another key: whether its state is still encrypted with
     /// an earlier generation of this team key, or possibly with a fallback that is being removed.
     fn needs_retiring_key(&self, status: &Status, session: &Session) -> Result<bool> {
-        if status.readers.generation.is_some_and(|own| {
-            self.retires(&own) && !self.other_file_accepts(session.config(), &own)
-        }) {
+        if self.retiring_generation(status, session).is_some() {
             return Ok(true);
         }
 
@@ -528,6 +552,13 @@ impl Retirement<'_> {
         let has_own_metadata = |key: &str| status.providers.iter().any(|stored| stored == key);
         Ok(status.has_other_key
             || status.method.is_none() && !own.transpose()?.is_some_and(has_own_metadata))
+    }
+
+    /// The number of a state's generation, if no key file would accept it after the retirement.
+    fn retiring_generation(&self, status: &Status, session: &Session) -> Option<u32> {
+        let own = status.readers.generation?;
+        (self.retires(&own) && !self.other_file_accepts(session.config(), &own))
+            .then_some(own.number)
     }
 
     /// Blocks the retirement with each problem of a state of the module in `directory`.
