@@ -295,7 +295,7 @@ pub use keys::{
 pub use opentofu::compat::run;
 pub use opentofu::public::{agent, tofu, unit};
 #[doc(hidden)]
-pub use opentofu::team;
+pub use opentofu::team_commands as team;
 pub use opentofu::{defaults, inventory};
 pub use recovery::RecoveryIdentity;
 pub use state::StateEncryption;

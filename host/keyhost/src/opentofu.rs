@@ -6,13 +6,13 @@ pub mod defaults;
 pub mod fuzzing;
 pub mod inventory;
 #[doc(hidden)]
-pub mod team;
+pub mod team_commands;
 
 pub(crate) mod compat;
 pub(crate) mod public;
 pub(crate) mod rekey;
 pub(crate) mod runner;
-pub(crate) mod unit;
+pub(crate) mod state_resolution;
 
 mod agent;
 mod encryption;

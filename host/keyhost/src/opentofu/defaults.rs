@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use keyhost_config::lookup;
 use keyhost_secrets::env_path;
 
-use super::unit::standalone::find_config;
+use super::state_resolution::standalone::find_config;
 
-pub use super::unit::standalone::named_config;
+pub use super::state_resolution::standalone::named_config;
 
 /// The name of the configuration file in the working directory.
 pub const CONFIG: &str = lookup::FILE_NAME;

@@ -1,8 +1,8 @@
 //! Entry points for fuzzing.
 
 use super::runner::messages::find_state;
-use super::unit::command_line::CommandLine;
-use super::unit::survey::DataSources;
+use super::state_resolution::command_line::CommandLine;
+use super::state_resolution::survey::DataSources;
 use crate::keys::state::fields::Fields;
 
 /// Parses the output of `tofu state pull`. Returns whether the state would lose a field if it were

@@ -31,17 +31,17 @@ use super::encryption::Encryption;
 use super::runner::module::Module;
 use super::runner::{Launch, Runner};
 use super::server::Server;
-use super::unit::environment::Environment;
-use super::unit::lookup::Lookup;
-use super::unit::resolver::Unit;
-use super::unit::site::{self, Site};
+use super::state_resolution::environment::Environment;
+use super::state_resolution::lookup::Lookup;
+use super::state_resolution::resolver::Unit;
+use super::state_resolution::site::{self, Site};
 use crate::error::{Error, Result};
 use crate::keys::key_provider::key_version::CurrentVersions;
 use crate::keys::migration::Migration;
 use crate::paths::identity;
 use users::{SelectedFile, Use};
 
-pub use super::unit::gap::Gap;
+pub use super::state_resolution::gap::Gap;
 pub use discovery::Skipped;
 #[doc(hidden)]
 pub use visit::{Schedule, Visited};

@@ -11,9 +11,9 @@ pub mod agent {
     pub use crate::opentofu::agent::secrets::remove_secrets;
     pub use crate::opentofu::agent::{Agent, Client, Options, Session};
     pub use crate::opentofu::server::Server;
-    pub use crate::opentofu::unit::enclosing::SOCKET_VARIABLE;
+    pub use crate::opentofu::state_resolution::enclosing::SOCKET_VARIABLE;
     #[doc(hidden)]
-    pub use crate::opentofu::unit::environment::set_leased;
+    pub use crate::opentofu::state_resolution::environment::set_leased;
 }
 
 /// Runs OpenTofu with keys from an [agent].
@@ -45,9 +45,9 @@ pub mod tofu {
     #[doc(hidden)]
     pub use crate::opentofu::safeguards::{bypass, leftovers, terraform};
     pub use crate::opentofu::safeguards::{diagnosis, guard};
-    pub use crate::opentofu::status::{Status, TeamStatus};
     #[doc(hidden)]
-    pub use crate::opentofu::unit::program;
+    pub use crate::opentofu::state_resolution::program;
+    pub use crate::opentofu::status::{Status, TeamStatus};
 }
 
 /// Determines which states exist, and which configuration protects each of them.
@@ -61,12 +61,12 @@ pub mod unit {
     #[doc(hidden)]
     pub use crate::opentofu::inventory::environments::{Evaluated, environments};
     #[doc(hidden)]
-    pub use crate::opentofu::unit::standalone::{
+    pub use crate::opentofu::state_resolution::standalone::{
         check_printed_values, enclosing_config, find_config, find_config_for_tofu,
         find_state_config, has_enclosing_files, has_nested_config, is_terragrunt_unit, load_config,
         load_config_for_tofu, load_config_without_state, load_nested_config, nested_configs,
         refuse_unsearched_config,
     };
     #[doc(hidden)]
-    pub use crate::opentofu::unit::state_paths::StatePaths;
+    pub use crate::opentofu::state_resolution::state_paths::StatePaths;
 }

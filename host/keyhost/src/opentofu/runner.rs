@@ -23,10 +23,10 @@ use serde_json::Value;
 
 use super::agent::Agent;
 use super::encryption::Encryption;
-use super::unit::command_line::CommandLine;
-use super::unit::environment::Environment;
-use super::unit::program;
-use super::unit::resolver::Unit;
+use super::state_resolution::command_line::CommandLine;
+use super::state_resolution::environment::Environment;
+use super::state_resolution::program;
+use super::state_resolution::resolver::Unit;
 use crate::error::Result;
 use crate::keys::key_provider::key_version::CurrentVersions;
 use crate::keys::migration::Migration;

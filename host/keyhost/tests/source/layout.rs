@@ -23,7 +23,7 @@ fn each_tree_uses_only_those_before_it() {
 fn each_module_of_opentofu_uses_only_those_before_it() {
     let layers = [
         "git",
-        "unit",
+        "state_resolution",
         "defaults",
         "agent",
         "encryption",
@@ -33,7 +33,7 @@ fn each_module_of_opentofu_uses_only_those_before_it() {
         "safeguards",
         "status",
         "rekey",
-        "team",
+        "team_commands",
         "compat",
         "fuzzing",
         "public",

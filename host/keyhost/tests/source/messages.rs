@@ -29,7 +29,7 @@ const ADAPTERS: [&str; 25] = [
     "host/keyhost/src/opentofu/agent/protocol.rs",
     "host/keyhost/src/opentofu/encryption.rs",
     "host/keyhost/src/opentofu/safeguards/diagnosis/finding.rs",
-    "host/keyhost/src/opentofu/team/retire.rs",
+    "host/keyhost/src/opentofu/team_commands/retire.rs",
     "host/native/src/provider.rs",
     "host/sandbox/src/component.rs",
     "host/sandbox/src/component/imports.rs",
@@ -56,7 +56,7 @@ const INDENTING: [&str; 17] = [
     "host/config/src/edit/encryption_editor.rs",
     "host/fuzz/src/lib.rs",
     "host/keyhost/src/opentofu/safeguards/diagnosis/finding.rs",
-    "host/keyhost/src/opentofu/team/setup.rs",
+    "host/keyhost/src/opentofu/team_commands/setup.rs",
     "host/test-support/src/paths.rs",
 ];
 

@@ -21,7 +21,7 @@ use tempfile::TempDir;
 use crate::keys::cache::lock;
 use crate::keys::callbacks::Callbacks;
 use crate::keys::key_provider::registry::Registry;
-use crate::opentofu::team::{NewMember, TeamKey};
+use crate::opentofu::team_commands::{NewMember, TeamKey};
 use crate::{Cache, Config, Inputs, KeyProviders, NoLog};
 
 const CONFIG: &str = r#"encryption {

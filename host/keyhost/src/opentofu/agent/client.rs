@@ -20,9 +20,9 @@ use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::{Purpose, StoredMetadata};
 use crate::keys::key_provider::output::{DecryptionKey, Output};
 use crate::keys::key_provider::remote::RemoteKeys;
-use crate::opentofu::unit::caller::Caller;
-use crate::opentofu::unit::enclosing::SOCKET_VARIABLE;
-use crate::opentofu::unit::environment::Environment;
+use crate::opentofu::state_resolution::caller::Caller;
+use crate::opentofu::state_resolution::enclosing::SOCKET_VARIABLE;
+use crate::opentofu::state_resolution::environment::Environment;
 use crate::paths::identity;
 
 /// A client of the agent, for one configuration.

@@ -21,10 +21,10 @@ use keyhost_secrets::shown_text::sanitize;
 use crate::keys::cache::lock;
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::selection::{self, SELECT_BY_STATE, Setting};
-use crate::opentofu::unit::command_line::CommandLine;
-use crate::opentofu::unit::download::Download;
-use crate::opentofu::unit::environment::Environment;
-use crate::opentofu::unit::standalone::is_terragrunt_unit;
+use crate::opentofu::state_resolution::command_line::CommandLine;
+use crate::opentofu::state_resolution::download::Download;
+use crate::opentofu::state_resolution::environment::Environment;
+use crate::opentofu::state_resolution::standalone::is_terragrunt_unit;
 
 /// A client learns whether its value equals a secret that `exec` hid from it. This delay after each
 /// wrong value makes that a slower test of a passphrase than deriving the key.

@@ -12,10 +12,10 @@ use super::secrets::check_hidden;
 use super::{Agent, Session};
 use crate::error::Result;
 use crate::keys::key_provider::selection::{plain_variables, writer};
-use crate::opentofu::unit::command_line::CommandLine;
-use crate::opentofu::unit::environment::Environment;
-use crate::opentofu::unit::program;
-use crate::opentofu::unit::resolver::Unit;
+use crate::opentofu::state_resolution::command_line::CommandLine;
+use crate::opentofu::state_resolution::environment::Environment;
+use crate::opentofu::state_resolution::program;
+use crate::opentofu::state_resolution::resolver::Unit;
 
 /// How a command uses states.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -11,7 +11,7 @@ use keyhost_secrets::message::Message;
 
 use crate::keys::cache::lock;
 use crate::keys::key_provider::metadata::StoredMetadata;
-use crate::opentofu::unit::caller::Caller;
+use crate::opentofu::state_resolution::caller::Caller;
 
 /// The maximum number of events kept. Beyond it, the oldest event is dropped.
 const MAXIMUM_EVENTS: usize = 4096;

@@ -18,7 +18,7 @@ use super::session::Session;
 use crate::keys::cache::lock;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::prefetch::{prefetch, prefetchable};
-use crate::opentofu::unit::caller::Caller;
+use crate::opentofu::state_resolution::caller::Caller;
 
 /// The maximum size of the metadata that is cached for a state, in bytes. The metadata of
 /// one derivation is under 200 bytes.

@@ -24,8 +24,8 @@ use zeroize::Zeroizing;
 use crate::error::{Blame, Error, Result, failure, plain_failure};
 use crate::keys::credentials::action::CredentialsAction;
 use crate::keys::key_provider::metadata::StoredMetadata;
-use crate::opentofu::unit::caller::Caller;
-use crate::opentofu::unit::loader::Variant;
+use crate::opentofu::state_resolution::caller::Caller;
+use crate::opentofu::state_resolution::loader::Variant;
 use crate::paths::canonical;
 
 /// The protocol version. Requests from keyhost 0.1.0 have no version field and count as version 0,

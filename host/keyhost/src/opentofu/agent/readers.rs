@@ -19,11 +19,11 @@ use crate::keys::readers::Readers;
 use crate::keys::state::drift::CONTEXTS;
 use crate::keys::team::Team;
 use crate::keys::team::error::TeamError;
-use crate::opentofu::unit::backend::MAXIMUM_STATE_SIZE;
-use crate::opentofu::unit::caller::Caller;
-use crate::opentofu::unit::command_line::CommandLine;
-use crate::opentofu::unit::environment::Environment;
-use crate::opentofu::unit::resolver::{Unit, module_suffix};
+use crate::opentofu::state_resolution::backend::MAXIMUM_STATE_SIZE;
+use crate::opentofu::state_resolution::caller::Caller;
+use crate::opentofu::state_resolution::command_line::CommandLine;
+use crate::opentofu::state_resolution::environment::Environment;
+use crate::opentofu::state_resolution::resolver::{Unit, module_suffix};
 
 const SETTING: &str = "refuse_reader_changes";
 

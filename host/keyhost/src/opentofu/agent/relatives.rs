@@ -8,9 +8,9 @@ use super::Agent;
 use super::session::Session;
 use crate::keys::decision::{Circumstances, Key, Relative, decide};
 use crate::keys::migration::Migration;
-use crate::opentofu::unit::loader::Loaded;
-use crate::opentofu::unit::lookup::Origin;
-use crate::opentofu::unit::resolver::Unit;
+use crate::opentofu::state_resolution::loader::Loaded;
+use crate::opentofu::state_resolution::lookup::Origin;
+use crate::opentofu::state_resolution::resolver::Unit;
 
 /// The part of a decision that concerns other configurations.
 #[derive(Default)]

@@ -19,11 +19,11 @@ use super::protocol::{Call, Response};
 use crate::error::Result;
 use crate::keys::cache::lock;
 use crate::keys::key_provider::metadata::StoredMetadata;
-use crate::opentofu::unit::ancestors::Process;
-use crate::opentofu::unit::caller::Caller;
-use crate::opentofu::unit::loader::Loaded;
-use crate::opentofu::unit::lookup::Lookup;
-use crate::opentofu::unit::resolver::{Unit, state_metadata};
+use crate::opentofu::state_resolution::ancestors::Process;
+use crate::opentofu::state_resolution::caller::Caller;
+use crate::opentofu::state_resolution::loader::Loaded;
+use crate::opentofu::state_resolution::lookup::Lookup;
+use crate::opentofu::state_resolution::resolver::{Unit, state_metadata};
 
 /// The `tofu` processes that write, and have not ended.
 #[derive(Default)]

@@ -15,9 +15,9 @@ use keyhost_secrets::message::message;
 
 use super::Agent;
 use crate::error::{Result, UnitError};
-use crate::opentofu::unit::command_line::CommandLine;
-use crate::opentofu::unit::enclosing::Enclosing;
-use crate::opentofu::unit::environment::Environment;
+use crate::opentofu::state_resolution::command_line::CommandLine;
+use crate::opentofu::state_resolution::enclosing::Enclosing;
+use crate::opentofu::state_resolution::environment::Environment;
 use crate::paths::module_name;
 
 /// Removes the variables that hold keyhost's secrets from a command's environment.

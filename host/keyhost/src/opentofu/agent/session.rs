@@ -13,7 +13,7 @@ use crate::keys::decision::{Circumstances, Decision, decide};
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::migration::Migration;
-use crate::opentofu::unit::loader::Loaded;
+use crate::opentofu::state_resolution::loader::Loaded;
 
 self_cell::self_cell!(
     struct Cell {

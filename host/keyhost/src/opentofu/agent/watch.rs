@@ -10,8 +10,8 @@ use super::journal::Journal;
 use crate::error::{Result, failure};
 use crate::keys::cache::lock;
 use crate::keys::state::fields::Fields;
-use crate::opentofu::unit::caller::Caller;
-use crate::opentofu::unit::loader::Loaded;
+use crate::opentofu::state_resolution::caller::Caller;
+use crate::opentofu::state_resolution::loader::Loaded;
 
 /// The error for a state that [`Watch::Allow`] does not allow.
 const NEW_FIELDS: &str = "the state has gained fields since keyhost checked it";

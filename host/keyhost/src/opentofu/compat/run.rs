@@ -16,7 +16,7 @@ use crate::opentofu::agent::protocol::unexpected_response;
 
 pub use super::names::{is_method_key as is_for_runs, metadata_key, provider_name};
 pub use crate::keys::credentials::action::CredentialsAction;
-pub use crate::opentofu::unit::enclosing::SOCKET_VARIABLE as VARIABLE;
+pub use crate::opentofu::state_resolution::enclosing::SOCKET_VARIABLE as VARIABLE;
 
 /// A request to the agent, sent as one JSON value.
 #[derive(Serialize, Deserialize)]

@@ -20,8 +20,8 @@ use crate::keys::external_key_provider::names;
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::migration::Migration;
 use crate::opentofu::agent::readers::may_refuse_reader_changes;
-use crate::opentofu::unit::environment::Environment;
-use crate::opentofu::unit::survey::Survey;
+use crate::opentofu::state_resolution::environment::Environment;
+use crate::opentofu::state_resolution::survey::Survey;
 
 /// Stands for every method name: `exec` and `rekey` store a copy of the metadata under one key.
 const ANY_METHOD: &str = "any";

@@ -15,7 +15,7 @@ use crate::keys::migration::{Migration, OtherMethod};
 use crate::opentofu::agent::Agent;
 use crate::opentofu::agent::invocation::{Invocation, Mode};
 use crate::opentofu::agent::protocol::{NewPlans, Plaintext, RemoteDefault};
-use crate::opentofu::unit::survey::Survey;
+use crate::opentofu::state_resolution::survey::Survey;
 
 /// Each target takes about 700 bytes, and Linux limits an environment variable to 128 KiB.
 const MAXIMUM_OTHER_SOURCES: usize = 100;

@@ -25,7 +25,7 @@ use crate::opentofu::agent::invocation::Invocation;
 use crate::opentofu::agent::protocol::{
     Call, Callback, Decryption, Keys, NewPlans, Plaintext, RemoteDefault, Role,
 };
-use crate::opentofu::unit::loader::Loaded;
+use crate::opentofu::state_resolution::loader::Loaded;
 
 const PROBE: &str = "keyhost_probe";
 

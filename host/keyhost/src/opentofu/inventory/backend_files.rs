@@ -7,9 +7,9 @@ use keyhost_config::Context;
 use keyhost_config::lookup::relative_to;
 
 use super::discovery::Candidate;
-use crate::opentofu::unit::backend::{is_any_option, is_ever_required};
-use crate::opentofu::unit::tree::Listing;
-use crate::opentofu::unit::unreadable::Unreadable;
+use crate::opentofu::state_resolution::backend::{is_any_option, is_ever_required};
+use crate::opentofu::state_resolution::tree::Listing;
+use crate::opentofu::state_resolution::unreadable::Unreadable;
 use crate::paths::absolute;
 
 /// Leaves each module with the backend files that none of its declarations uses or excludes. Besides

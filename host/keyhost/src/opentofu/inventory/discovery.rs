@@ -14,12 +14,12 @@ use super::backend_files;
 use crate::error::{Error, Result, UnitError};
 use crate::opentofu::runner::Runner;
 use crate::opentofu::runner::terragrunt::Terragrunt;
-use crate::opentofu::unit::backend::{Backend, STATE_FILE};
-use crate::opentofu::unit::download::to_logical_path;
-use crate::opentofu::unit::environment::Environment;
-use crate::opentofu::unit::lookup::{Declared, Lookup};
-use crate::opentofu::unit::tree::Listing;
-use crate::opentofu::unit::unreadable::Unreadable;
+use crate::opentofu::state_resolution::backend::{Backend, STATE_FILE};
+use crate::opentofu::state_resolution::download::to_logical_path;
+use crate::opentofu::state_resolution::environment::Environment;
+use crate::opentofu::state_resolution::lookup::{Declared, Lookup};
+use crate::opentofu::state_resolution::tree::Listing;
+use crate::opentofu::state_resolution::unreadable::Unreadable;
 use crate::paths::{canonical, directory_of};
 
 /// Why keyhost skips a directory when it searches for states.

@@ -11,13 +11,13 @@ use keyhost_config::{Config, Context, workspace};
 
 use super::discovery::{Found, search};
 use crate::error::Result;
-use crate::opentofu::unit::backend::Backend;
-use crate::opentofu::unit::enclosing::Enclosing;
-use crate::opentofu::unit::environment::Environment;
-use crate::opentofu::unit::loader::prepare;
-use crate::opentofu::unit::lookup::Lookup;
-use crate::opentofu::unit::site::StateVariables;
-use crate::opentofu::unit::tree::Listing;
+use crate::opentofu::state_resolution::backend::Backend;
+use crate::opentofu::state_resolution::enclosing::Enclosing;
+use crate::opentofu::state_resolution::environment::Environment;
+use crate::opentofu::state_resolution::loader::prepare;
+use crate::opentofu::state_resolution::lookup::Lookup;
+use crate::opentofu::state_resolution::site::StateVariables;
+use crate::opentofu::state_resolution::tree::Listing;
 use crate::paths::identity;
 
 /// A configuration with the variables and the workspace of some of its states.

@@ -14,13 +14,13 @@ use keyhost_secrets::shown_text::sanitize;
 
 use super::backend_files::siblings;
 use crate::error::{Error, Result, UnitError};
-use crate::opentofu::unit::backend::{Backend, STATE_FILE};
-use crate::opentofu::unit::command_line::{CommandLine, TWO_READINGS};
-use crate::opentofu::unit::environment::Environment;
-use crate::opentofu::unit::gap::{Block, FileKind, Gap, Sign, Suggestion, pattern_of};
-use crate::opentofu::unit::lookup::{Declared, Origin};
-use crate::opentofu::unit::site::{Location, Module, Site, StateVariables};
-use crate::opentofu::unit::unreadable::Unreadable;
+use crate::opentofu::state_resolution::backend::{Backend, STATE_FILE};
+use crate::opentofu::state_resolution::command_line::{CommandLine, TWO_READINGS};
+use crate::opentofu::state_resolution::environment::Environment;
+use crate::opentofu::state_resolution::gap::{Block, FileKind, Gap, Sign, Suggestion, pattern_of};
+use crate::opentofu::state_resolution::lookup::{Declared, Origin};
+use crate::opentofu::state_resolution::site::{Location, Module, Site, StateVariables};
+use crate::opentofu::state_resolution::unreadable::Unreadable;
 use crate::paths::{absolute, directory_of, shown};
 
 /// Stands for a file that keyhost cannot name.

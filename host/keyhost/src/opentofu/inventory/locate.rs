@@ -15,10 +15,10 @@ use crate::opentofu::runner::module::Module;
 use crate::opentofu::runner::terragrunt::{Outputs, Rendered};
 use crate::opentofu::runner::{Launch, Runner};
 use crate::opentofu::server::Server;
-use crate::opentofu::unit::command_line::CommandLine;
-use crate::opentofu::unit::gap::Gap;
-use crate::opentofu::unit::site::{self, Location};
-use crate::opentofu::unit::tree::Listing;
+use crate::opentofu::state_resolution::command_line::CommandLine;
+use crate::opentofu::state_resolution::gap::Gap;
+use crate::opentofu::state_resolution::site::{self, Location};
+use crate::opentofu::state_resolution::tree::Listing;
 use crate::paths::canonical;
 
 pub(super) struct Located {

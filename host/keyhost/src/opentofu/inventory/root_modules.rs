@@ -8,9 +8,9 @@ use memchr::memmem;
 
 use super::discovery::{Candidate, Found, search};
 use crate::error::{Error, Result, UnitError};
-use crate::opentofu::unit::environment::Environment;
-use crate::opentofu::unit::lookup::Lookup;
-use crate::opentofu::unit::tree::{Listing, Tree, UNIT_FILES};
+use crate::opentofu::state_resolution::environment::Environment;
+use crate::opentofu::state_resolution::lookup::Lookup;
+use crate::opentofu::state_resolution::tree::{Listing, Tree, UNIT_FILES};
 use crate::paths::canonical;
 
 /// The limit for a file that is searched for `source` arguments.

@@ -15,10 +15,10 @@ use crate::error::{Result, UnitError};
 use crate::keys::cache::lock;
 use crate::opentofu::runner::terragrunt::Outputs;
 use crate::opentofu::runner::variables::evaluated_variables;
-use crate::opentofu::unit::environment::Environment;
-use crate::opentofu::unit::gap::{Sign, Suggestion};
-use crate::opentofu::unit::lookup::Lookup;
-use crate::opentofu::unit::tree::STACK_DIRECTORY;
+use crate::opentofu::state_resolution::environment::Environment;
+use crate::opentofu::state_resolution::gap::{Sign, Suggestion};
+use crate::opentofu::state_resolution::lookup::Lookup;
+use crate::opentofu::state_resolution::tree::STACK_DIRECTORY;
 use crate::paths::{canonical, identity};
 
 /// The result of searching one directory.

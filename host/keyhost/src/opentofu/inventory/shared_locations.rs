@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use super::{Entry, Gap, Inventory, Verdict};
 use crate::error::UnitError;
-use crate::opentofu::unit::gap::Sign;
-use crate::opentofu::unit::resolver::Unit;
+use crate::opentofu::state_resolution::gap::Sign;
+use crate::opentofu::state_resolution::resolver::Unit;
 
 /// Entries that share a location but not a configuration become unknown, because rekeying the
 /// state for one would lock out the other. With one configuration, the later entry gets a gap,

@@ -10,7 +10,7 @@ use crate::keys::migration::{Migration, OtherMethod};
 use crate::keys::team::TeamBlock;
 use crate::opentofu::agent::relatives::relatives_among;
 use crate::opentofu::agent::{Agent, Session};
-use crate::opentofu::unit::resolver::Unit;
+use crate::opentofu::state_resolution::resolver::Unit;
 use crate::paths::{canonical, directory_of};
 
 /// How a module's configurations relate to a key file.

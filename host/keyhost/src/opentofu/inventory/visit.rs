@@ -20,7 +20,7 @@ use crate::opentofu::encryption::Access;
 use crate::opentofu::runner::Runner;
 use crate::opentofu::runner::first_keys::FirstKeys;
 use crate::opentofu::runner::module::{Coverage, InitKeys, Module};
-use crate::opentofu::unit::site::Site;
+use crate::opentofu::state_resolution::site::Site;
 
 /// The settings of [`Inventory::visit`].
 pub struct Schedule<'a> {

@@ -18,7 +18,7 @@ use crate::opentofu::encryption::Encryption;
 use crate::opentofu::runner::module::Module;
 use crate::opentofu::runner::process::{self, Observed};
 use crate::opentofu::runner::scratch::private_directory;
-use crate::opentofu::unit::backend::STATE_FILE;
+use crate::opentofu::state_resolution::backend::STATE_FILE;
 
 /// Dropping it deletes the copy.
 pub(crate) struct SpareCopy(TempDir);

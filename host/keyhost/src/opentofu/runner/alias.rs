@@ -26,9 +26,9 @@ use crate::keys::envelope::Contents;
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::selection::{AWS_WEB_IDENTITY, is_secret, role_without_arn};
 use crate::opentofu::agent::difference::Comparison;
-use crate::opentofu::unit::backend::MAXIMUM_STATE_SIZE;
-use crate::opentofu::unit::environment::Environment;
-use crate::opentofu::unit::program;
+use crate::opentofu::state_resolution::backend::MAXIMUM_STATE_SIZE;
+use crate::opentofu::state_resolution::environment::Environment;
+use crate::opentofu::state_resolution::program;
 
 const TIMEOUT: Duration = Duration::from_secs(15);
 

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::Command;
 
 use super::scratch::Scratch;
-use crate::opentofu::unit::environment::Environment;
+use crate::opentofu::state_resolution::environment::Environment;
 
 pub(super) const GO_GC: &str = "GOGC";
 

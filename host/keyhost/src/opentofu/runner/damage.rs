@@ -9,7 +9,7 @@ use keyhost_secrets::{file, shown_text};
 use super::messages::NOT_JSON;
 use super::process::Finished;
 use crate::keys::envelope::{Contents, EnvelopeError};
-use crate::opentofu::unit::backend::MAXIMUM_STATE_SIZE;
+use crate::opentofu::state_resolution::backend::MAXIMUM_STATE_SIZE;
 
 const RESTORE: &str =
     "move it aside, and then restore the newest copy; see docs/guide/recovery.md#a-damaged-state";

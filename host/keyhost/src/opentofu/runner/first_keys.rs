@@ -15,8 +15,8 @@ use crate::keys::team::Team;
 use crate::keys::team::contents::Contents;
 use crate::keys::team::file::KeyFile;
 use crate::opentofu::agent::readers::access_changes;
-use crate::opentofu::unit::loader::Variant;
-use crate::opentofu::unit::lookup::Lookup;
+use crate::opentofu::state_resolution::loader::Variant;
+use crate::opentofu::state_resolution::lookup::Lookup;
 use crate::paths::canonical;
 
 /// What identifies a new key and its readers.

@@ -31,10 +31,10 @@ use crate::keys::migration::{Migration, OtherMethod};
 use crate::opentofu::agent::journal::Refusals;
 use crate::opentofu::agent::protocol::Expected;
 use crate::opentofu::encryption::{Access, Encryption, Scope};
-use crate::opentofu::unit::backend::Backend;
-use crate::opentofu::unit::neighbour;
-use crate::opentofu::unit::resolver::Unit;
-use crate::opentofu::unit::site::Location;
+use crate::opentofu::state_resolution::backend::Backend;
+use crate::opentofu::state_resolution::neighbour;
+use crate::opentofu::state_resolution::resolver::Unit;
+use crate::opentofu::state_resolution::site::Location;
 use crate::paths::module_name;
 
 pub(crate) use first_read::InitKeys;

@@ -24,8 +24,8 @@ use super::process::{self, Finished};
 use crate::error::{Result, TofuError, failure};
 use crate::opentofu::agent::protocol::{self, Callback, Payload, Response, SOCKET_NAME, listen};
 use crate::opentofu::encryption::Encryption;
-use crate::opentofu::unit::command_line::CommandLine;
-use crate::opentofu::unit::environment::Environment;
+use crate::opentofu::state_resolution::command_line::CommandLine;
+use crate::opentofu::state_resolution::environment::Environment;
 
 /// The argument that marks the `tofu` call that keyhost asked Terragrunt to make. Terragrunt is
 /// killed after that call, so that it runs no hooks for a command that never ran, and copies no

@@ -21,8 +21,8 @@ use zeroize::Zeroizing;
 use super::messages::BACKEND_FILE;
 use crate::error::{Result, TofuError, UnitError};
 use crate::keys::cache::lock;
-use crate::opentofu::unit::backend::{Backend, STATE_FILE};
-use crate::opentofu::unit::site::Site;
+use crate::opentofu::state_resolution::backend::{Backend, STATE_FILE};
+use crate::opentofu::state_resolution::site::Site;
 use crate::paths::canonical;
 
 /// The file that gives a mirror its backend. `tofu` applies override files in the order of their

@@ -30,9 +30,9 @@ use crate::error::{Error, Result, TofuError, failure};
 use crate::keys::cache::lock;
 use crate::opentofu::agent::protocol::Payload;
 use crate::opentofu::encryption::Access;
-use crate::opentofu::unit::caller::Caller;
-use crate::opentofu::unit::site::{self, Location, Site, StateVariables};
-use crate::opentofu::unit::tree::{STACK_DIRECTORY, STACK_FILE, UNIT_FILES};
+use crate::opentofu::state_resolution::caller::Caller;
+use crate::opentofu::state_resolution::site::{self, Location, Site, StateVariables};
+use crate::opentofu::state_resolution::tree::{STACK_DIRECTORY, STACK_FILE, UNIT_FILES};
 use crate::paths::{canonical, shown};
 
 /// Terragrunt removes this file after it has initialized a unit whose source changed.

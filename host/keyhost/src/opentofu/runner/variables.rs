@@ -19,8 +19,8 @@ use super::scratch::disposable_directory;
 use crate::error::{Result, TofuError, failure};
 use crate::keys::key_provider::selection::is_secret;
 use crate::keys::migration::Migration;
-use crate::opentofu::unit::command_line::CommandLine;
-use crate::opentofu::unit::site;
+use crate::opentofu::state_resolution::command_line::CommandLine;
+use crate::opentofu::state_resolution::site;
 use crate::paths::module_name;
 
 const FILE_NAME: &str = "keyhost.tfvars.json";

@@ -28,10 +28,12 @@ use crate::keys::migration::Migration;
 use crate::opentofu::agent::Agent;
 use crate::opentofu::agent::invocation::{Invocation, Mode};
 use crate::opentofu::server::Server;
-use crate::opentofu::unit::backend::{Backend, MAXIMUM_STATE_SIZE, STATE_FILE, is_file_encrypted};
-use crate::opentofu::unit::download::{MARKER, directory_option};
-use crate::opentofu::unit::tree::{Listing, Tree};
-use crate::opentofu::unit::unreadable::Unreadable;
+use crate::opentofu::state_resolution::backend::{
+    Backend, MAXIMUM_STATE_SIZE, STATE_FILE, is_file_encrypted,
+};
+use crate::opentofu::state_resolution::download::{MARKER, directory_option};
+use crate::opentofu::state_resolution::tree::{Listing, Tree};
+use crate::opentofu::state_resolution::unreadable::Unreadable;
 use crate::paths::{canonical, module_name, shown};
 
 /// The words with which a command asks Terragrunt or `tofu` to write a state.

@@ -26,12 +26,12 @@ use crate::opentofu::agent::Agent;
 use crate::opentofu::agent::invocation::Invocation;
 use crate::opentofu::runner::{damage, messages};
 use crate::opentofu::server::decrypt::decrypt_local;
-use crate::opentofu::unit::backend::{self, Backend};
-use crate::opentofu::unit::environment::Environment;
-use crate::opentofu::unit::neighbour;
-use crate::opentofu::unit::passed_over::PassedOver;
-use crate::opentofu::unit::site::Site;
-use crate::opentofu::unit::tree::Listing;
+use crate::opentofu::state_resolution::backend::{self, Backend};
+use crate::opentofu::state_resolution::environment::Environment;
+use crate::opentofu::state_resolution::neighbour;
+use crate::opentofu::state_resolution::passed_over::PassedOver;
+use crate::opentofu::state_resolution::site::Site;
+use crate::opentofu::state_resolution::tree::Listing;
 use crate::paths::canonical;
 
 #[doc(hidden)]

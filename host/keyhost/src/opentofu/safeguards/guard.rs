@@ -16,7 +16,7 @@ use memchr::memmem;
 
 use crate::opentofu::encryption::committed::GUARD_METHOD;
 use crate::opentofu::git;
-use crate::opentofu::unit::tree::{Listing, STACK_DIRECTORY, Tree};
+use crate::opentofu::state_resolution::tree::{Listing, STACK_DIRECTORY, Tree};
 use crate::paths::{canonical, repository};
 
 #[doc(hidden)]

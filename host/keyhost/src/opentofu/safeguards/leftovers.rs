@@ -8,10 +8,10 @@ use keyhost_secrets::message::{Explain, Message, message};
 
 use crate::opentofu::agent::Agent;
 use crate::opentofu::encryption::is_unencrypted;
-use crate::opentofu::unit::backend::{Backend, STATE_FILE};
-use crate::opentofu::unit::neighbour::is_neighbouring_site;
-use crate::opentofu::unit::tree::Tree;
-use crate::opentofu::unit::unreadable::Unreadable;
+use crate::opentofu::state_resolution::backend::{Backend, STATE_FILE};
+use crate::opentofu::state_resolution::neighbour::is_neighbouring_site;
+use crate::opentofu::state_resolution::tree::Tree;
+use crate::opentofu::state_resolution::unreadable::Unreadable;
 use crate::paths::{canonical, module_name, repository};
 
 /// The result of [`search`].

@@ -15,8 +15,8 @@ use crate::opentofu::runner::command;
 use crate::opentofu::runner::messages::{METHOD_FAILED, UNENCRYPTED};
 use crate::opentofu::runner::process::{self, Finished};
 use crate::opentofu::runner::scratch::Scratch;
-use crate::opentofu::unit::backend::Backend;
-use crate::opentofu::unit::program;
+use crate::opentofu::state_resolution::backend::Backend;
+use crate::opentofu::state_resolution::program;
 
 /// A `TF_ENCRYPTION` whose only method always fails. It needs no key, and it prevents writes, which
 /// matters because some backends try to create a missing state when they open it.

@@ -16,7 +16,7 @@ use crate::error::{Result, TofuError};
 use crate::opentofu::agent::invocation::Invocation;
 use crate::opentofu::runner::{messages, process};
 use crate::opentofu::server::Server;
-use crate::opentofu::unit::program;
+use crate::opentofu::state_resolution::program;
 use crate::paths::shown;
 
 /// The name of the program, and of the link to keyhost that stands in for it.

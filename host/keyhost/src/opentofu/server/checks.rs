@@ -16,11 +16,11 @@ use crate::keys::key_provider::selection::writer;
 use crate::opentofu::agent::protocol::{Call, NewPlans, Plaintext, RemoteDefault, Role};
 use crate::opentofu::agent::readers::access_changes;
 use crate::opentofu::agent::{Agent, Session};
-use crate::opentofu::unit::caller::Caller;
-use crate::opentofu::unit::loader::Loaded;
-use crate::opentofu::unit::lookup::Origin;
-use crate::opentofu::unit::resolver::{Unit, module_suffix};
-use crate::opentofu::unit::survey::Survey;
+use crate::opentofu::state_resolution::caller::Caller;
+use crate::opentofu::state_resolution::loader::Loaded;
+use crate::opentofu::state_resolution::lookup::Origin;
+use crate::opentofu::state_resolution::resolver::{Unit, module_suffix};
+use crate::opentofu::state_resolution::survey::Survey;
 use crate::paths::shown;
 
 /// Refuses to read the state of an unidentified Terragrunt dependency if the configuration

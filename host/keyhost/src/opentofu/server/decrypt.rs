@@ -35,9 +35,9 @@ use crate::opentofu::agent::journal::EventKind;
 use crate::opentofu::agent::protocol::{Call, Keys, Plaintext, Role};
 use crate::opentofu::agent::relatives::{Relatives, relatives_among};
 use crate::opentofu::agent::{Agent, Session};
-use crate::opentofu::unit::lookup::Origin;
-use crate::opentofu::unit::neighbour;
-use crate::opentofu::unit::resolver::{Unit, module_suffix, state_metadata};
+use crate::opentofu::state_resolution::lookup::Origin;
+use crate::opentofu::state_resolution::neighbour;
+use crate::opentofu::state_resolution::resolver::{Unit, module_suffix, state_metadata};
 use crate::paths::{canonical, shown};
 
 /// The advice for an encrypted state whose configuration encrypts only plans.

@@ -18,7 +18,7 @@ use crate::keys::team::branch::{self, Outdated};
 use crate::opentofu::agent::difference::{Comparison, SharedVariable, Tofu, effective};
 use crate::opentofu::runner::alias::is_same_key;
 use crate::opentofu::runner::module::Coverage;
-use crate::opentofu::unit::passed_over::PassedOver;
+use crate::opentofu::state_resolution::passed_over::PassedOver;
 use crate::paths::module_name;
 
 const OTHER_ENVIRONMENT: &str = "this command may give a state another environment's key";

@@ -23,10 +23,10 @@ use crate::keys::key_provider::metadata::{LOCATION_KEY, StoredMetadata};
 use crate::keys::key_provider::selection::{self, writer};
 use crate::opentofu::agent::Options;
 use crate::opentofu::agent::readers::saved_plan;
-use crate::opentofu::unit::caller::Caller;
-use crate::opentofu::unit::environment::Environment;
-use crate::opentofu::unit::lookup::Lookup;
-use crate::opentofu::unit::site::Site;
+use crate::opentofu::state_resolution::caller::Caller;
+use crate::opentofu::state_resolution::environment::Environment;
+use crate::opentofu::state_resolution::lookup::Lookup;
+use crate::opentofu::state_resolution::site::Site;
 
 /// The most characters of a record that a message quotes.
 const MAXIMUM_SHOWN_LENGTH: usize = 200;

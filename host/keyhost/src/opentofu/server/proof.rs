@@ -27,12 +27,12 @@ use crate::opentofu::encryption::Encryption;
 use crate::opentofu::runner::messages::find_state;
 use crate::opentofu::runner::module::Module;
 use crate::opentofu::runner::{Launch, Runner};
-use crate::opentofu::unit::backend::Backend;
-use crate::opentofu::unit::command_line::CommandLine;
-use crate::opentofu::unit::environment::Environment;
-use crate::opentofu::unit::program;
-use crate::opentofu::unit::resolver::Unit;
-use crate::opentofu::unit::site::Location;
+use crate::opentofu::state_resolution::backend::Backend;
+use crate::opentofu::state_resolution::command_line::CommandLine;
+use crate::opentofu::state_resolution::environment::Environment;
+use crate::opentofu::state_resolution::program;
+use crate::opentofu::state_resolution::resolver::Unit;
+use crate::opentofu::state_resolution::site::Location;
 
 /// What existing data shows about the key that a command would write it with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -23,7 +23,7 @@ use crate::opentofu::agent::journal::EventKind;
 use crate::opentofu::agent::protocol::{Call, Decryption, HexKey, Keys, Response, Role};
 use crate::opentofu::agent::readers::{check_readers, check_saved_plan, warn_about_readers};
 use crate::opentofu::agent::{Agent, Session};
-use crate::opentofu::unit::caller::Caller;
+use crate::opentofu::state_resolution::caller::Caller;
 
 /// How many sets of stored metadata are kept per directory and workspace. One is not enough,
 /// because `tofu` reads remote states in parallel.

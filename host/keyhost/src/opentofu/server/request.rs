@@ -34,12 +34,12 @@ use crate::opentofu::agent::protocol::{Call, HexKey, Operation, Payload, Request
 use crate::opentofu::agent::running::Run;
 use crate::opentofu::agent::secrets::{check_hidden, enclosing};
 use crate::opentofu::agent::{Agent, Client, Session};
-use crate::opentofu::unit::caller::Caller;
-use crate::opentofu::unit::command_check::check_command;
-use crate::opentofu::unit::loader::Loaded;
-use crate::opentofu::unit::lookup::Lookup;
-use crate::opentofu::unit::resolver::Unit;
-use crate::opentofu::unit::site::StateVariables;
+use crate::opentofu::state_resolution::caller::Caller;
+use crate::opentofu::state_resolution::command_check::check_command;
+use crate::opentofu::state_resolution::loader::Loaded;
+use crate::opentofu::state_resolution::lookup::Lookup;
+use crate::opentofu::state_resolution::resolver::Unit;
+use crate::opentofu::state_resolution::site::StateVariables;
 use crate::paths::{identity, shown};
 
 /// The error for a call that [exceeds its access](Call::exceeds_access).

@@ -18,9 +18,9 @@ use crate::keys::team::branch;
 use crate::opentofu::agent::difference::{Comparison, Tofu};
 use crate::opentofu::agent::readers::access_changes;
 use crate::opentofu::runner::module::{Coverage, Module};
-use crate::opentofu::unit::environment::Environment;
-use crate::opentofu::unit::program;
-use crate::opentofu::unit::state_paths::StatePaths;
+use crate::opentofu::state_resolution::environment::Environment;
+use crate::opentofu::state_resolution::program;
+use crate::opentofu::state_resolution::state_paths::StatePaths;
 
 /// The metadata of a state's old envelope and of its new one, if one method has both keys.
 type Rotation<'a> = Option<(&'a StoredMetadata, &'a StoredMetadata)>;

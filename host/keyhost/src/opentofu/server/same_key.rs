@@ -22,12 +22,12 @@ use crate::opentofu::agent::difference::{Comparison, Tofu, effective};
 use crate::opentofu::agent::protocol::{Call, Role};
 use crate::opentofu::agent::secrets::check_hidden;
 use crate::opentofu::agent::{Agent, Options};
-use crate::opentofu::unit::caller::Caller;
-use crate::opentofu::unit::command_line::CommandLine;
-use crate::opentofu::unit::download::Download;
-use crate::opentofu::unit::environment::Environment;
-use crate::opentofu::unit::loader::Variant;
-use crate::opentofu::unit::resolver::Unit;
+use crate::opentofu::state_resolution::caller::Caller;
+use crate::opentofu::state_resolution::command_line::CommandLine;
+use crate::opentofu::state_resolution::download::Download;
+use crate::opentofu::state_resolution::environment::Environment;
+use crate::opentofu::state_resolution::loader::Variant;
+use crate::opentofu::state_resolution::resolver::Unit;
 use crate::paths::shown;
 
 /// Checks a call that `tofu` makes when it starts, before it has changed anything.

@@ -1,9 +1,9 @@
 //! What a `tofu` command writes, and where.
 
-use crate::opentofu::unit::backend::Backend;
-use crate::opentofu::unit::caller::Caller;
-use crate::opentofu::unit::command_line::CommandLine;
-use crate::opentofu::unit::resolver::Unit;
+use crate::opentofu::state_resolution::backend::Backend;
+use crate::opentofu::state_resolution::caller::Caller;
+use crate::opentofu::state_resolution::command_line::CommandLine;
+use crate::opentofu::state_resolution::resolver::Unit;
 
 /// Whether the command puts data into a state or plan.
 pub(super) fn writes(unit: &Unit, command: &CommandLine) -> bool {

@@ -15,8 +15,8 @@ use crate::keys::key_provider::KeyProviders;
 use crate::keys::migration::Migration;
 use crate::keys::state::fallbacks;
 use crate::opentofu::agent::Agent;
-use crate::opentofu::unit::resolver::Unit;
-use crate::opentofu::unit::survey::Survey;
+use crate::opentofu::state_resolution::resolver::Unit;
+use crate::opentofu::state_resolution::survey::Survey;
 use crate::paths::shown;
 
 /// Describes how a module's own block undermines the team key of its state, if it does.

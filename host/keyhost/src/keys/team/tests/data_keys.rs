@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::{BOB, Checkout, KMS, TEAM, address};
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::readers::RECOVERY_KEY;
-use crate::opentofu::team::NewMember;
+use crate::opentofu::team_commands::NewMember;
 use crate::{Error, TeamError};
 
 fn new_metadata(checkout: &Checkout) -> StoredMetadata {

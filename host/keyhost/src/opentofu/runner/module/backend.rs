@@ -12,7 +12,7 @@ use crate::opentofu::runner::process::{self, Finished};
 use crate::opentofu::runner::scratch::{OVERRIDE_FILE, Scratch};
 use crate::opentofu::runner::variables::Variables;
 use crate::opentofu::runner::version::warn_about_other_version;
-use crate::opentofu::unit::backend::Backend;
+use crate::opentofu::state_resolution::backend::Backend;
 
 pub(super) const INIT: [&str; 3] = ["init", "-no-color", "-get=false"];
 

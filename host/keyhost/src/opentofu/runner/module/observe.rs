@@ -21,7 +21,7 @@ use crate::opentofu::runner::damage;
 use crate::opentofu::runner::lock_wait::LockWait;
 use crate::opentofu::runner::messages::UNLOCK_FAILED;
 use crate::opentofu::runner::process::{self, Finished, Observed};
-use crate::opentofu::unit::neighbour;
+use crate::opentofu::state_resolution::neighbour;
 use crate::paths::module_name;
 
 /// The delay between attempts to lock a state doubles, because each one starts `tofu`.

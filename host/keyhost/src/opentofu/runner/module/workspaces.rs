@@ -14,7 +14,7 @@ use crate::error::Result;
 use crate::keys::cache::lock;
 use crate::opentofu::agent::BackendType;
 use crate::opentofu::runner::messages::{self, LISTING_DENIED, NO_WORKSPACES};
-use crate::opentofu::unit::gap::{Gap, Sign};
+use crate::opentofu::state_resolution::gap::{Gap, Sign};
 
 /// Stands for any workspace but the default one.
 const PLACEHOLDER: &str = "WORKSPACE";

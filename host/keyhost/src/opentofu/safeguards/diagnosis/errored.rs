@@ -15,10 +15,10 @@ use keyhost_config::lookup;
 use super::{Finding, damage_of_local_state};
 use crate::keys::cache::lock;
 use crate::opentofu::agent::Agent;
-use crate::opentofu::unit::backend::is_file_encrypted;
-use crate::opentofu::unit::neighbour::is_neighbouring_site;
-use crate::opentofu::unit::site::Site;
-use crate::opentofu::unit::tree::Tree;
+use crate::opentofu::state_resolution::backend::is_file_encrypted;
+use crate::opentofu::state_resolution::neighbour::is_neighbouring_site;
+use crate::opentofu::state_resolution::site::Site;
+use crate::opentofu::state_resolution::tree::Tree;
 use crate::paths::{canonical, repository};
 
 pub(super) const FILE_NAME: &str = "errored.tfstate";

@@ -8,9 +8,9 @@ use keyhost_secrets::shown_text;
 use super::errored;
 use crate::error::UnitError;
 use crate::opentofu::safeguards::guard;
-use crate::opentofu::unit::neighbour;
-use crate::opentofu::unit::standalone::find_config;
-use crate::opentofu::unit::tree::STACK_FILE;
+use crate::opentofu::state_resolution::neighbour;
+use crate::opentofu::state_resolution::standalone::find_config;
+use crate::opentofu::state_resolution::tree::STACK_FILE;
 use crate::paths::module_name;
 
 /// A problem with a module that the user should know about.

@@ -10,8 +10,8 @@ use tempfile::TempDir;
 use super::{Action, Case, Command, Doubts, Kind, Proof, Result, verdict};
 use crate::keys::key_provider::selection::writer;
 use crate::opentofu::agent::difference::{Comparison, Tofu};
-use crate::opentofu::unit::command_line::CommandLine;
-use crate::opentofu::unit::environment::Environment;
+use crate::opentofu::state_resolution::command_line::CommandLine;
+use crate::opentofu::state_resolution::environment::Environment;
 use crate::{Cache, Config, KeyProviders, NoLog};
 use Verdict::{Allowed, AllowedUnlessStrict, Refused, RefusedIfStrict, Warned};
 

@@ -16,7 +16,7 @@ use crate::keys::team::file::KeyFile;
 use crate::keys::team::member::Holder;
 use crate::keys::team::metadata::Id;
 use crate::opentofu::git;
-use crate::opentofu::team::Selector;
+use crate::opentofu::team_commands::Selector;
 use crate::paths::{repository, shown};
 
 /// What a person can still do. It proves something only if every state also matches its

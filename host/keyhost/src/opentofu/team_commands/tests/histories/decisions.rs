@@ -6,8 +6,8 @@ use crate::keys::team::contents::{Contents, Removal};
 use crate::keys::team::member::{Holder, Member, ProviderKey};
 use crate::keys::team::metadata::GenerationRef;
 use crate::keys::team::notes::Notes;
-use crate::opentofu::team::merge::plan::Plan;
-use crate::opentofu::team::{history, verify};
+use crate::opentofu::team_commands::merge::plan::Plan;
+use crate::opentofu::team_commands::{history, verify};
 
 pub(super) struct Decisions {
     counter: u128,

@@ -29,14 +29,14 @@ use crate::opentofu::git;
 use crate::opentofu::inventory::users::{SelectedFile, Use};
 use crate::opentofu::inventory::{Entry, Gap, Inventory, Location, Verdict};
 use crate::opentofu::runner::module::Module;
+use crate::opentofu::state_resolution::environment::Environment;
+use crate::opentofu::state_resolution::gap::{Sign, Suggestion};
+use crate::opentofu::state_resolution::lookup::Lookup;
+use crate::opentofu::state_resolution::neighbour::is_neighbour;
+use crate::opentofu::state_resolution::resolver::file_metadata;
+use crate::opentofu::state_resolution::state_paths::StatePaths;
+use crate::opentofu::state_resolution::unreadable::Unreadable;
 use crate::opentofu::status::{Status, own_block};
-use crate::opentofu::unit::environment::Environment;
-use crate::opentofu::unit::gap::{Sign, Suggestion};
-use crate::opentofu::unit::lookup::Lookup;
-use crate::opentofu::unit::neighbour::is_neighbour;
-use crate::opentofu::unit::resolver::file_metadata;
-use crate::opentofu::unit::state_paths::StatePaths;
-use crate::opentofu::unit::unreadable::Unreadable;
 use crate::paths::{canonical, directory_of, identity, module_name, repository, shown};
 
 /// A retirement in progress. It holds the key file's write lock.

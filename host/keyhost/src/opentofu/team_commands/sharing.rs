@@ -18,8 +18,8 @@ use crate::keys::team::error::refused;
 use crate::keys::team::file::KeyFile;
 use crate::keys::team::member::{Holder, Member};
 use crate::keys::team::recovery;
-use crate::opentofu::unit::environment::Environment;
-use crate::opentofu::unit::lookup::Lookup;
+use crate::opentofu::state_resolution::environment::Environment;
+use crate::opentofu::state_resolution::lookup::Lookup;
 use crate::paths::{canonical, identity, shown};
 
 impl TeamKey<'_> {

@@ -10,7 +10,7 @@ use super::plan::covers;
 use crate::keys::team::contents::{Contents, Generation, Removal};
 use crate::keys::team::metadata::{GenerationRef, Id};
 use crate::keys::team::notes::Notes;
-use crate::opentofu::team::history;
+use crate::opentofu::team_commands::history;
 
 /// A generation that has to be retired, because a removed holder may know it.
 pub(crate) struct Exposure {

@@ -15,9 +15,9 @@ use crate::error::{Error, UnitError};
 use crate::keys::team::contents::Contents;
 use crate::keys::team::copies;
 use crate::keys::team::file::{HEADER, KeyFile};
-use crate::opentofu::unit::environment::Environment;
-use crate::opentofu::unit::lookup::Lookup;
-use crate::opentofu::unit::tree::Listing;
+use crate::opentofu::state_resolution::environment::Environment;
+use crate::opentofu::state_resolution::lookup::Lookup;
+use crate::opentofu::state_resolution::tree::Listing;
 use crate::paths::{canonical, repository};
 
 /// Leaves room for a byte order mark or a conflict marker before the header.

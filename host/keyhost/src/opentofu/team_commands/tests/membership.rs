@@ -8,7 +8,7 @@ use tempfile::TempDir;
 
 use super::{BOB, SAFE, with_providers, with_team};
 use crate::keys::team::file::KeyFile;
-use crate::opentofu::team::{NewMember, TeamKey};
+use crate::opentofu::team_commands::{NewMember, TeamKey};
 
 const OLD: &str = "00112233445566778899aabbccddeeff";
 const NEW: &str = "ffeeddccbbaa99887766554433221100";

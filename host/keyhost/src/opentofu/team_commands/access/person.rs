@@ -11,7 +11,7 @@ use crate::keys::team::contents::{Contents, Removal};
 use crate::keys::team::error::refused;
 use crate::keys::team::member::{Holder, ProviderKey, suggest_names};
 use crate::keys::team::metadata::Id;
-use crate::opentofu::team::history;
+use crate::opentofu::team_commands::history;
 
 /// The default name of a key from a `recovery` block, which says nothing about its owner.
 const UNNAMED: &str = "recovery";

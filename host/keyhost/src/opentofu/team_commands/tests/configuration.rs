@@ -5,7 +5,7 @@ use std::fs;
 use tempfile::TempDir;
 
 use super::{BOB, SAFE, with_providers};
-use crate::opentofu::team::{Cleanup, NewMember, Setup, TeamKey, is_convertible};
+use crate::opentofu::team_commands::{Cleanup, NewMember, Setup, TeamKey, is_convertible};
 
 const STATIC: &str = r#"key_provider "static" "old" { key = "00112233445566778899aabbccddeeff" }"#;
 

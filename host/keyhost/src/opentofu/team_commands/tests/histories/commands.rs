@@ -19,7 +19,7 @@ use crate::keys::team::Effort;
 use crate::keys::team::file::KeyFile;
 use crate::keys::team::member::{Holder, Member};
 use crate::keys::team::metadata::Id;
-use crate::opentofu::team::{NewMember, TeamKey};
+use crate::opentofu::team_commands::{NewMember, TeamKey};
 use crate::{Cache, Config, Inputs, KeyProviders, NoLog};
 
 const ADMIN: Credentials = Credentials {

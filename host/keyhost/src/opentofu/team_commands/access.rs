@@ -30,12 +30,12 @@ use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::inventory::root_modules::{find_root_modules, find_unused_modules};
 use crate::opentofu::inventory::{Gap, Inventory};
 use crate::opentofu::runner::module::Module;
+use crate::opentofu::state_resolution::environment::Environment;
+use crate::opentofu::state_resolution::gap::Sign;
+use crate::opentofu::state_resolution::lookup::Lookup;
+use crate::opentofu::state_resolution::neighbour::is_neighbour;
+use crate::opentofu::state_resolution::site::StateVariables;
 use crate::opentofu::status::Status;
-use crate::opentofu::unit::environment::Environment;
-use crate::opentofu::unit::gap::Sign;
-use crate::opentofu::unit::lookup::Lookup;
-use crate::opentofu::unit::neighbour::is_neighbour;
-use crate::opentofu::unit::site::StateVariables;
 use crate::paths::{canonical, directory_of, identity, repository, shown};
 
 pub use person::Who;

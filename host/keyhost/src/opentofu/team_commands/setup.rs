@@ -22,10 +22,10 @@ use crate::keys::key_provider::KeyProviders;
 use crate::keys::team::error::refused;
 use crate::keys::team::keys::Key;
 use crate::opentofu::defaults::CONFIG;
-use crate::opentofu::unit::environment::Environment;
-use crate::opentofu::unit::lookup::Lookup;
-use crate::opentofu::unit::survey::Survey;
-use crate::opentofu::unit::tree::Listing;
+use crate::opentofu::state_resolution::environment::Environment;
+use crate::opentofu::state_resolution::lookup::Lookup;
+use crate::opentofu::state_resolution::survey::Survey;
+use crate::opentofu::state_resolution::tree::Listing;
 
 /// The attributes that select the user's credentials, not the key.
 const IDENTITY_ATTRIBUTES: [&str; 2] = ["identity", "identity_file"];
