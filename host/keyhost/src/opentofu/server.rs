@@ -2,17 +2,13 @@
 
 pub(super) mod checks;
 pub(super) mod decrypt;
-pub(super) mod proof;
-pub(super) mod rewrites;
+pub(super) mod key_check;
 
 mod callback;
-mod doubts;
 mod plan_location;
 mod provide;
 mod request;
-mod same_key;
 mod terminal;
-mod verdict;
 mod writes;
 
 use std::ffi::OsString;

@@ -222,7 +222,7 @@ fn convert_types(
 /// Removes the attributes that OpenTofu does not know, and adds those that it requires.
 fn adapt_for_export(address: &Address, attributes: &mut Map<String, Value>) -> Result<()> {
     if address.kind() == "openbao" {
-        // `same_key` checks that `tofu` has this namespace in its environment.
+        // `key_check::tofu_command` checks that `tofu` has this namespace in its environment.
         attributes.remove("namespace");
     }
     if !matches!(address.kind(), "azure_vault" | "gcp_kms") {

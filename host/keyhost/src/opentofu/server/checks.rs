@@ -8,7 +8,7 @@ use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::message::{Explain, message};
 
-use super::proof::Proof;
+use super::key_check::proof::Proof;
 use super::writes::writes;
 use crate::error::{Result, UnitError};
 use crate::keys::key_provider::metadata::StoredMetadata;

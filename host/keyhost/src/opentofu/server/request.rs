@@ -18,9 +18,9 @@ use zeroize::Zeroizing;
 
 use super::checks::{check_dependency, check_plaintext, check_waiting};
 use super::decrypt::decrypt;
+use super::key_check::tofu_command::{check_first_call, check_inputs};
 use super::plan_location;
 use super::provide::provide;
-use super::same_key::{check_first_call, check_inputs};
 use super::writes::writes;
 use crate::error::{Error, Result, UnitError, failure, plain_failure};
 use crate::keys::cache::lock;

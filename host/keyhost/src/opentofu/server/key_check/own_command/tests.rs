@@ -5,10 +5,10 @@ use std::sync::{Arc, Mutex};
 use super::StoredMetadata;
 use crate::keys::cache::lock;
 use crate::keys::callbacks::Callbacks;
-use crate::opentofu::server::verdict::tests::Verdict::{
+use crate::opentofu::server::key_check::verdict::tests::Verdict::{
     self, Allowed, Refused, RefusedIfStrict, Warned,
 };
-use crate::opentofu::server::verdict::tests::{OPAQUE, PBKDF2, Setup};
+use crate::opentofu::server::key_check::verdict::tests::{OPAQUE, PBKDF2, Setup};
 
 /// What a command of keyhost does to a state file.
 #[derive(Clone, Copy, Debug)]

@@ -10,7 +10,6 @@ use keyhost_secrets::message::{Explain, Message, message};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
-use super::Server;
 use crate::error::Result;
 use crate::keys::envelope::Envelope;
 use crate::keys::external_key_provider::metadata::unwrap;
@@ -27,6 +26,7 @@ use crate::opentofu::encryption::Encryption;
 use crate::opentofu::runner::messages::find_state;
 use crate::opentofu::runner::module::Module;
 use crate::opentofu::runner::{Launch, Runner};
+use crate::opentofu::server::Server;
 use crate::opentofu::state_resolution::backend::Backend;
 use crate::opentofu::state_resolution::command_line::CommandLine;
 use crate::opentofu::state_resolution::environment::Environment;

@@ -9,10 +9,8 @@ use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 
 use super::doubts::{Doubts, Kind};
-use super::plan_location::{self, Record};
 use super::proof::{self, Proof};
 use super::verdict::{Action, Case, Command};
-use super::writes::{creates_missing_state, writes, written_backend};
 use crate::error::Result;
 use crate::keys::cache::lock;
 use crate::keys::key_provider::KeyProviders;
@@ -22,6 +20,8 @@ use crate::opentofu::agent::difference::{Comparison, Tofu, effective};
 use crate::opentofu::agent::protocol::{Call, Role};
 use crate::opentofu::agent::secrets::check_hidden;
 use crate::opentofu::agent::{Agent, Options};
+use crate::opentofu::server::plan_location::{self, Record};
+use crate::opentofu::server::writes::{creates_missing_state, writes, written_backend};
 use crate::opentofu::state_resolution::caller::Caller;
 use crate::opentofu::state_resolution::command_line::CommandLine;
 use crate::opentofu::state_resolution::download::Download;
@@ -31,7 +31,7 @@ use crate::opentofu::state_resolution::resolver::Unit;
 use crate::paths::shown;
 
 /// Checks a call that `tofu` makes when it starts, before it has changed anything.
-pub(super) fn check_first_call(
+pub(crate) fn check_first_call(
     agent: &Agent,
     unit: &Unit,
     caller: &Caller,
@@ -58,7 +58,7 @@ pub(super) fn check_first_call(
 
 /// Refuses or warns if the calling `tofu` would select other keys from these providers.
 /// `exported` is the configuration whose blocks it has copies of, if the state leaves keyhost.
-pub(super) fn check_inputs(
+pub(crate) fn check_inputs(
     agent: &Agent,
     unit: &Unit,
     caller: &Caller,
