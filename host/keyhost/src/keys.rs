@@ -21,7 +21,6 @@ pub(crate) mod team;
 pub(crate) mod callbacks;
 pub(crate) mod configured;
 pub(crate) mod decision;
-pub(crate) mod git;
 pub(crate) mod key_provider;
 pub(crate) mod loaded;
 pub(crate) mod method;

@@ -262,6 +262,7 @@ pub mod error;
 pub mod key_provider;
 
 mod built_in;
+mod git;
 mod keys;
 mod kms;
 mod opentofu;

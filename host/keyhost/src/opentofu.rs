@@ -16,7 +16,6 @@ pub(crate) mod state_resolution;
 
 mod agent;
 mod encryption;
-mod git;
 mod safeguards;
 mod server;
 mod status;

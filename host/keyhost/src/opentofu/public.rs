@@ -57,7 +57,7 @@ pub mod tofu {
 pub mod unit {
     pub use crate::error::unit::UnitError;
     #[doc(hidden)]
-    pub use crate::opentofu::git::{is_git_unavailable, is_listed_by_git};
+    pub use crate::git::{is_git_unavailable, is_listed_by_git};
     #[doc(hidden)]
     pub use crate::opentofu::inventory::environments::{Evaluated, environments};
     #[doc(hidden)]

@@ -7,10 +7,11 @@ use std::path::{Path, PathBuf};
 #[test]
 fn each_tree_uses_only_those_before_it() {
     check_layers("keyhost", "", &["paths"], &[]);
+    check_layers("keyhost", "", &["git"], &["paths", "keys/team/file/HEADER"]);
 
     // `Error` wraps the errors of `keys`, so those two are one layer. The root's other names are
     // re-exports, which would hide the tree that an item comes from.
-    let shared = ["paths", "keys", "Error", "Result", "built_in"];
+    let shared = ["paths", "git", "keys", "Error", "Result", "built_in"];
     check_layers(
         "keyhost",
         "",
@@ -22,7 +23,6 @@ fn each_tree_uses_only_those_before_it() {
 #[test]
 fn each_module_of_opentofu_uses_only_those_before_it() {
     let layers = [
-        "git",
         "state_resolution",
         "defaults",
         "agent",

@@ -22,8 +22,8 @@ use keyhost_secrets::shown_text;
 use super::contents::Contents;
 use super::{FILE_NAME, Team};
 use crate::error::{Result, failure, strictly};
+use crate::git;
 use crate::keys::cache::lock;
-use crate::keys::git;
 use crate::keys::key_provider::KeyProviders;
 use remote_versions::parse_concatenated;
 

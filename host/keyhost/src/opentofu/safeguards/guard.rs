@@ -14,8 +14,8 @@ use keyhost_config::outline::Outline;
 use keyhost_secrets::file;
 use memchr::memmem;
 
+use crate::git;
 use crate::opentofu::encryption::committed::GUARD_METHOD;
-use crate::opentofu::git;
 use crate::opentofu::state_resolution::tree::{Listing, STACK_DIRECTORY, Tree};
 use crate::paths::{canonical, repository};
 

@@ -10,8 +10,8 @@ use keyhost_config::lookup::FILE_NAME;
 use keyhost_secrets::file;
 
 use crate::error::UnitError;
+use crate::git;
 use crate::keys::cache::lock;
-use crate::opentofu::git;
 use crate::paths::repository;
 
 const MAXIMUM_FILE_SIZE: usize = 1 << 20;

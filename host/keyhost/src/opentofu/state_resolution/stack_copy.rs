@@ -20,7 +20,7 @@ use keyhost_secrets::message::{Message, message};
 use super::sparse::data_directory;
 use super::tree::{STACK_DIRECTORY, STACK_FILE, UNIT_FILES};
 use crate::error::{Error, Result, UnitError};
-use crate::opentofu::git::{is_git_unavailable, is_listed_by_git, is_submodule};
+use crate::git::{is_git_unavailable, is_listed_by_git, is_submodule};
 use crate::paths::{identity, repository, shown};
 
 /// The attribute that makes a stack generate a unit outside `.terragrunt-stack`.

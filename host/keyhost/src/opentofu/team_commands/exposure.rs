@@ -11,11 +11,11 @@ use keyhost_secrets::message::{Message, message, shell_word};
 use super::TeamKey;
 use super::key_files::{read_all, top_of};
 use crate::error::Result;
+use crate::git;
 use crate::keys::key_provider::provider::NO_SERVICE;
 use crate::keys::team::contents::Contents;
 use crate::keys::team::file::KeyFile;
 use crate::keys::team::member::{Holder, Member};
-use crate::opentofu::git;
 use crate::opentofu::status::TeamStatus;
 use crate::paths::{canonical, directory_of, shown};
 

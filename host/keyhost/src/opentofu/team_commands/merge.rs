@@ -11,11 +11,11 @@ use super::changes::{self, Outcome};
 use super::draft::Draft;
 use super::remove::{Confirm, confirm_revoked};
 use crate::error::{Error, Result};
+use crate::git;
 use crate::keys::team::contents::{Contents, Generation};
 use crate::keys::team::error::{TeamError, refused};
 use crate::keys::team::file::KeyFile;
 use crate::keys::team::member::Member;
-use crate::opentofu::git;
 use plan::Plan;
 
 impl TeamKey<'_> {
@@ -217,7 +217,7 @@ impl TeamKey<'_> {
             )));
         }
 
-        let bytes = git::staged(self.path(), stage).map_err(|cause| {
+        let bytes = git::key_file::staged(self.path(), stage).map_err(|cause| {
             refused(message!(
                 "cannot read {side} version of {name} from Git",
                 cause = cause,

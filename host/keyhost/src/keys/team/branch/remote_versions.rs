@@ -12,7 +12,7 @@ use keyhost_config::lookup::relative;
 use keyhost_secrets::message::{Explain, Message, message, shell_word};
 use keyhost_secrets::shown_text;
 
-use crate::keys::git;
+use crate::git;
 use crate::keys::team::contents::Contents;
 use crate::keys::team::error::{EXEMPT_FROM_FILTER, TeamError};
 use crate::keys::team::file::{HEADER, KeyFile};

@@ -10,12 +10,12 @@ use keyhost_secrets::shown_text::sanitize;
 use super::person::{Person, Who};
 use super::{Access, State, TeamUse};
 use crate::error::{Error, Result};
+use crate::git;
 use crate::keys::team::contents::{Contents, Generation};
 use crate::keys::team::error::TeamError;
 use crate::keys::team::file::KeyFile;
 use crate::keys::team::member::Holder;
 use crate::keys::team::metadata::Id;
-use crate::opentofu::git;
 use crate::opentofu::team_commands::Selector;
 use crate::paths::{repository, shown};
 
@@ -167,7 +167,7 @@ fn committed_versions(
 
     let mut committed = Vec::new();
     for root in roots {
-        let versions = git::key_file_versions(root, &suffixes).unwrap_or_else(|cause| {
+        let versions = git::key_file::all_versions(root, &suffixes).unwrap_or_else(|cause| {
             let gap = message!(
                 "cannot read the earlier versions of the key files from Git",
                 cause = cause
@@ -254,7 +254,7 @@ impl Check<'_> {
             is_exposed = true;
         }
 
-        let head = git::committed_key_file(path).and_then(|bytes| KeyFile::parse(&bytes, "").ok());
+        let head = git::key_file::committed(path).and_then(|bytes| KeyFile::parse(&bytes, "").ok());
         let head = head.as_ref().map(|file| &file.contents);
         self.key_file_limits(path, contents, head);
 

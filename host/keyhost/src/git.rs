@@ -1,0 +1,259 @@
+//! Asks Git what the working tree does not show, without contacting a server.
+//!
+//! A team keeps its key file and its configurations in Git, so the files on disk are not the whole
+//! truth: another branch may have another version of the key file, and a sparse checkout may omit a
+//! module. keyhost also works without Git, so any query can fail. It returns a `Result` if the caller
+//! must tell "no" from "unknown".
+//!
+//! The queries here see files as Git stores them. Only [`key_file`] runs filters.
+
+pub(crate) mod key_file;
+
+use std::collections::HashSet;
+use std::ffi::{OsStr, OsString};
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output, Stdio};
+use std::{env, io};
+
+use keyhost_config::module::is_module_file;
+use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::{env_path, shown_text};
+
+use crate::paths::{canonical, directory_of, repository};
+
+/// The usual remotes' default branches. Only a clone is sure to have recorded the remote's `HEAD`.
+pub(crate) const DEFAULT_BRANCHES: [&str; 6] = [
+    "origin/HEAD",
+    "origin/main",
+    "origin/master",
+    "upstream/HEAD",
+    "upstream/main",
+    "upstream/master",
+];
+
+/// The concatenated versions of some absolute paths on these remote branches, as last fetched. Every
+/// plan waits for this, so it starts only one process. Only the last file's worktree counts.
+///
+/// The text is empty without a worktree or without Git. `None` means that Git failed.
+pub(crate) fn on_remote_branches(files: &[PathBuf], branches: &[&str]) -> Option<String> {
+    let Some(top) = files.last().and_then(|file| worktree(file)) else {
+        return Some(String::new());
+    };
+    let names = files
+        .iter()
+        .filter_map(|file| file.strip_prefix(top).ok()?.to_str());
+
+    let show = "show --ignore-missing --no-patch --no-show-signature --format=";
+    let mut arguments: Vec<_> = show.split(' ').map(String::from).collect();
+    for name in names {
+        for branch in branches {
+            arguments.push(format!("refs/remotes/{branch}:./{name}"));
+        }
+    }
+
+    let Ok(output) = run(top, &arguments) else {
+        return Some(String::new());
+    };
+    let text = stdout(output).ok()?;
+    Some(String::from_utf8_lossy(&text).into_owned())
+}
+
+/// Whether a commit of the current branch has had a file. `None` if the clone's history is incomplete.
+pub(crate) fn was_committed(file: &Path) -> Option<bool> {
+    let top = worktree(file)?;
+    let list = "--literal-pathspecs rev-list --full-history --max-count=1 HEAD --";
+    let mut arguments: Vec<_> = list.split(' ').map(OsStr::new).collect();
+    arguments.push(file.as_os_str());
+    if !output(top, &arguments).ok()?.is_empty() {
+        return Some(true);
+    }
+
+    let is_shallow = output(top, &["rev-parse", "--is-shallow-repository"]).ok()?;
+    is_shallow.starts_with(b"false").then_some(false)
+}
+
+/// Reads `path`, which is relative to `directory`, from the index. Stage 0 has no conflict.
+pub(crate) fn indexed(directory: &Path, path: &Path, stage: u8) -> Option<Vec<u8>> {
+    blob(directory, &format!(":{stage}"), path).ok()
+}
+
+/// Like [`indexed`] for stage 0, but `None` if a filter may make Git store other bytes than the file's.
+pub(crate) fn indexed_unfiltered(directory: &Path, path: &Path) -> Option<Vec<u8>> {
+    let query = ["check-attr", "-z", "filter", "--"].map(OsStr::new);
+    let answer = try_output(directory, &[&query[..], &[path.as_os_str()]].concat())?;
+    if !answer.ends_with(b"\0unspecified\0") && !answer.ends_with(b"\0unset\0") {
+        return None;
+    }
+    indexed(directory, path, 0)
+}
+
+/// Reads a file from the current commit, as Git stores it.
+pub(crate) fn committed(file: &Path) -> Option<Vec<u8>> {
+    blob(&directory_of(file), "HEAD", file.file_name()?.as_ref()).ok()
+}
+
+fn blob(directory: &Path, revision: &str, path: &Path) -> Result<Vec<u8>, Message> {
+    let object = object_name(revision, path);
+    output(
+        directory,
+        &[OsStr::new("cat-file"), OsStr::new("blob"), &object],
+    )
+}
+
+/// Without `./`, Git would resolve the path from the top of the repository.
+fn object_name(revision: &str, path: &Path) -> OsString {
+    let mut object = OsString::from(format!("{revision}:./"));
+    object.push(path);
+    object
+}
+
+/// Whether a `git revert` is in progress in the file's repository.
+pub(crate) fn is_reverting(file: &Path) -> bool {
+    let arguments = ["rev-parse", "--quiet", "--verify", "REVERT_HEAD"];
+    try_output(&directory_of(file), &arguments).is_some()
+}
+
+/// Whether `git ls-files` with `options` lists `path`. Returns `false` if Git fails.
+pub fn is_listed_by_git(path: &Path, options: &[&str]) -> bool {
+    let words = [&["ls-files"], options, &["--"]].concat();
+    let arguments: Vec<_> = words
+        .iter()
+        .map(OsStr::new)
+        .chain(path.file_name())
+        .collect();
+    try_output(&canonical(path.parent().unwrap_or(path)), &arguments)
+        .is_some_and(|list| !list.is_empty())
+}
+
+/// Whether the repository around the absolute directory `top` has it as a submodule. Returns `false`
+/// if Git fails.
+pub(crate) fn is_submodule(top: &Path) -> bool {
+    let (Some(parent), Some(name)) = (top.parent(), top.file_name()) else {
+        return false;
+    };
+    let list = ["--literal-pathspecs", "ls-files", "--stage", "-z", "--"].map(OsStr::new);
+    let entries = try_output(parent, &[&list[..], &[name]].concat()).unwrap_or_default();
+
+    // An ordinary directory has no entry of its own, but one for each tracked file in it.
+    entries.ends_with(&[b"\t", name.as_bytes(), b"\0"].concat())
+}
+
+/// The untracked paths below the absolute directory `top` that Git ignores. A directory stands for
+/// all of its contents. Empty if Git fails.
+pub(crate) fn ignored_paths(top: &Path) -> HashSet<PathBuf> {
+    ignored(top, &["--directory"], &[]).into_iter().collect()
+}
+
+/// The absolute paths that `git ls-files --others --ignored` lists with further `options`. `paths`
+/// narrows the list, unless it is empty.
+pub(crate) fn ignored(top: &Path, options: &[&str], paths: &[PathBuf]) -> Vec<PathBuf> {
+    let list = "--literal-pathspecs ls-files -z --others --ignored --exclude-standard";
+    let arguments: Vec<_> = list
+        .split(' ')
+        .chain(options.iter().copied())
+        .chain(["--"])
+        .map(OsStr::new)
+        .chain(paths.iter().map(|path| path.as_os_str()))
+        .collect();
+
+    try_output(top, &arguments)
+        .unwrap_or_default()
+        .split(|byte| *byte == 0)
+        .filter(|path| !path.is_empty())
+        .map(|path| top.join(OsStr::from_bytes(path)))
+        .collect()
+}
+
+/// Git is not installed, or refuses the repository.
+#[derive(Clone, Copy)]
+pub(crate) struct Unavailable;
+
+/// Finds a module or Terragrunt file that a sparse checkout of `directory` omits.
+pub(crate) fn missing_module(directory: &Path) -> Result<Option<String>, Unavailable> {
+    Ok(omitted(directory, &[])?
+        .into_iter()
+        .find(|path| {
+            let name = path.file_name().unwrap_or_default().to_string_lossy();
+            is_module_file(&name) || name.starts_with("terragrunt.")
+        })
+        .map(|path| path.to_string_lossy().into_owned()))
+}
+
+/// The tracked files below `directory` that a sparse checkout omits, relative to it. `patterns`
+/// narrows the list, unless it is empty.
+pub(crate) fn omitted(directory: &Path, patterns: &[&str]) -> Result<Vec<PathBuf>, Unavailable> {
+    let arguments = [&["ls-files", "-t", "-z", "--"], patterns].concat();
+    let list = try_output(&canonical(directory), &arguments).ok_or(Unavailable)?;
+
+    Ok(list
+        .split(|byte| *byte == 0)
+        .filter_map(|line| line.strip_prefix(b"S "))
+        .map(|path| PathBuf::from(OsStr::from_bytes(path)))
+        .filter(|path| !directory.join(path).exists())
+        .collect())
+}
+
+/// Whether a file is in a repository, even one that Git refuses.
+pub(crate) fn is_in_repository(file: &Path) -> bool {
+    repository(&directory_of(file)).is_some() || env_path::get("GIT_DIR").is_some()
+}
+
+/// Whether a file is in a repository about which [`is_listed_by_git`] gets no answer.
+#[doc(hidden)]
+pub fn is_git_unavailable(file: &Path) -> bool {
+    let directory = directory_of(file);
+    repository(&directory).is_some()
+        && try_output(&directory, &["rev-parse", "--git-dir"]).is_none()
+}
+
+/// Git's error with advice, if Git is installed, but refuses the repository of a file.
+pub(crate) fn refusal(file: &Path) -> Option<Message> {
+    let output = run(worktree(file)?, &["rev-parse", "--git-dir"]).ok()?;
+
+    // Git has one exit status for all refusals, but names this setting in every language.
+    let help = if String::from_utf8_lossy(&output.stderr).contains("safe.directory") {
+        "if the checkout belongs to another user whom you trust, add it to Git's `safe.directory`"
+    } else {
+        "make `git status` work here; a linked worktree or a submodule needs its main repository"
+    };
+    stdout(output).err().map(|error| error.help(help))
+}
+
+/// The top of the worktree that has a path.
+fn worktree(path: &Path) -> Option<&Path> {
+    path.ancestors().find(|top| top.join(".git").exists())
+}
+
+/// Git's standard output, if it ran and succeeded.
+fn try_output(directory: &Path, arguments: &[impl AsRef<OsStr>]) -> Option<Vec<u8>> {
+    output(directory, arguments).ok()
+}
+
+/// Git's standard output, or the first line of its error.
+fn output(directory: &Path, arguments: &[impl AsRef<OsStr>]) -> Result<Vec<u8>, Message> {
+    let output = run(directory, arguments).map_err(|error| message!("cannot run git: {error}"))?;
+    stdout(output)
+}
+
+fn run(directory: &Path, arguments: &[impl AsRef<OsStr>]) -> io::Result<Output> {
+    let mut git = Command::new("git");
+    // Disable fsmonitor and fetching, which both run programs that the repository configures.
+    git.args(["-c", "core.fsmonitor=false"]).args(arguments);
+    git.envs([("GIT_ALLOW_PROTOCOL", "none"), ("GIT_NO_LAZY_FETCH", "1")]);
+    // The hooks of a linked worktree get only `GIT_DIR`, which would make `directory` the top.
+    if env::var_os("GIT_WORK_TREE").is_none() && worktree(directory).is_some() {
+        git.env_remove("GIT_DIR");
+    }
+
+    git.current_dir(directory).stdin(Stdio::null()).output()
+}
+
+fn stdout(output: Output) -> Result<Vec<u8>, Message> {
+    if !output.status.success() {
+        let error = String::from_utf8_lossy(&output.stderr);
+        let first_line = error.lines().next().unwrap_or("git failed");
+        return Err(Message::new(shown_text::sanitize(first_line)));
+    }
+    Ok(output.stdout)
+}
