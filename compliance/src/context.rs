@@ -2,7 +2,7 @@
 //! returns a `String` error, which becomes the reason for skipping the check.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use keyhost_policy::limits::{Limit, Limits};
@@ -12,6 +12,7 @@ use crate::case::example::Example;
 use crate::case::{CaseFile, Cases, Declaration, Declared, EphemeralCase, HelperCase, ProvideCase};
 use crate::generator::{Block, Probe};
 use crate::hosted::HostedComponent;
+use crate::mutex::lock;
 use crate::recorded::Recorded;
 use crate::service::Service;
 use crate::skip::Skip;
@@ -133,14 +134,14 @@ impl<'a> Context<'a> {
 
     pub(crate) fn note_about(&self, declaration: Option<Declaration>, text: &str) {
         let text = shown(text);
-        let mut notes = self.notes.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut notes = lock(&self.notes);
         if notes.iter().all(|(other, _)| *other != text) {
             notes.push((text, declaration));
         }
     }
 
     pub(crate) fn take_notes(&self) -> Vec<(String, Option<Declaration>)> {
-        std::mem::take(&mut self.notes.lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut lock(&self.notes))
     }
 
     pub(crate) fn declared(&self) -> Option<&'a Declared> {

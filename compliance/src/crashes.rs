@@ -1,9 +1,11 @@
 //! Keeps the traps and exceeded limits of a component, to show where a failed check crashed.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 
 use keyhost_policy::log::Crash;
 use keyhost_sandbox::fault::Fault;
+
+use crate::mutex::lock;
 
 /// The maximum number of different traps that are kept.
 const MAXIMUM_TRAPS: usize = 64;
@@ -65,7 +67,7 @@ impl Crashes {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Tests a KMS component without its service, by replaying example exchanges.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, de};
@@ -9,6 +9,7 @@ use serde_json::{Map, Value};
 
 use crate::compare::{self, Difference};
 use crate::mutate::leaves;
+use crate::mutex::lock;
 
 /// The placeholder for the encoded data key in an exchange.
 const KEY: &str = "$KEY";
@@ -181,7 +182,7 @@ impl Replay {
             ));
         };
 
-        let mut key = self.key.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut key = lock(&self.key);
         if let Some(sent) = find_key(&exchange.request, &request) {
             sent.clone_into(&mut key);
         }
@@ -195,9 +196,6 @@ impl Replay {
     /// The plaintext data key of the last wrap request, encoded as in that request. Before any wrap
     /// request, it is `EXAMPLE_KEY`.
     pub(crate) fn key(&self) -> String {
-        self.key
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone()
+        lock(&self.key).clone()
     }
 }

@@ -30,6 +30,7 @@ mod hosted;
 mod interruption;
 mod leak;
 mod mutate;
+mod mutex;
 mod recorded;
 mod service;
 mod simulation;

@@ -3,7 +3,7 @@
 
 use std::cell::RefCell;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use keyhost_sandbox::observer::{Observer, Outage};
 use serde_json::Value;
@@ -11,6 +11,7 @@ use serde_json::Value;
 use crate::case::example::Example;
 use crate::case::http::Sent;
 use crate::mock::{self, Mock};
+use crate::mutex::lock;
 use crate::simulation::{self, Script};
 use crate::untrusted::truncate;
 
@@ -197,7 +198,7 @@ impl Service {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.state)
     }
 }
 

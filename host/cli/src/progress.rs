@@ -2,12 +2,13 @@
 
 use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 
 use indicatif::{ProgressBar, ProgressStyle};
 use keyhost_secrets::{terminal, threads};
 
 use crate::files;
+use crate::mutex::lock;
 
 /// The bar that is currently shown. It is hidden while a prompt or message uses the terminal.
 static VISIBLE: Mutex<Option<ProgressBar>> = Mutex::new(None);
@@ -77,5 +78,5 @@ fn suspend(action: &mut dyn FnMut()) {
 }
 
 fn visible() -> MutexGuard<'static, Option<ProgressBar>> {
-    VISIBLE.lock().unwrap_or_else(PoisonError::into_inner)
+    lock(&VISIBLE)
 }

@@ -5,7 +5,7 @@ mod relay;
 use std::collections::BTreeSet;
 use std::io::{IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 
 use keyhost::log_file;
 use keyhost_policy::log::{Crash, Level, LogSink};
@@ -16,6 +16,7 @@ use crate::advice::{self, Advice};
 use crate::cli::LogLevel;
 use crate::color::Color;
 use crate::error::with_help;
+use crate::mutex::lock;
 
 static COPIES_WARNINGS: AtomicBool = AtomicBool::new(false);
 static COPIES_ERRORS: AtomicBool = AtomicBool::new(false);
@@ -53,7 +54,7 @@ fn print_or_hold(warning: String) {
 }
 
 fn held_warnings() -> MutexGuard<'static, Option<Vec<String>>> {
-    HELD_WARNINGS.lock().unwrap_or_else(PoisonError::into_inner)
+    lock(&HELD_WARNINGS)
 }
 
 /// Makes later warnings reach the user, for a command whose parent process hides standard error.
@@ -105,10 +106,7 @@ pub(crate) fn warning(message: &Message) {
 pub(crate) fn warning_once(message: &str) {
     static PRINTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
 
-    let is_new = PRINTED
-        .lock()
-        .unwrap_or_else(PoisonError::into_inner)
-        .insert(message.to_owned());
+    let is_new = lock(&PRINTED).insert(message.to_owned());
     if is_new {
         warning(&Message::parse(message));
     }
@@ -222,7 +220,7 @@ impl LogSink for StderrLog {
         append_to_log(&text);
 
         if log_level == LogLevel::Error {
-            let mut last = self.error.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut last = lock(&self.error);
             if *last == text {
                 return;
             }

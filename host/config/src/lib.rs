@@ -13,6 +13,7 @@ mod config;
 mod edit;
 mod language;
 mod load;
+mod mutex;
 mod parse;
 mod tofu_module;
 

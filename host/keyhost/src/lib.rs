@@ -265,6 +265,7 @@ mod built_in;
 mod git;
 mod keys;
 mod kms;
+mod mutex;
 mod opentofu;
 mod paths;
 

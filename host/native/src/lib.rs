@@ -12,6 +12,8 @@
 
 pub mod cloud;
 mod files;
+#[cfg(any(feature = "age", feature = "http"))]
+mod mutex;
 mod prompter;
 mod provider;
 mod recipient;

@@ -6,7 +6,7 @@ mod login;
 mod server;
 
 use std::collections::HashSet;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
+use crate::mutex::lock;
 use crate::provider::{self, Error, KeyProvider, Native, NewKey, Result, Settings};
 use crate::remote::{self, data_key};
 use server::Server;
@@ -179,7 +180,7 @@ impl OpenBao {
     }
 
     fn bound(&self) -> MutexGuard<'_, HashSet<String>> {
-        self.bound.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.bound)
     }
 }
 

@@ -12,6 +12,7 @@ pub mod engine;
 pub mod fault;
 mod host_api;
 mod meter;
+mod mutex;
 mod network;
 pub mod observer;
 pub mod plugins;

@@ -25,5 +25,6 @@ pub mod threads;
 
 mod compat;
 mod memory;
+mod mutex;
 
 pub use compat::watched;

@@ -5,8 +5,10 @@
 
 use std::panic::resume_unwind;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::thread::{Builder, Scope, available_parallelism, scope};
+
+use crate::mutex::lock;
 
 /// Starts `work` on a new thread, and returns a closure that waits for its result. If no thread
 /// could be started, the closure runs `work` itself.
@@ -17,7 +19,7 @@ pub fn begin<'scope, T: Send + 'scope>(
     let pending = Arc::new(Mutex::new(Some(work)));
     let shared = Arc::clone(&pending);
     let run_once = move || {
-        let work = shared.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let work = lock(&shared).take();
         work.map(|work| work())
     };
 

@@ -6,6 +6,7 @@
 mod embedded;
 mod error;
 mod memory;
+mod mutex;
 mod nowhere;
 #[cfg(feature = "redis")]
 mod redis;

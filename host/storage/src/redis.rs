@@ -6,7 +6,7 @@ mod tests;
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 use std::{fmt, mem};
 
@@ -20,6 +20,7 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use crate::error::{MAXIMUM_VALUE_LENGTH, StorageError, check_length};
+use crate::mutex::lock;
 use crate::storage::Storage;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -143,17 +144,13 @@ impl RedisStorage {
 
         // Reuse the connection only after a success. After an error, a late response could be
         // mistaken for the next command's.
-        *self.idle.lock().unwrap_or_else(PoisonError::into_inner) = Some(connection);
+        *lock(&self.idle) = Some(connection);
         Ok(response)
     }
 
     /// Returns the idle connection if it is still alive, or opens a new one.
     fn connection(&self) -> Result<Connection, StorageError> {
-        let idle = self
-            .idle
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .take();
+        let idle = lock(&self.idle).take();
 
         // Check the connection first instead of retrying, because a write must not be sent twice.
         if let Some(mut connection) = idle

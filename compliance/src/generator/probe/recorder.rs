@@ -1,11 +1,12 @@
 //! Records what a component does through host functions, and chooses its random bytes.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 
 use keyhost_sandbox::observer::Observer;
 use keyhost_secrets::sha256::Digest;
 
 use crate::generator::request::Request;
+use crate::mutex::lock;
 
 /// Where unusual bytes go in a salt.
 #[derive(Clone, Copy)]
@@ -88,7 +89,7 @@ impl Recorder {
     }
 
     fn record(&self) -> MutexGuard<'_, Record> {
-        self.record.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.record)
     }
 
     /// Records log or error messages.

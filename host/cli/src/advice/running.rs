@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;
 use std::path::{Path, PathBuf};
-use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
+use std::sync::{LazyLock, Mutex, MutexGuard};
 
 use keyhost::team::Selector;
 use keyhost::tofu::{Invocation, program};
@@ -15,6 +15,7 @@ use super::{Advice, WORKSPACE, is_pipe, variable_of};
 use crate::cli::team::TeamCommand;
 use crate::cli::values::{method_name, variable};
 use crate::cli::{Cli, Command, Exec, Global, Modules};
+use crate::mutex;
 use crate::operands::in_shell;
 
 /// The environment variable in which `exec` passes on its [`Advice`], as JSON.
@@ -220,7 +221,7 @@ impl Advice {
 }
 
 fn lock() -> MutexGuard<'static, Advice> {
-    CURRENT.lock().unwrap_or_else(PoisonError::into_inner)
+    mutex::lock(&CURRENT)
 }
 
 fn inherited() -> Option<Advice> {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 
 use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::secret::Secret;
@@ -18,6 +18,7 @@ use crate::load::inputs::OWN_PREFIX;
 use crate::load::secret_source::{KeySecret, SecretSource};
 use crate::load::source_map::Sources;
 use crate::load::workspace;
+use crate::mutex::lock;
 use crate::parse::document::{Attribute, Expression};
 use crate::parse::reference;
 use crate::source::{ConfigError, Span};
@@ -83,11 +84,7 @@ impl Scope {
 
     /// A copy in which the variable `name` has another value. Other secrets are not read again.
     fn with_value(&self, name: &str, value: Value) -> Self {
-        let mut variables = self
-            .variables
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone();
+        let mut variables = lock(&self.variables).clone();
         variables.insert(name.to_owned(), value);
 
         Self {
@@ -187,11 +184,7 @@ impl<'a> Evaluator<'a> {
 
     /// Evaluates an expression. First evaluates and caches the local values that it depends on.
     pub(crate) fn value(self, value: &Expression) -> Result<Value, ConfigError> {
-        let mut locals = self
-            .scope
-            .locals
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut locals = lock(&self.scope.locals);
 
         // No local value has an empty name, so that name denotes the expression itself.
         let named = |name: &str| self.scope.symbols.locals.get(name).unwrap_or(value);
@@ -272,11 +265,7 @@ impl<'a> Evaluator<'a> {
         self,
         is_used: impl Fn(&str) -> bool,
     ) -> Result<BTreeMap<String, Value>, ConfigError> {
-        let mut values = self
-            .scope
-            .variables
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut values = lock(&self.scope.variables);
 
         for (name, variable) in &self.scope.symbols.variables {
             if let Some((source, span)) = &variable.source
@@ -404,11 +393,7 @@ impl<'a> Evaluator<'a> {
         let directory = self.sources.context.working_directory.as_deref();
         let _access = files::Access::enter(directory, &self.sources.data_files);
 
-        let mut costs = self
-            .scope
-            .costs
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut costs = lock(&self.scope.costs);
         let Costs { total, each } = &mut *costs;
         let cost = each.entry((value.span.start, value.span.end)).or_default();
         let others = *total - *cost;

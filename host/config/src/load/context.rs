@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 
 use keyhost_secrets::message::{Explain, Message};
@@ -14,6 +14,7 @@ use zeroize::Zeroizing;
 use super::inputs::Rank;
 use super::read::read;
 use super::secret_source::SecretSource;
+use crate::mutex::lock;
 use crate::parse::layout::VARIABLES_FILE;
 use crate::parse::syntax::Syntax;
 use crate::source::{ConfigError, Source};
@@ -194,10 +195,6 @@ impl Context {
         outputs.insert(command.clone(), output.clone().into());
         Ok(output)
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// The change time (`ctime`) of a regular file. It is used instead of the modification time, which

@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 
 use keyhost_secrets::file;
 use keyhost_secrets::sha256::Digest;
+
+use crate::mutex::lock;
 
 /// The largest file that is hashed, in bytes. It exceeds the size limit of any file of secrets or
 /// recipients.
@@ -21,14 +23,14 @@ impl WatchList {
     /// Records the file's current digest, unless it is already watched. Call this before reading
     /// the file, so that no change is missed.
     pub(crate) fn add(&self, path: &Path) {
-        let mut files = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut files = lock(&self.0);
         files
             .entry(path.to_owned())
             .or_insert_with(|| version(path));
     }
 
     pub(crate) fn has_changed(&self) -> bool {
-        let files = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let files = lock(&self.0);
         files.iter().any(|(path, known)| version(path) != *known)
     }
 }

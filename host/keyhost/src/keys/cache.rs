@@ -1,7 +1,9 @@
 //! A bounded single-flight cache: concurrent requests for one value compute it once.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
+
+use crate::mutex::lock;
 
 /// The maximum number of entries. Cache keys come from untrusted metadata, so an attacker could
 /// otherwise grow the cache without limit.
@@ -54,11 +56,6 @@ impl<K: Clone + PartialEq, V: Clone> Cache<K, V> {
         entries.push_back((key, Arc::clone(&slot)));
         slot
     }
-}
-
-/// Locks a mutex and ignores poisoning. Use it only for data that stays valid if a holder panics.
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

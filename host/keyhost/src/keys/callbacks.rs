@@ -9,7 +9,7 @@ use keyhost_native::{Prompter, Reply};
 use keyhost_secrets::message::Message;
 use keyhost_secrets::secret::Secret;
 
-use super::cache::lock;
+use crate::mutex::lock;
 
 /// The user interface of a program that embeds keyhost.
 ///

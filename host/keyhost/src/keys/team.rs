@@ -30,11 +30,12 @@ use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 use serde_json::Value;
 
-use super::cache::{Cache, lock};
+use super::cache::Cache;
 use super::key_provider::KeyProviders;
 use super::key_provider::registry::ProviderType;
 use super::key_provider::resolve::ProviderBlocks;
 use crate::error::{Error, Result};
+use crate::mutex::lock;
 use error::TeamError;
 use file::KeyFile;
 use keys::PrivateKeys;

@@ -21,7 +21,7 @@ use keyhost_secrets::sha256::Digest;
 
 use super::attributes::{is_set, string};
 use super::error::Error;
-use crate::keys::cache::lock;
+use crate::mutex::lock;
 use login::Login;
 use scheme::Scheme;
 use signer::Signer;

@@ -6,12 +6,14 @@ use std::path::{Path, PathBuf};
 
 #[test]
 fn each_tree_uses_only_those_before_it() {
-    check_layers("keyhost", "", &["paths"], &[]);
+    check_layers("keyhost", "", &["mutex", "paths"], &[]);
     check_layers("keyhost", "", &["git"], &["paths", "keys/team/file/HEADER"]);
 
     // `Error` wraps the errors of `keys`, so those two are one layer. The root's other names are
     // re-exports, which would hide the tree that an item comes from.
-    let shared = ["paths", "git", "keys", "Error", "Result", "built_in"];
+    let shared = [
+        "mutex", "paths", "git", "keys", "Error", "Result", "built_in",
+    ];
     check_layers(
         "keyhost",
         "",
@@ -48,6 +50,7 @@ fn each_module_of_opentofu_uses_only_those_before_it() {
 #[test]
 fn each_module_of_the_config_crate_uses_only_those_before_it() {
     let layers = [
+        "mutex",
         "source",
         "parse",
         "load",
@@ -65,6 +68,7 @@ fn each_module_of_the_config_crate_uses_only_those_before_it() {
 #[test]
 fn each_module_of_the_compliance_crate_uses_only_those_before_it() {
     let layers = [
+        "mutex",
         "untrusted",
         "finding",
         "skip",
@@ -101,6 +105,7 @@ fn each_module_of_the_compliance_crate_uses_only_those_before_it() {
 #[test]
 fn each_module_of_the_program_uses_only_those_before_it() {
     let layers = [
+        "mutex",
         "allocator",
         "background",
         "color",

@@ -17,7 +17,7 @@ use std::os::unix::ffi::OsStringExt;
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::{env, fs, iter, mem};
 
 use age::DecryptError;
@@ -31,6 +31,7 @@ use keyhost_secrets::{file, shown_text, terminal};
 use super::members::SECRET_PREFIX;
 use super::text::one_line;
 use super::wrapped_key::{WrappedKey, damaged};
+use crate::mutex::lock;
 use crate::prompter::{Prompter, default_prompter};
 use crate::provider::{Error, Result};
 use prompt::Decrypted;
@@ -128,7 +129,7 @@ impl Identities {
     /// `prompter`.
     #[doc(hidden)]
     pub fn load_with(&self, prompter: &Arc<dyn Prompter>) -> Result<()> {
-        let mut sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut sources = lock(&self.sources);
         for (source, loaded) in sources.iter_mut().filter(|(_, loaded)| loaded.is_none()) {
             let unusable = |reason: Message| {
                 Error::AccessDenied(
@@ -190,7 +191,7 @@ impl Identities {
     /// After a search for `tags` that found nothing, whether the user may have a key that it could
     /// not read. An absent or empty file has none.
     pub(super) fn has_unread_key(&self, tags: &[String]) -> bool {
-        let sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
+        let sources = lock(&self.sources);
         let is_other_key = |path: &PathBuf| {
             self.is_default
                 && path.with_added_extension("pub").is_file()
@@ -216,7 +217,7 @@ impl Identities {
         prompter: &Arc<dyn Prompter>,
         attempt: impl Fn(&PrivateKey) -> Attempt<T>,
     ) -> Result<T> {
-        let mut sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut sources = lock(&self.sources);
         let mut sops_keys = Vec::new();
         if self.is_default {
             sops_keys = sops::keys();
@@ -528,7 +529,7 @@ fn read(path: &Path) -> io::Result<Secret> {
         return read();
     }
 
-    let mut pipes = PIPES.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut pipes = lock(&PIPES);
     let id = (metadata.dev(), metadata.ino());
     if let Some(bytes) = pipes.get(&id) {
         return Ok(bytes.clone());

@@ -1,6 +1,6 @@
 //! AWS credentials: resolved by the AWS SDK, and then exchanged for the block's roles.
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::{Duration, SystemTime};
 
 use aws_config::profile::{ProfileFileCredentialsProvider, ProfileSet};
@@ -21,6 +21,7 @@ use super::role::{Role, Roles};
 use super::shared_files::expand;
 use super::{service, transport};
 use crate::files::read_credential;
+use crate::mutex::lock;
 use crate::provider::{Error, Result, Settings};
 use crate::remote::{exposed, variable};
 
@@ -107,7 +108,7 @@ impl Account {
 
     /// Returns the cached credentials, or fetches new ones if they are stale.
     pub(super) fn credentials(&self) -> Result<Credentials> {
-        let mut cached = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cached = lock(&self.cached);
         let now = SystemTime::now();
         if let Some((refresh_at, credentials)) = &*cached
             && now < *refresh_at

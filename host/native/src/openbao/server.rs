@@ -1,7 +1,7 @@
 //! Authenticated requests to the server.
 
 use std::fmt;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use keyhost_http::{Client, Request, Response, StatusCode, path_segment, without_userinfo};
@@ -15,6 +15,7 @@ use serde_json::Value;
 use super::environment::{self, full_name, variable};
 use super::login::{Login, Role};
 use crate::files::read_credential;
+use crate::mutex::lock;
 use crate::provider::{Error, RESTART_AFTER_LOGIN, Result, Settings, TRY_LATER};
 use crate::remote;
 
@@ -166,7 +167,7 @@ impl Server {
 
     /// Returns the current token, after logging in if there is none or it was `denied`.
     fn role_token(&self, role: &Role, denied: Option<&Secret>) -> Result<Secret> {
-        let mut issued = self.issued.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut issued = lock(&self.issued);
         if let Some(token) = issued.last()
             && Some(token) != denied
         {
@@ -209,7 +210,7 @@ impl Server {
     }
 
     fn revoke_issued_tokens(&self) -> Result<()> {
-        let issued = self.issued.lock().unwrap_or_else(PoisonError::into_inner);
+        let issued = lock(&self.issued);
         for token in issued.iter() {
             let request = self
                 .request("auth/token/revoke-self")?

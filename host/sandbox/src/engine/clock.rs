@@ -1,11 +1,13 @@
 //! Advances the engines' epochs while guests run.
 
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
 use std::time::Duration;
 
 use wasmtime::Engine;
+
+use crate::mutex::lock;
 
 /// How often the epoch advances, which is the resolution of deadlines.
 pub(crate) const TICK: Duration = Duration::from_millis(5);
@@ -61,7 +63,7 @@ impl Clock {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.state)
     }
 }
 

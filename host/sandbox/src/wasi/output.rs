@@ -1,6 +1,6 @@
 //! A bounded buffer for a guest's standard output and standard error, kept until its call ends.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use keyhost_policy::limits::LimitExceeded;
@@ -9,6 +9,8 @@ use tokio::io::{AsyncWrite, empty};
 use wasmtime_wasi::async_trait;
 use wasmtime_wasi::cli::{IsTerminal, StdoutStream};
 use wasmtime_wasi::p2::{OutputStream, Pollable, StreamError, StreamResult};
+
+use crate::mutex::lock;
 
 /// The maximum size of one write, in bytes.
 const MAXIMUM_WRITE: usize = 4096;
@@ -50,7 +52,7 @@ impl Output {
     }
 
     fn add(&self, level: Level, bytes: &[u8]) -> Result<(), LimitExceeded> {
-        let mut buffer = self.buffer.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut buffer = lock(&self.buffer);
 
         let last = buffer.segments.last().map(|(last, _)| *last);
         let overhead = if last == Some(level) {
@@ -73,7 +75,7 @@ impl Output {
 
     /// The non-blank lines.
     pub(super) fn lines(&self) -> Vec<(Level, String)> {
-        let buffer = self.buffer.lock().unwrap_or_else(PoisonError::into_inner);
+        let buffer = lock(&self.buffer);
 
         let mut lines = Vec::new();
         for (level, segment) in &buffer.segments {

@@ -1,11 +1,12 @@
 //! Fake resources for unit tests, which record their calls and have configurable outcomes.
 
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
 
 use keyhost_test_support::eventually;
 use serde_json::{Map, Value, json};
 
+use crate::mutex::lock;
 use crate::{
     Attribute, AttributeType, Diagnostic, EphemeralResources, Lease, Opened, ResourceType, Role,
 };
@@ -47,7 +48,7 @@ impl Fake {
     }
 
     fn lock(&self) -> std::sync::MutexGuard<'_, Vec<String>> {
-        self.calls.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.calls)
     }
 
     fn call(&self, call: String, outcome: Outcome) -> Result<(), Vec<Diagnostic>> {

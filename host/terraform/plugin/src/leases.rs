@@ -9,7 +9,7 @@
 //! it together take 10 s. Both therefore run in their own tasks, which can outlast the response.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, SystemTime};
 
 use serde_json::{Map, Value};
@@ -19,6 +19,7 @@ use tokio::time::timeout;
 
 use crate::calls::blocking;
 use crate::diagnostic::{Diagnostic, Severity, ensure_error};
+use crate::mutex::lock;
 use crate::options::Options;
 use crate::resources::{self, EphemeralResources};
 
@@ -371,7 +372,7 @@ impl Leases {
     }
 
     fn lock(&self) -> MutexGuard<'_, Vec<Arc<Lease>>> {
-        self.all.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.all)
     }
 
     fn log_all(&self, type_name: &str, diagnostics: &[Diagnostic]) {
@@ -478,7 +479,7 @@ impl Lease {
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<LeaseState>> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.state)
     }
 }
 

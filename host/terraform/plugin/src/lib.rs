@@ -12,6 +12,7 @@ mod diagnostic;
 #[cfg(test)]
 mod fake;
 mod leases;
+mod mutex;
 mod options;
 mod proto;
 mod resources;

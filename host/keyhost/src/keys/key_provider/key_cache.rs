@@ -13,7 +13,8 @@ use super::metadata::StoredMetadata;
 use super::output::Output;
 use super::provider::Response;
 use crate::error::{Error, Result};
-use crate::keys::cache::{Cache, lock};
+use crate::keys::cache::Cache;
+use crate::mutex::lock;
 
 /// The keys that were derived, unwrapped or generated so far.
 #[derive(Default)]

@@ -23,8 +23,8 @@ use super::contents::Contents;
 use super::{FILE_NAME, Team};
 use crate::error::{Result, failure, strictly};
 use crate::git;
-use crate::keys::cache::lock;
 use crate::keys::key_provider::KeyProviders;
+use crate::mutex::lock;
 use remote_versions::parse_concatenated;
 
 /// What a checkout lacks.

@@ -18,9 +18,9 @@ use keyhost_native::{KeyProvider, NewKey, Reply};
 use keyhost_secrets::secret::Secret;
 use tempfile::TempDir;
 
-use crate::keys::cache::lock;
 use crate::keys::callbacks::Callbacks;
 use crate::keys::key_provider::registry::Registry;
+use crate::mutex::lock;
 use crate::opentofu::team_commands::{NewMember, TeamKey};
 use crate::{Cache, Config, Inputs, KeyProviders, NoLog};
 

@@ -18,9 +18,9 @@ use keyhost_config::reference::Address;
 use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::shown_text::sanitize;
 
-use crate::keys::cache::lock;
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::selection::{self, SELECT_BY_STATE, Setting};
+use crate::mutex::lock;
 use crate::opentofu::state_resolution::command_line::CommandLine;
 use crate::opentofu::state_resolution::download::Download;
 use crate::opentofu::state_resolution::environment::Environment;

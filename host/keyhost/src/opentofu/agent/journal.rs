@@ -9,8 +9,8 @@ use std::time::SystemTime;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::message::Message;
 
-use crate::keys::cache::lock;
 use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::mutex::lock;
 use crate::opentofu::state_resolution::caller::Caller;
 
 /// The maximum number of events kept. Beyond it, the oldest event is dropped.

@@ -15,9 +15,9 @@ use keyhost_secrets::threads::cores;
 use super::Agent;
 use super::invocation::Invocation;
 use super::session::Session;
-use crate::keys::cache::lock;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::prefetch::{prefetch, prefetchable};
+use crate::mutex::lock;
 use crate::opentofu::state_resolution::caller::Caller;
 
 /// The maximum size of the metadata that is cached for a state, in bytes. The metadata of

@@ -8,8 +8,8 @@ use keyhost_secrets::secret::Secret;
 
 use super::journal::Journal;
 use crate::error::{Result, failure};
-use crate::keys::cache::lock;
 use crate::keys::state::fields::Fields;
+use crate::mutex::lock;
 use crate::opentofu::state_resolution::caller::Caller;
 use crate::opentofu::state_resolution::loader::Loaded;
 

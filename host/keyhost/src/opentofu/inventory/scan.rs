@@ -12,7 +12,7 @@ use super::units::{self, Evaluated};
 use super::users::{SelectedFile, Use};
 use super::{Entry, Gap, Inventory, Location, Skipped, Verdict, shared_locations};
 use crate::error::{Result, UnitError};
-use crate::keys::cache::lock;
+use crate::mutex::lock;
 use crate::opentofu::runner::terragrunt::Outputs;
 use crate::opentofu::runner::variables::evaluated_variables;
 use crate::opentofu::state_resolution::environment::Environment;

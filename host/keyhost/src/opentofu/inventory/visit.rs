@@ -15,7 +15,7 @@ use keyhost_secrets::threads;
 use super::users::{SelectedFile, Use};
 use super::{Entry, Gap, Inventory, Location, Verdict};
 use crate::error::{Error, Result, TofuError};
-use crate::keys::cache::lock;
+use crate::mutex::lock;
 use crate::opentofu::encryption::Access;
 use crate::opentofu::runner::Runner;
 use crate::opentofu::runner::first_keys::FirstKeys;

@@ -9,11 +9,11 @@ use keyhost_secrets::message::message;
 use serde_json::Value;
 
 use crate::error::{Error, Result, TofuError};
-use crate::keys::cache::lock;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::team::Team;
 use crate::keys::team::contents::Contents;
 use crate::keys::team::file::KeyFile;
+use crate::mutex::lock;
 use crate::opentofu::agent::readers::access_changes;
 use crate::opentofu::state_resolution::loader::Variant;
 use crate::opentofu::state_resolution::lookup::Lookup;

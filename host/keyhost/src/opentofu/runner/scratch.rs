@@ -20,7 +20,7 @@ use zeroize::Zeroizing;
 
 use super::messages::BACKEND_FILE;
 use crate::error::{Result, TofuError, UnitError};
-use crate::keys::cache::lock;
+use crate::mutex::lock;
 use crate::opentofu::state_resolution::backend::{Backend, STATE_FILE};
 use crate::opentofu::state_resolution::site::Site;
 use crate::paths::canonical;

@@ -27,7 +27,7 @@ use super::process::{self, Finished};
 use super::relay::{Call, FINAL_CALL, PROGRAM, Relay};
 use super::{Launch, Runner};
 use crate::error::{Error, Result, TofuError, failure};
-use crate::keys::cache::lock;
+use crate::mutex::lock;
 use crate::opentofu::agent::protocol::Payload;
 use crate::opentofu::encryption::Access;
 use crate::opentofu::state_resolution::caller::Caller;

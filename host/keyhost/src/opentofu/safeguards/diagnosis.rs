@@ -19,9 +19,9 @@ use keyhost_secrets::message::{Explain, Message};
 use keyhost_secrets::{file, shown_text};
 
 use super::{guard, remote};
-use crate::keys::cache::lock;
 use crate::keys::envelope::Contents;
 use crate::keys::migration::{Migration, OtherMethod};
+use crate::mutex::lock;
 use crate::opentofu::agent::Agent;
 use crate::opentofu::agent::invocation::Invocation;
 use crate::opentofu::runner::{damage, messages};

@@ -15,7 +15,7 @@ use keyhost_secrets::{process_group, terminal};
 use rustix::termios::tcgetpgrp;
 
 use crate::error::{Result, failure};
-use crate::keys::cache::lock;
+use crate::mutex::lock;
 
 /// Permanently releases the controlling terminal if another process group is in its foreground.
 pub(super) fn release_if_in_background() -> Result<()> {

@@ -18,7 +18,7 @@ use super::enclosing::Enclosing;
 use super::lookup::Lookup;
 use super::site::StateVariables;
 use crate::error::Result;
-use crate::keys::cache::lock;
+use crate::mutex::lock;
 use crate::paths::identity;
 
 /// A configuration, evaluated with one set of variables.

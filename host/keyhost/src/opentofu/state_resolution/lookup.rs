@@ -22,7 +22,7 @@ use super::stack_copy::refuse_copy;
 use super::tree::Tree;
 use crate::error::unit::CUT_OFF;
 use crate::error::{Error, Result, UnitError};
-use crate::keys::cache::lock;
+use crate::mutex::lock;
 use crate::paths::{canonical, directory_of, identity, module_name, repository, shown};
 
 /// The source of a working directory.

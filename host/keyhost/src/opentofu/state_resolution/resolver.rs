@@ -20,9 +20,9 @@ use super::site::{Site, StateVariables};
 use super::sparse::data_directory;
 use super::tree::Tree;
 use crate::error::Result;
-use crate::keys::cache::lock;
 use crate::keys::external_key_provider::metadata::unwrap;
 use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::mutex::lock;
 use crate::paths::{canonical, directory_of, identity, repository, shown};
 
 const MAXIMUM_CONFIG_SIZE: usize = 16 << 20;

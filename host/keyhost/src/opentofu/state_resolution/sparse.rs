@@ -11,7 +11,7 @@ use keyhost_secrets::file;
 
 use crate::error::UnitError;
 use crate::git;
-use crate::keys::cache::lock;
+use crate::mutex::lock;
 use crate::paths::repository;
 
 const MAXIMUM_FILE_SIZE: usize = 1 << 20;

@@ -5,7 +5,7 @@ use std::env;
 use std::ffi::OsString;
 use std::io::ErrorKind;
 use std::process::{Command, Stdio};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use age::Callbacks;
@@ -19,6 +19,7 @@ use pinentry::{ConfirmationDialog, PassphraseInput};
 use super::prompt_lock::PromptLock;
 use super::terminal_prompt;
 use super::unusable::Unusable;
+use crate::mutex::lock;
 use crate::prompter::{Prompter, Reply};
 
 /// The number of passphrase attempts, as in OpenSSH.
@@ -43,7 +44,7 @@ pub fn forget_failed_prompts() {
 }
 
 fn failures() -> MutexGuard<'static, BTreeMap<Digest, (Instant, Unusable)>> {
-    FAILURES.lock().unwrap_or_else(PoisonError::into_inner)
+    lock(&FAILURES)
 }
 
 /// Decrypted private keys, by the digest of their encrypted form. Several providers of one command
@@ -56,7 +57,7 @@ impl<T: Clone> Decrypted<T> {
     }
 
     pub(super) fn has(&self, id: Digest) -> bool {
-        let keys = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let keys = lock(&self.0);
         keys.contains_key(&id)
     }
 
@@ -67,7 +68,7 @@ impl<T: Clone> Decrypted<T> {
         fetch: impl FnOnce() -> Result<T, Message>,
     ) -> Result<T, Message> {
         let fetch = || {
-            let _one_prompt = TERMINAL.lock().unwrap_or_else(PoisonError::into_inner);
+            let _one_prompt = lock(&TERMINAL);
             fetch().map_err(Unusable::Other)
         };
         self.cached(id, fetch, |_| true)
@@ -94,7 +95,7 @@ impl<T: Clone> Decrypted<T> {
         fetch: impl FnOnce() -> Result<T, Unusable>,
         is_remembered: impl FnOnce(&Unusable) -> bool,
     ) -> Result<T, Unusable> {
-        let mut keys = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut keys = lock(&self.0);
         if let Some(key) = keys.get(&id) {
             return Ok(key.clone());
         }
@@ -149,7 +150,7 @@ fn passphrase(description: &str) -> Result<SecretString, Unusable> {
 
 /// Calls `prompt` once no other thread, and no other process of the pipeline, is prompting.
 fn in_turn<T>(prompt: impl FnOnce() -> T) -> T {
-    let _threads = TERMINAL.lock().unwrap_or_else(PoisonError::into_inner);
+    let _threads = lock(&TERMINAL);
     terminal::interact(|| {
         let _processes = PromptLock::acquire();
         prompt()

@@ -2,7 +2,7 @@
 //! refreshes them.
 
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 
 use google_cloud_auth::credentials::{
     AccessTokenCredentials, external_account, external_account_authorized_user, impersonated, mds,
@@ -19,6 +19,7 @@ use super::quota;
 use crate::cloud::TokenSource;
 use crate::cloud::worker::Worker;
 use crate::files::read_credential;
+use crate::mutex::lock;
 use crate::provider::{Error, RESTART_AFTER_LOGIN, Result, Settings};
 use crate::remote::{causes, exposed, variable};
 
@@ -169,7 +170,7 @@ impl Credentials {
 
 impl TokenSource for Credentials {
     fn token(&self) -> Result<Secret> {
-        let (worker, current) = &mut *self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let (worker, current) = &mut *lock(&self.state);
         let fetched = worker.run(fetch(self.build, self.file.clone(), current.take()));
         let (credentials, token) = fetched.map_err(|error| {
             let help = self.help;

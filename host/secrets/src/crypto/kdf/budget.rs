@@ -5,6 +5,7 @@ use std::env;
 use std::sync::{Condvar, LazyLock, Mutex, PoisonError};
 
 use crate::message::{Explain, Message, message};
+use crate::mutex::lock;
 
 /// The environment variable that overrides the budget, in MiB.
 const VARIABLE: &str = "KEYHOST_KDF_MEMORY_MIB";
@@ -93,7 +94,7 @@ impl Budget {
         self.check(kib)?;
 
         let mib = kib.div_ceil(1024);
-        let free = self.free_mib.lock().unwrap_or_else(PoisonError::into_inner);
+        let free = lock(&self.free_mib);
         let mut free = self
             .released
             .wait_while(free, |free| *free < mib)
@@ -108,7 +109,7 @@ impl Drop for Reservation<'_> {
         let Budget {
             free_mib, released, ..
         } = self.budget;
-        *free_mib.lock().unwrap_or_else(PoisonError::into_inner) += self.mib;
+        *lock(free_mib) += self.mib;
         released.notify_all();
     }
 }

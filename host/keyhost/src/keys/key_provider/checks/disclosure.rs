@@ -7,9 +7,9 @@ use std::sync::Mutex;
 use keyhost_secrets::crypto::kdf::Kdf;
 use keyhost_secrets::sha256::Digest;
 
-use crate::keys::cache::lock;
 use crate::keys::key_provider::graph::weakness::Weakness;
 use crate::keys::key_provider::metadata::MetadataError;
+use crate::mutex::lock;
 
 /// Refuses derivations below the minimum cost of a new key.
 pub(crate) fn check_cost(derivations: &[&Kdf]) -> Result<(), MetadataError> {

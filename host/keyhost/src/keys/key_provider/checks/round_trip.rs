@@ -12,12 +12,12 @@ use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::secret::Secret;
 
 use crate::error::{Error, Result};
-use crate::keys::cache::lock;
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::chain::{Chain, Evaluation, Strength};
 use crate::keys::key_provider::class::Class;
 use crate::keys::key_provider::graph::weakness::KeyError;
 use crate::keys::key_provider::provider::{ProvidedKey, Request};
+use crate::mutex::lock;
 
 const DIFFERENT_KEY: &str = "the provider returned a different key";
 

@@ -17,8 +17,8 @@ use keyhost_config::workspace;
 
 use super::Module;
 use super::backend::INIT;
-use crate::keys::cache::lock;
 use crate::keys::migration::Migration;
+use crate::mutex::lock;
 use crate::opentofu::runner::messages::{INIT_BACKEND_STEP, reached_provider_step};
 use crate::opentofu::runner::process::{self, Observed};
 use crate::opentofu::runner::scratch::Scratch;

@@ -11,9 +11,9 @@ use zeroize::Zeroizing;
 
 use super::Module;
 use crate::error::{Result, TofuError};
-use crate::keys::cache::lock;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::migration::OtherMethod;
+use crate::mutex::lock;
 use crate::opentofu::agent::journal::EventKind;
 use crate::opentofu::encryption::Encryption;
 use crate::opentofu::runner::command::start_quickly;

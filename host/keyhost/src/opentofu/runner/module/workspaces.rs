@@ -11,7 +11,7 @@ use memchr::memmem;
 
 use super::{LIST_WORKSPACES, Module};
 use crate::error::Result;
-use crate::keys::cache::lock;
+use crate::mutex::lock;
 use crate::opentofu::agent::BackendType;
 use crate::opentofu::runner::messages::{self, LISTING_DENIED, NO_WORKSPACES};
 use crate::opentofu::state_resolution::gap::{Gap, Sign};

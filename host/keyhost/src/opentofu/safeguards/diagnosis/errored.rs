@@ -13,7 +13,7 @@ use std::time::SystemTime;
 use keyhost_config::lookup;
 
 use super::{Finding, damage_of_local_state};
-use crate::keys::cache::lock;
+use crate::mutex::lock;
 use crate::opentofu::agent::Agent;
 use crate::opentofu::state_resolution::backend::is_file_encrypted;
 use crate::opentofu::state_resolution::neighbour::is_neighbouring_site;

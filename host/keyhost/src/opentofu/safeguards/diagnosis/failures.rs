@@ -7,7 +7,7 @@ use std::sync::Arc;
 use keyhost_secrets::message::Message;
 use keyhost_secrets::terminal;
 
-use crate::keys::cache::lock;
+use crate::mutex::lock;
 use crate::opentofu::agent::{Agent, Session};
 use crate::paths::shown;
 

@@ -9,6 +9,7 @@ use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use super::block::Block;
 use super::kernel::Kernel;
 use super::lanes::LANES;
+use crate::mutex::lock;
 
 /// The iterations in a time slice, which takes a few milliseconds.
 pub(super) const SLICE: u32 = 4096;
@@ -115,7 +116,7 @@ impl Scheduler {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.state)
     }
 }
 

@@ -3,8 +3,8 @@
 use std::sync::{Arc, Mutex};
 
 use super::StoredMetadata;
-use crate::keys::cache::lock;
 use crate::keys::callbacks::Callbacks;
+use crate::mutex::lock;
 use crate::opentofu::server::key_check::verdict::tests::Verdict::{
     self, Allowed, Refused, RefusedIfStrict, Warned,
 };
