@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::case::example::Example;
 use crate::case::{CaseFile, Cases, Declaration, Declared, EphemeralCase, HelperCase, ProvideCase};
-use crate::generator::{Block, Probe};
+use crate::generator::{Probe, TrialBlock};
 use crate::hosted::HostedComponent;
 use crate::mutex::lock;
 use crate::recorded::Recorded;
@@ -56,7 +56,7 @@ pub(crate) struct Context<'a> {
 pub(crate) struct Previous<'a> {
     pub(crate) context: Context<'a>,
     /// The operator's blocks by address, or why one cannot be evaluated.
-    pub(crate) blocks: Vec<(String, Result<Block, String>)>,
+    pub(crate) blocks: Vec<(String, Result<TrialBlock, String>)>,
 }
 
 /// The options of a run.
@@ -359,7 +359,7 @@ impl<'a> Context<'a> {
     }
 
     /// The blocks of the valid cases and examples, starting with the main block.
-    pub(crate) fn valid_blocks(&self) -> Vec<Block> {
+    pub(crate) fn valid_blocks(&self) -> Vec<TrialBlock> {
         let main = self.main_block();
         let others = self
             .valid_cases()
@@ -369,7 +369,7 @@ impl<'a> Context<'a> {
         main.into_iter()
             .chain(others)
             .chain(self.example_blocks())
-            .filter_map(|settings| Some(Block::of(&settings, self.probe()?.descriptor)))
+            .filter_map(|settings| Some(TrialBlock::of(&settings, self.probe()?.descriptor)))
             .collect()
     }
 

@@ -14,9 +14,9 @@ use crate::subject::{Keys, Settings};
 /// The attributes that a block sets. A secret is a string, and a reference to a key provider is
 /// that provider's key in hexadecimal.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(crate) struct Block(BTreeMap<String, Value>);
+pub(crate) struct TrialBlock(BTreeMap<String, Value>);
 
-impl Block {
+impl TrialBlock {
     /// The block that decodes to `settings`.
     pub(crate) fn of(settings: &Settings, descriptor: &Descriptor) -> Self {
         let plain = settings

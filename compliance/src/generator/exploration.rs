@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashMap};
 use keyhost_policy::descriptor::{Attribute, AttributeType};
 use serde_json::Value;
 
-use super::block::{Block, made_up_secret};
+use super::block::{TrialBlock, made_up_secret};
 use super::budget::Budget;
 use super::probe::{KeySource, Probe, Refusal, Response, Written};
 use super::values;
@@ -39,7 +39,7 @@ const COMBINATIONS: usize = 4;
 
 /// A block, and what the component made of it.
 pub(crate) struct Trial {
-    pub(crate) block: Block,
+    pub(crate) block: TrialBlock,
     pub(crate) result: Result<Response, Refusal>,
 }
 
@@ -76,7 +76,7 @@ struct Place {
 #[derive(Default)]
 pub(crate) struct Exploration {
     trials: Vec<Trial>,
-    indices: HashMap<Block, usize>,
+    indices: HashMap<TrialBlock, usize>,
     /// The working blocks from which others are generated. The case file's main block is first.
     bases: Vec<usize>,
     families: Vec<Family>,
@@ -92,7 +92,7 @@ pub(crate) struct Exploration {
 
 impl Exploration {
     /// Explores from the `given` blocks. `text` may hold further values, such as the case file's.
-    pub(crate) fn new(probe: &Probe<'_>, given: Vec<Block>, text: &str) -> Self {
+    pub(crate) fn new(probe: &Probe<'_>, given: Vec<TrialBlock>, text: &str) -> Self {
         let given = given.iter().map(|block| with_test_secrets(probe, block));
         let given: Vec<_> = distinct(given).into_iter().take(MAXIMUM_CASES).collect();
 
@@ -128,7 +128,7 @@ impl Exploration {
     }
 
     /// The trial of a block, if it was tried.
-    pub(crate) fn trial(&self, block: &Block) -> Option<&Trial> {
+    pub(crate) fn trial(&self, block: &TrialBlock) -> Option<&Trial> {
         Some(&self.trials[*self.indices.get(block)?])
     }
 
@@ -145,7 +145,7 @@ impl Exploration {
     }
 
     /// A few working blocks: the bases, and the first and last other values of each attribute.
-    pub(crate) fn ordinary(&self) -> Vec<&Block> {
+    pub(crate) fn ordinary(&self) -> Vec<&TrialBlock> {
         let members = self
             .families
             .iter()
@@ -189,7 +189,7 @@ impl Exploration {
     pub(crate) fn refusals(
         &self,
         attribute: &Attribute,
-    ) -> impl Iterator<Item = (&Block, &Refusal)> {
+    ) -> impl Iterator<Item = (&TrialBlock, &Refusal)> {
         let main = self
             .bases()
             .next()
@@ -236,7 +236,7 @@ impl Exploration {
 
 /// Gives each secret its own value, so that a case that repeats one cannot hide which is used. The
 /// case's values stay if the component can read them, because it may require a format.
-fn with_test_secrets(probe: &Probe<'_>, block: &Block) -> Block {
+fn with_test_secrets(probe: &Probe<'_>, block: &TrialBlock) -> TrialBlock {
     let mut block = block.clone();
     if probe.sees_secrets() {
         return block;
@@ -273,7 +273,7 @@ fn test_secret(attribute: &Attribute, original: &Value) -> Value {
 /// one. Finally, accepted values of different attributes are combined in pairs, and respelled.
 struct Search<'a> {
     probe: &'a Probe<'a>,
-    given: Vec<Block>,
+    given: Vec<TrialBlock>,
     text: String,
     found: Exploration,
 }
@@ -346,7 +346,7 @@ impl Search<'_> {
     }
 
     /// Runs the blocks that are new, and returns the trials of all that the budget allowed.
-    fn try_blocks(&mut self, budget: &Budget<'_>, blocks: Vec<Block>) -> Vec<usize> {
+    fn try_blocks(&mut self, budget: &Budget<'_>, blocks: Vec<TrialBlock>) -> Vec<usize> {
         let probe = self.probe;
         let found = &mut self.found;
 

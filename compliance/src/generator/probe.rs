@@ -22,8 +22,8 @@ use keyhost_sandbox::plugins::error::{CallError, ErrorKind};
 use keyhost_secrets::sha256::Digest;
 use serde_json::Value;
 
-use super::block::Block;
-use super::request::Request;
+use super::block::TrialBlock;
+use super::request::ObservedRequest;
 use super::unquoted;
 use crate::case::Cases;
 use crate::hosted::{self, HostedComponent};
@@ -199,12 +199,12 @@ impl<'a> Probe<'a> {
     }
 
     /// A block as HCL.
-    pub(crate) fn hcl(&self, block: &Block) -> String {
+    pub(crate) fn hcl(&self, block: &TrialBlock) -> String {
         block.hcl(self.kind(), self.descriptor)
     }
 
     /// Asks the component whether it accepts a block.
-    pub(crate) fn check(&self, block: &Block) -> Result<(), Refusal> {
+    pub(crate) fn check(&self, block: &TrialBlock) -> Result<(), Refusal> {
         if let Some(kms) = &self.kms {
             return kms.configure(self, block).map(drop);
         }
@@ -214,7 +214,7 @@ impl<'a> Probe<'a> {
     }
 
     /// Validates a block and then uses it, as a user's first command does.
-    pub(crate) fn run(&self, block: &Block) -> Result<Response, Refusal> {
+    pub(crate) fn run(&self, block: &TrialBlock) -> Result<Response, Refusal> {
         if let Some(kms) = &self.kms {
             return kms.run(self, block);
         }
@@ -224,7 +224,7 @@ impl<'a> Probe<'a> {
     }
 
     /// The requests that a network component tries to send for a block.
-    pub(crate) fn request(&self, block: &Block) -> Option<Request> {
+    pub(crate) fn request(&self, block: &TrialBlock) -> Option<ObservedRequest> {
         self.check(block).ok()?;
         let call = self.call(block, self.seed, None).ok()?;
         call.first_use().ok()?;
@@ -232,13 +232,17 @@ impl<'a> Probe<'a> {
     }
 
     /// Requests a new key from a provider that derives it, with other random bytes.
-    pub(crate) fn write(&self, block: &Block, salt: Salt) -> Result<Response, Refusal> {
+    pub(crate) fn write(&self, block: &TrialBlock, salt: Salt) -> Result<Response, Refusal> {
         let seed = self.seed.wrapping_add(salt.number());
         key::write(&self.call(block, seed, Some(salt))?)
     }
 
     /// Asks a key provider how to recover the key of stored metadata. `block` must be accepted.
-    pub(crate) fn read(&self, block: &Block, metadata: Option<&str>) -> Result<KeySource, Refusal> {
+    pub(crate) fn read(
+        &self,
+        block: &TrialBlock,
+        metadata: Option<&str>,
+    ) -> Result<KeySource, Refusal> {
         match &self.kms {
             Some(kms) => kms.read(self, block, metadata.unwrap_or_default()),
             // Another seed, so that the random bytes of the new key cannot simply be drawn again.
@@ -250,7 +254,7 @@ impl<'a> Probe<'a> {
     /// other random bytes.
     pub(crate) fn outputs(
         &self,
-        block: &Block,
+        block: &TrialBlock,
         round: u64,
     ) -> Result<Vec<(String, Digest)>, Refusal> {
         let mut call = self.call(block, self.seed.wrapping_add(round), None)?;
@@ -272,7 +276,7 @@ impl<'a> Probe<'a> {
         Ok(values.chain(secrets).collect())
     }
 
-    fn call(&self, block: &Block, seed: u64, salt: Option<Salt>) -> Result<Call<'_>, Refusal> {
+    fn call(&self, block: &TrialBlock, seed: u64, salt: Option<Salt>) -> Result<Call<'_>, Refusal> {
         let settings = block.settings(self.descriptor).map_err(Refusal::Rejected)?;
         let recorder = Arc::new(Recorder::new(salt));
         let component = self.component.clone().with_seed(seed);
@@ -306,12 +310,12 @@ impl<'a> Probe<'a> {
     }
 
     /// The example response to the wrap request of the first block that has one.
-    pub(crate) fn example_wrap_response(&self) -> Option<&(Block, Value)> {
+    pub(crate) fn example_wrap_response(&self) -> Option<&(TrialBlock, Value)> {
         self.kms.as_ref()?.example.get()
     }
 
     /// Whether the KMS of a block takes data keys in URL-safe base64.
-    pub(crate) fn has_url_safe_keys(&self, block: &Block) -> bool {
+    pub(crate) fn has_url_safe_keys(&self, block: &TrialBlock) -> bool {
         self.kms
             .as_ref()
             .and_then(|kms| kms.configure(self, block).ok())
@@ -319,7 +323,11 @@ impl<'a> Probe<'a> {
     }
 
     /// Wraps a key with a KMS that sends this response, and builds the unwrap request.
-    pub(crate) fn wrap_with(&self, block: &Block, response: &Value) -> Result<Written, Refusal> {
+    pub(crate) fn wrap_with(
+        &self,
+        block: &TrialBlock,
+        response: &Value,
+    ) -> Result<Written, Refusal> {
         let kms = self
             .kms
             .as_ref()
@@ -378,7 +386,7 @@ impl Call<'_> {
     }
 
     /// The requests that the component has tried to send, if any.
-    fn request(&self) -> Option<Request> {
+    fn request(&self) -> Option<ObservedRequest> {
         self.recorder.request()
     }
 

@@ -39,7 +39,7 @@ impl fmt::Display for PartName {
 
 /// An unwrap request to a KMS, or the requests that a network component tried to send.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Request {
+pub(crate) struct ObservedRequest {
     /// The URLs, separated by spaces.
     pub(crate) url: String,
     /// The other values.
@@ -54,13 +54,13 @@ pub(crate) struct Request {
     pub(crate) key_in_response: String,
 }
 
-impl PartialEq for Request {
+impl PartialEq for ObservedRequest {
     fn eq(&self, other: &Self) -> bool {
         self.url == other.url && self.parts == other.parts && self.integers == other.integers
     }
 }
 
-impl Request {
+impl ObservedRequest {
     pub(super) fn of_kms(service: &Service, url: String, body: &str, stored: StoredParts) -> Self {
         let body: Value = serde_json::from_str(body).unwrap_or_default();
         let body = service

@@ -11,11 +11,11 @@ use keyhost_secrets::shown_text;
 use serde_json::Value;
 
 use crate::context::Context;
-use crate::generator::{Block, Probe, made_up_secret};
+use crate::generator::{Probe, TrialBlock, made_up_secret};
 use crate::subject::Settings;
 
 /// A block, or why it cannot be evaluated.
-type Decoded = Result<Block, String>;
+type Decoded = Result<TrialBlock, String>;
 
 /// The distinct blocks of a provider type, each with a name that says where it applies.
 pub(super) fn find(
@@ -68,7 +68,7 @@ fn place(environment: &Evaluated) -> String {
 struct Decoder<'a> {
     probe: &'a Probe<'a>,
     /// The valid blocks of its case file.
-    examples: Vec<Block>,
+    examples: Vec<TrialBlock>,
 }
 
 impl Decoder<'_> {
@@ -111,7 +111,7 @@ impl Decoder<'_> {
             ..Settings::default()
         };
 
-        let mut block = Block::of(&settings, probe.descriptor);
+        let mut block = TrialBlock::of(&settings, probe.descriptor);
         for (name, _) in config.written_attributes(address) {
             let Some(attribute) = probe.attributes.iter().find(|known| known.name == name) else {
                 continue;

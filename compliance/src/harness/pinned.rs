@@ -22,12 +22,12 @@ pub struct Pinned {
     /// The highest of each limit in any block, and at least its default.
     limits: Limits,
     /// The first block of each origin.
-    blocks: Vec<Block>,
+    blocks: Vec<PinnedBlock>,
     /// Whether the same blocks pin other components too.
     has_others: bool,
 }
 
-struct Block {
+struct PinnedBlock {
     file: PathBuf,
     config: ComponentConfig,
     origin: Origin,
@@ -46,7 +46,7 @@ enum Origin {
 /// A block's component on this machine, with any case file beside it. If the block has a signer,
 /// the download has verified the signature.
 struct Located<'a> {
-    block: &'a Block,
+    block: &'a PinnedBlock,
     path: PathBuf,
 }
 
@@ -73,7 +73,7 @@ impl Pinned {
                     has_others: false,
                 });
             }
-            groups[position].add(Block::new(file, config));
+            groups[position].add(PinnedBlock::new(file, config));
         }
 
         let has_others = groups.len() > 1;
@@ -88,7 +88,7 @@ impl Pinned {
         self.blocks[0].name()
     }
 
-    fn add(&mut self, block: Block) {
+    fn add(&mut self, block: PinnedBlock) {
         for limit in Limit::ALL {
             let highest = self.limits.get(limit).max(block.config.limits.get(limit));
             self.limits.set(limit, highest);
@@ -217,7 +217,7 @@ impl Harness {
     }
 }
 
-impl Block {
+impl PinnedBlock {
     fn new(file: PathBuf, config: ComponentConfig) -> Self {
         let origin = match &config.source {
             None => Origin::File(identity(&config.path)),

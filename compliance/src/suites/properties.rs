@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use crate::case::Declaration;
 use crate::check::{Check, CheckResult, Finding, Gap, Requirement, not_applicable};
 use crate::context::Context;
-use crate::generator::{Block, Budget, Exploration, Probe};
+use crate::generator::{Budget, Exploration, Probe, TrialBlock};
 use crate::skip::Skip;
 use crate::subject::Kind;
 
@@ -175,12 +175,12 @@ impl<'a> Generated<'a> {
     /// describes how a block fails, if it does.
     pub(super) fn smallest(
         &self,
-        mut failures: Vec<(Block, String)>,
-        problem: impl Fn(&Block) -> Option<String> + Sync,
-    ) -> Vec<(Block, String)> {
+        mut failures: Vec<(TrialBlock, String)>,
+        problem: impl Fn(&TrialBlock) -> Option<String> + Sync,
+    ) -> Vec<(TrialBlock, String)> {
         failures.sort_by_cached_key(|(block, _)| (self.differences(block).len(), block.size()));
 
-        let mut examples: Vec<(Block, String)> = Vec::new();
+        let mut examples: Vec<(TrialBlock, String)> = Vec::new();
         for (block, text) in failures {
             let is_known = examples
                 .iter()
@@ -196,10 +196,10 @@ impl<'a> Generated<'a> {
     /// Unsets each optional attribute without which the block still fails.
     fn shrink(
         &self,
-        mut block: Block,
+        mut block: TrialBlock,
         mut text: String,
-        problem: impl Fn(&Block) -> Option<String> + Sync,
-    ) -> (Block, String) {
+        problem: impl Fn(&TrialBlock) -> Option<String> + Sync,
+    ) -> (TrialBlock, String) {
         let budget = Budget::new(self.probe, SHRINKING);
         for attribute in &self.probe.descriptor.attributes {
             let smaller = block.with(attribute, None);
@@ -218,7 +218,7 @@ impl<'a> Generated<'a> {
 
     pub(super) fn finding(
         &self,
-        block: &Block,
+        block: &TrialBlock,
         expected: &str,
         actual: impl Into<String>,
     ) -> Finding {
@@ -226,7 +226,7 @@ impl<'a> Generated<'a> {
     }
 
     /// The attributes in which a block differs from the case file's main block, as HCL.
-    fn differences(&self, block: &Block) -> Vec<String> {
+    fn differences(&self, block: &TrialBlock) -> Vec<String> {
         self.blocks
             .bases()
             .take(1)
@@ -236,7 +236,7 @@ impl<'a> Generated<'a> {
     }
 
     /// Describes a block in a few words.
-    pub(super) fn changes(&self, block: &Block) -> String {
+    pub(super) fn changes(&self, block: &TrialBlock) -> String {
         let changed = self.differences(block);
         if changed.is_empty() {
             "the main block".to_owned()

@@ -9,7 +9,7 @@ mod samples;
 use super::properties::{Generated, blocks_for_salts, example_exchange};
 use crate::check::{Check, CheckResult, Finding, Requirement, completed, not_applicable};
 use crate::context::{Context, Previous};
-use crate::generator::{Block, Budget, KeySource, Probe, Salt, Written};
+use crate::generator::{Budget, KeySource, Probe, Salt, TrialBlock, Written};
 use crate::skip::Skip;
 use crate::subject::Kind;
 use requests::Tolerance;
@@ -158,8 +158,8 @@ impl<'a> Releases<'a> {
             && is_confirmed
             && old.uses_network()
             && let [
-                Ok(KeySource::Request(before)),
-                Ok(KeySource::Request(after)),
+                Ok(KeySource::ObservedRequest(before)),
+                Ok(KeySource::ObservedRequest(after)),
             ] = [old, new].map(|probe| probe.read(&main.block, sample.as_deref()))
         {
             tolerance.accept(&before, &after);
@@ -180,7 +180,7 @@ impl<'a> Releases<'a> {
 
     /// What the old release writes for a block. A network component writes nothing without a
     /// server, so this is its request for the sample.
-    fn written(&self, block: &Block, written: Option<&Written>) -> Option<Written> {
+    fn written(&self, block: &TrialBlock, written: Option<&Written>) -> Option<Written> {
         if written.is_some() || !self.old.uses_network() {
             return written.cloned();
         }
@@ -191,7 +191,7 @@ impl<'a> Releases<'a> {
         })
     }
 
-    fn compare(&self, block: &Block, written: &Written) -> Comparison {
+    fn compare(&self, block: &TrialBlock, written: &Written) -> Comparison {
         let metadata = written.metadata.as_deref();
         if let Err(refusal) = self.new.check(block) {
             return Comparison::Rejected(refusal.to_string());
@@ -201,7 +201,7 @@ impl<'a> Releases<'a> {
         }
 
         let comparison = match (&written.key, self.new.read(block, metadata)) {
-            (KeySource::Request(old), Ok(KeySource::Request(new)))
+            (KeySource::ObservedRequest(old), Ok(KeySource::ObservedRequest(new)))
                 if self.old.is_kms()
                     && self.new.is_kms()
                     && old.key_in_response != new.key_in_response =>
@@ -213,7 +213,7 @@ impl<'a> Releases<'a> {
             }
             (old, Ok(new)) if *old == new => Comparison::Same,
             (_, Err(refusal)) => Comparison::Lost(refusal.to_string()),
-            (KeySource::Request(old), Ok(KeySource::Request(new))) => {
+            (KeySource::ObservedRequest(old), Ok(KeySource::ObservedRequest(new))) => {
                 match self.tolerance.loss(old, &new) {
                     Some(loss) => Comparison::Lost(loss),
                     None => Comparison::Moved(old.difference(&new)),
@@ -236,7 +236,7 @@ impl<'a> Releases<'a> {
 
     /// A default that the block relies on and that changes, in a component whose later requests
     /// the suite cannot see.
-    fn changed_default(&self, block: &Block) -> Option<&str> {
+    fn changed_default(&self, block: &TrialBlock) -> Option<&str> {
         if !self.old.uses_network() {
             return None;
         }
@@ -284,7 +284,7 @@ impl<'a> Releases<'a> {
     }
 
     /// The problem with one of the operator's blocks. An error says why it cannot be compared.
-    fn compare_own(&self, block: &Block) -> Result<Option<String>, String> {
+    fn compare_own(&self, block: &TrialBlock) -> Result<Option<String>, String> {
         let response = self.old.run(block).map_err(|refusal| refusal.to_string())?;
         let written = self
             .written(block, response.written.as_ref())
@@ -355,7 +355,7 @@ impl<'a> Releases<'a> {
     }
 
     /// What the old release writes for generated blocks, unusual salts and other wrap responses.
-    fn old_keys<'b>(&self, generated: &'b Generated<'_>) -> Vec<(&'b Block, Option<Written>)> {
+    fn old_keys<'b>(&self, generated: &'b Generated<'_>) -> Vec<(&'b TrialBlock, Option<Written>)> {
         let budget = Budget::new(self.old, BUDGET / 10);
         let mut keys: Vec<_> = generated
             .blocks
@@ -387,7 +387,7 @@ impl<'a> Releases<'a> {
         &self,
         context: &Context<'_>,
         generated: &Generated<'_>,
-    ) -> Option<(Block, String)> {
+    ) -> Option<(TrialBlock, String)> {
         let main = generated.blocks.bases().next()?;
         let Written {
             metadata,
@@ -439,7 +439,7 @@ impl<'a> Releases<'a> {
 fn note_changes(
     context: &Context<'_>,
     generated: &Generated<'_>,
-    results: &[(&Block, Comparison)],
+    results: &[(&TrialBlock, Comparison)],
 ) {
     let mut noted_rejection = false;
     let mut noted_move = false;

@@ -45,7 +45,7 @@ pub(crate) fn componentize(
     kind: Option<Kind>,
     wasi: Wasi,
 ) -> anyhow::Result<Vec<u8>> {
-    let module = Module::read(bytes)?;
+    let module = CoreModule::read(bytes)?;
     module.check_imports()?;
 
     let with_world = if module.has_world {
@@ -65,7 +65,7 @@ pub(crate) fn componentize(
     Ok(component)
 }
 
-fn encode(with_world: &[u8], module: &Module, wasi: Wasi) -> anyhow::Result<Vec<u8>> {
+fn encode(with_world: &[u8], module: &CoreModule, wasi: Wasi) -> anyhow::Result<Vec<u8>> {
     let mut encoder = ComponentEncoder::default()
         .validate(true)
         .module(with_world)?;
@@ -100,7 +100,7 @@ fn check_kind(component: &[u8], expected: Option<Kind>) -> anyhow::Result<()> {
 
 /// The parts of a core module that determine how it is converted.
 #[derive(Debug, Default)]
-struct Module {
+struct CoreModule {
     /// Whether the module embeds its world in a `component-type` section.
     has_world: bool,
     imports: Vec<Import>,
@@ -116,7 +116,7 @@ struct Import {
     function: Option<FuncType>,
 }
 
-impl Module {
+impl CoreModule {
     fn read(bytes: &[u8]) -> anyhow::Result<Self> {
         let invalid = |error: BinaryReaderError| {
             let damage = imports::damage(&error);
@@ -218,7 +218,11 @@ impl Module {
 }
 
 /// Returns the module with its kind's world embedded.
-fn embed_world(bytes: &[u8], module: &Module, expected: Option<Kind>) -> anyhow::Result<Vec<u8>> {
+fn embed_world(
+    bytes: &[u8],
+    module: &CoreModule,
+    expected: Option<Kind>,
+) -> anyhow::Result<Vec<u8>> {
     let kind = detect_kind(module, expected)?;
     let (resolve, world) = contract::world(kind)?;
 
@@ -239,7 +243,7 @@ fn embed_world(bytes: &[u8], module: &Module, expected: Option<Kind>) -> anyhow:
 }
 
 /// The kind that the exports indicate, or else the expected one.
-fn detect_kind(module: &Module, expected: Option<Kind>) -> anyhow::Result<Kind> {
+fn detect_kind(module: &CoreModule, expected: Option<Kind>) -> anyhow::Result<Kind> {
     if let Some(found) = Kind::detect(&module.exports) {
         check_same(expected.unwrap_or(found), found)?;
         return Ok(found);
@@ -309,7 +313,7 @@ fn names(resolve: &Resolve, world: WorldId) -> Vec<String> {
     names
 }
 
-fn missing(module: &Module, resolve: &Resolve, world: WorldId) -> Vec<String> {
+fn missing(module: &CoreModule, resolve: &Resolve, world: WorldId) -> Vec<String> {
     // Newer bindings use `cm32p2` export names instead of those in `MANGLING`. Leave checking them
     // to wit-component.
     if module.exports.iter().any(|name| name.starts_with("cm32p2")) {

@@ -8,7 +8,7 @@ use crate::error::{Error, ErrorKind, Result, optional};
 use crate::manifest::{BUNDLE_TYPE, Descriptor, INDEX_TYPE, Index, SIGNATURE_PREDICATE};
 use crate::reference::parse_digest;
 use crate::repository::{MAX_MANIFEST_SIZE, Repository, parse};
-use crate::transport::{Request, bad_response, header, read_body};
+use crate::transport::{RegistryRequest, bad_response, header, read_body};
 
 const MAX_PAGES: usize = 20;
 
@@ -95,7 +95,7 @@ pub(crate) fn from_api(repository: &mut Repository, subject: Digest) -> Result<R
         };
         let response = match repository
             .session
-            .send(&Request::get(url, INDEX_TYPE), WHAT)
+            .send(&RegistryRequest::get(url, INDEX_TYPE), WHAT)
         {
             Err(error) if page == 0 && is_unsupported(&error) => break,
             response => response?,

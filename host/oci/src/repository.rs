@@ -13,7 +13,7 @@ use crate::manifest::{
 };
 use crate::reference::{Reference, parse_digest};
 use crate::session::Session;
-use crate::transport::{Request, header, location, read_body};
+use crate::transport::{RegistryRequest, header, location, read_body};
 
 /// The manifest size, in bytes, that the distribution specification expects registries and clients
 /// to support.
@@ -49,7 +49,9 @@ impl Repository {
         ]
         .join(", ");
         let url = self.session.url(&format!("manifests/{name}"));
-        let response = self.session.send(&Request::get(url, &accept), what)?;
+        let response = self
+            .session
+            .send(&RegistryRequest::get(url, &accept), what)?;
 
         let announced =
             header(&response, "docker-content-digest").and_then(|text| parse_digest(text).ok());
@@ -82,7 +84,7 @@ impl Repository {
             })?;
 
         let url = self.session.url(&format!("blobs/sha256:{digest}"));
-        let response = self.session.send(&Request::get(url, "*/*"), what)?;
+        let response = self.session.send(&RegistryRequest::get(url, "*/*"), what)?;
         let bytes =
             read_body(response, what, size, progress).map_err(|error| match error.kind() {
                 ErrorKind::TooLarge => damaged(&format!(
@@ -106,12 +108,12 @@ impl Repository {
         const OCTETS: &str = "application/octet-stream";
 
         let uploads = self.session.url("blobs/uploads/");
-        let start = Request::new(Method::POST, uploads, OCTETS, &[]);
+        let start = RegistryRequest::new(Method::POST, uploads, OCTETS, &[]);
         let mut url = location(&self.session.send(&start, "the upload")?)?;
 
         url.query_pairs_mut()
             .append_pair("digest", &format!("sha256:{}", Digest::of(bytes)));
-        let upload = Request::new(Method::PUT, url, OCTETS, bytes);
+        let upload = RegistryRequest::new(Method::PUT, url, OCTETS, bytes);
         self.session.send(&upload, "the upload")?;
 
         Ok(descriptor(media_type, bytes))
@@ -158,7 +160,7 @@ impl Repository {
 
     fn put(&mut self, name: &str, manifest: &[u8]) -> Result<Response> {
         let url = self.session.url(&format!("manifests/{name}"));
-        let request = Request::new(Method::PUT, url, MANIFEST_TYPE, manifest);
+        let request = RegistryRequest::new(Method::PUT, url, MANIFEST_TYPE, manifest);
         self.session.send(&request, "the manifest upload")
     }
 }

@@ -16,7 +16,7 @@ use zeroize::Zeroizing;
 use crate::credentials::{Credentials, Login};
 use crate::error::{Error, ErrorKind, Result};
 use crate::reference::Reference;
-use crate::transport::{self, Request, Transport, bad_response, read_body};
+use crate::transport::{self, RegistryRequest, Transport, bad_response, read_body};
 
 /// The size limit for token and error responses, in bytes.
 const MAX_RESPONSE_SIZE: u64 = 256 << 10;
@@ -56,7 +56,7 @@ impl Session {
 
     /// Sends a request, logging in or renewing the token if the registry responds with 401. `what`
     /// names the requested item in error messages.
-    pub(crate) fn send(&mut self, request: &Request<'_>, what: &str) -> Result<Response> {
+    pub(crate) fn send(&mut self, request: &RegistryRequest<'_>, what: &str) -> Result<Response> {
         // Upload locations and pagination links may name other hosts. Send those hosts no
         // credentials, and ignore their challenges, which could name any token service.
         let origin = self.api.origin();
@@ -143,7 +143,7 @@ impl Session {
             _ => {
                 realm.query_pairs_mut().extend_pairs(fields);
                 self.transport
-                    .send(&Request::get(realm, "application/json"), basic)?
+                    .send(&RegistryRequest::get(realm, "application/json"), basic)?
             }
         };
 
@@ -181,7 +181,7 @@ impl Session {
         );
 
         let media_type = "application/x-www-form-urlencoded";
-        let mut request = Request::new(Method::POST, realm, media_type, form.as_bytes());
+        let mut request = RegistryRequest::new(Method::POST, realm, media_type, form.as_bytes());
         request.has_secret_body = true;
         self.transport.send(&request, None)
     }

@@ -29,7 +29,7 @@ const DEFAULT_RETRY_DELAY: Duration = Duration::from_secs(1);
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(10);
 
 #[derive(Clone)]
-pub(crate) struct Request<'a> {
+pub(crate) struct RegistryRequest<'a> {
     pub(crate) method: Method,
     pub(crate) url: Url,
     /// The value of the `Accept` header for a GET request, and of `Content-Type` for any other.
@@ -39,7 +39,7 @@ pub(crate) struct Request<'a> {
     pub(crate) has_secret_body: bool,
 }
 
-impl<'a> Request<'a> {
+impl<'a> RegistryRequest<'a> {
     pub(crate) fn new(method: Method, url: Url, media_type: &'a str, body: &'a [u8]) -> Self {
         Self {
             method,
@@ -94,7 +94,7 @@ impl Transport {
         // HTTP request or responds with 400.
         let is_plain = transport.allows_loopback_http
             && transport
-                .send_once(&Request::get(http.clone(), "*/*"), None)
+                .send_once(&RegistryRequest::get(http.clone(), "*/*"), None)
                 .is_ok_and(|response| response.status() != 400);
         Ok((transport, if is_plain { http } else { https }))
     }
@@ -103,7 +103,7 @@ impl Transport {
     /// is never sent again, even if a later redirect returns to the first origin.
     pub(crate) fn send(
         &self,
-        request: &Request<'_>,
+        request: &RegistryRequest<'_>,
         mut authorization: Option<&HeaderValue>,
     ) -> Result<Response> {
         let mut request = request.clone();
@@ -131,7 +131,7 @@ impl Transport {
 
     fn send_with_retries(
         &self,
-        request: &Request<'_>,
+        request: &RegistryRequest<'_>,
         authorization: Option<&HeaderValue>,
     ) -> Result<Response> {
         for _ in 1..MAX_ATTEMPTS {
@@ -148,7 +148,7 @@ impl Transport {
 
     fn send_once(
         &self,
-        request: &Request<'_>,
+        request: &RegistryRequest<'_>,
         authorization: Option<&HeaderValue>,
     ) -> Result<Response> {
         let url = &request.url;

@@ -8,7 +8,7 @@ use keyhost::lone_component::{DerivedKeys, Outline, Provided};
 use keyhost_secrets::sha256::Digest;
 
 use super::{Call, Refusal, Response, Written};
-use crate::generator::request::Request;
+use crate::generator::request::ObservedRequest;
 
 /// The number of instructions that costs as much as one more call.
 const FUEL_PER_UNIT: u64 = 20_000_000;
@@ -25,7 +25,7 @@ pub(crate) enum KeySource {
     /// The host derives it.
     Recipe(Recipe),
     /// A service returns it.
-    Request(Request),
+    ObservedRequest(ObservedRequest),
 }
 
 /// A key that the host has not computed.
@@ -174,6 +174,6 @@ pub(super) fn write(call: &Call<'_>) -> Result<Response, Refusal> {
 pub(super) fn read(call: &Call<'_>, metadata: Option<&str>) -> Result<KeySource, Refusal> {
     Ok(match provide(call, metadata)? {
         Some(recipe) => KeySource::Recipe(recipe),
-        None => KeySource::Request(call.request().unwrap_or_default()),
+        None => KeySource::ObservedRequest(call.request().unwrap_or_default()),
     })
 }

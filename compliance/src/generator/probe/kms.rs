@@ -10,8 +10,8 @@ use keyhost_secrets::secret::Secret;
 use serde_json::{Map, Value};
 
 use super::{KeySource, Probe, Refusal, Response, Written, digest};
-use crate::generator::block::Block;
-use crate::generator::request::Request;
+use crate::generator::block::TrialBlock;
+use crate::generator::request::ObservedRequest;
 use crate::hosted::{self, HostedKms};
 use crate::kms::Exchange;
 use crate::subject::Kms;
@@ -23,7 +23,7 @@ pub(super) struct KmsProbe<'a> {
     component: &'a KmsComponent,
     exchanges: &'a [Exchange],
     /// The first block that had an example wrap request, and the example response.
-    pub(super) example: OnceLock<(Block, Value)>,
+    pub(super) example: OnceLock<(TrialBlock, Value)>,
 }
 
 /// Answers a wrap request with the result of a function of its URL and body.
@@ -57,7 +57,11 @@ impl<'a> KmsProbe<'a> {
         self.component.sees(&attribute.name)
     }
 
-    pub(super) fn configure(&self, probe: &Probe<'_>, block: &Block) -> Result<Protocol, Refusal> {
+    pub(super) fn configure(
+        &self,
+        probe: &Probe<'_>,
+        block: &TrialBlock,
+    ) -> Result<Protocol, Refusal> {
         let settings = block
             .settings(probe.descriptor)
             .map_err(Refusal::Rejected)?;
@@ -73,7 +77,7 @@ impl<'a> KmsProbe<'a> {
         Ok(protocol)
     }
 
-    pub(super) fn run(&self, probe: &Probe<'_>, block: &Block) -> Result<Response, Refusal> {
+    pub(super) fn run(&self, probe: &Probe<'_>, block: &TrialBlock) -> Result<Response, Refusal> {
         hosted::take_log();
         let protocol = self.configure(probe, block)?;
 
@@ -86,7 +90,7 @@ impl<'a> KmsProbe<'a> {
         };
 
         let request = written.as_ref().map(|written| match &written.key {
-            KeySource::Request(request) => Some(request),
+            KeySource::ObservedRequest(request) => Some(request),
             KeySource::Recipe(_) => None,
         });
         let metadata = written.as_ref().map(|written| &written.metadata);
@@ -101,7 +105,7 @@ impl<'a> KmsProbe<'a> {
     pub(super) fn read(
         &self,
         probe: &Probe<'_>,
-        block: &Block,
+        block: &TrialBlock,
         metadata: &str,
     ) -> Result<KeySource, Refusal> {
         unwrap(probe, &self.configure(probe, block)?, metadata)
@@ -112,7 +116,7 @@ impl<'a> KmsProbe<'a> {
     fn response(
         &self,
         probe: &Probe<'_>,
-        block: &Block,
+        block: &TrialBlock,
         url: &str,
         request: &Map<String, Value>,
     ) -> Option<Value> {
@@ -168,7 +172,7 @@ fn unwrap(probe: &Probe<'_>, protocol: &Protocol, metadata: &str) -> Result<KeyS
     let (mut parts, _) = protocol.stored_parts(metadata).map_err(refusal)?;
     let (url, body) = protocol.unwrap_request_of(&mut parts).map_err(refusal)?;
 
-    Ok(KeySource::Request(Request::of_kms(
+    Ok(KeySource::ObservedRequest(ObservedRequest::of_kms(
         protocol.service(),
         url,
         &body,

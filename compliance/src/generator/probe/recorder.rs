@@ -5,7 +5,7 @@ use std::sync::{Mutex, MutexGuard};
 use keyhost_sandbox::observer::Observer;
 use keyhost_secrets::sha256::Digest;
 
-use crate::generator::request::Request;
+use crate::generator::request::ObservedRequest;
 use crate::mutex::lock;
 
 /// Where unusual bytes go in a salt.
@@ -73,7 +73,7 @@ pub(super) struct Recorder {
 
 #[derive(Default)]
 struct Record {
-    request: Option<Request>,
+    request: Option<ObservedRequest>,
     remarks: Vec<String>,
     secrets: Option<Digest>,
     had_invalid_argument: bool,
@@ -117,7 +117,7 @@ impl Recorder {
         self.record().secrets
     }
 
-    pub(super) fn request(&self) -> Option<Request> {
+    pub(super) fn request(&self) -> Option<ObservedRequest> {
         self.record().request.clone()
     }
 

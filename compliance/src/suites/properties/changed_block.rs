@@ -10,7 +10,7 @@ use super::{Generated, Observation, listed};
 use crate::case::Declaration;
 use crate::check::{CheckResult, Finding, completed, not_applicable};
 use crate::context::Context;
-use crate::generator::{Block, Budget, KeySource, Refusal, Trial};
+use crate::generator::{Budget, KeySource, Refusal, Trial, TrialBlock};
 use crate::mutate::shape;
 use crate::recorded::Changes;
 use crate::subject::Kind;
@@ -29,17 +29,17 @@ const EXPECTED: &str = "the key that encrypted the data";
 
 /// Metadata of the case file, with its block and key.
 struct Stored {
-    block: Block,
+    block: TrialBlock,
     metadata: String,
     key: KeySource,
 }
 
 /// Data that was written under one block, and is read under another.
 struct Edit<'a> {
-    before: &'a Block,
+    before: &'a TrialBlock,
     metadata: Option<&'a str>,
     key: &'a KeySource,
-    after: Block,
+    after: TrialBlock,
     /// The key that `after` gives to new data, if the data has the format that is written today.
     next_key: Option<&'a KeySource>,
 }
@@ -315,7 +315,7 @@ fn other_formats(generated: &Generated<'_>) -> Vec<Stored> {
         .filter(|(_, metadata)| seen.insert(shape(metadata, false)))
         .take(MAXIMUM_FORMATS)
         .filter_map(|(settings, metadata)| {
-            let block = Block::of(&settings, probe.descriptor);
+            let block = TrialBlock::of(&settings, probe.descriptor);
             let key = probe.read(&block, Some(&metadata)).ok()?;
             Some(Stored {
                 block,
@@ -412,7 +412,7 @@ fn problem(edit: &Edit<'_>, read: &Result<KeySource, Refusal>) -> Option<String>
         // The host's limits depend on the operator's configuration.
         (_, Err(Refusal::Limit(_))) => return None,
         (_, Err(refusal)) => refusal.to_string(),
-        (KeySource::Request(key), Ok(KeySource::Request(read))) => {
+        (KeySource::ObservedRequest(key), Ok(KeySource::ObservedRequest(read))) => {
             format!("the request {}", key.difference(read))
         }
         (KeySource::Recipe(key), Ok(KeySource::Recipe(read))) => key.difference(read),
@@ -428,7 +428,9 @@ fn cause(
     read: &Result<KeySource, Refusal>,
     is_explained: bool,
 ) -> Cause {
-    if let (KeySource::Request(key), Ok(KeySource::Request(read))) = (edit.key, read) {
+    if let (KeySource::ObservedRequest(key), Ok(KeySource::ObservedRequest(read))) =
+        (edit.key, read)
+    {
         let is_rerouted = if generated.probe.is_kms() {
             key.has_path_and_body_of(read)
         } else {

@@ -9,7 +9,7 @@ use crate::check::{CheckResult, Finding, completed, not_applicable};
 use crate::generator::wrap_responses::{
     Returned, Variant, has_field, returned, separate_versions, variants,
 };
-use crate::generator::{Block, Budget, KeySource, Refusal, Request, unquoted};
+use crate::generator::{Budget, KeySource, ObservedRequest, Refusal, TrialBlock, unquoted};
 use crate::skip::Skip;
 
 const BUDGET: u64 = 1_000;
@@ -19,16 +19,16 @@ const AUTHENTICATED: [&str; 4] = ["aad", "associateddata", "authenticateddata", 
 
 const INTACT: &str = "an unwrap request with the values of the wrap response";
 
-fn request(key: &KeySource) -> Option<&Request> {
+fn request(key: &KeySource) -> Option<&ObservedRequest> {
     match key {
-        KeySource::Request(request) => Some(request),
+        KeySource::ObservedRequest(request) => Some(request),
         KeySource::Recipe(_) => None,
     }
 }
 
 /// The example wrap exchange of a KMS component, and other responses that its service could send.
 pub(crate) struct Example<'a> {
-    pub(crate) block: &'a Block,
+    pub(crate) block: &'a TrialBlock,
     response: &'a Value,
     metadata: Option<String>,
     returned: Vec<Returned>,
@@ -170,7 +170,7 @@ fn other_blocks(
     budget: &Budget<'_>,
     example: &Example<'_>,
 ) -> Vec<Finding> {
-    let problem = |block: &Block| block_problem(generated, example, block);
+    let problem = |block: &TrialBlock| block_problem(generated, example, block);
     let blocks = generated.blocks.ordinary();
     let failures = budget.map(blocks, |block| Some((block.clone(), problem(block)?)));
     let examples = generated.smallest(failures.into_iter().flatten().collect(), problem);
@@ -187,7 +187,7 @@ fn other_blocks(
 fn block_problem(
     generated: &Generated<'_>,
     example: &Example<'_>,
-    block: &Block,
+    block: &TrialBlock,
 ) -> Option<String> {
     let probe = generated.probe;
     let changed = block.differences(example.block, &probe.attributes);

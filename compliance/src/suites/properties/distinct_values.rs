@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::{Generated, Observation, listed};
 use crate::case::Declaration;
 use crate::check::{CheckResult, Finding, completed, not_applicable};
-use crate::generator::{Block, Refusal, mentions, unquoted, values};
+use crate::generator::{Refusal, TrialBlock, mentions, unquoted, values};
 
 pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     note_gaps(generated);
@@ -160,7 +160,7 @@ fn same_effect(
     }
 
     let family = generated.blocks.widest_family(index)?;
-    let mut first_with: HashMap<_, &Block> = HashMap::new();
+    let mut first_with: HashMap<_, &TrialBlock> = HashMap::new();
     let mut pairs = Vec::new();
     for trial in family
         .iter()
@@ -173,7 +173,7 @@ fn same_effect(
     }
 
     // Only the service knows whether case matters. In a UUID or a host name, it does not.
-    let is_up_to_service = |first: &Block, second: &Block| {
+    let is_up_to_service = |first: &TrialBlock, second: &TrialBlock| {
         let lowercase = |block| Some(spelling(block, attribute)?.to_string().to_lowercase());
         generated.probe.is_kms() && lowercase(first) == lowercase(second)
     };
@@ -238,7 +238,7 @@ fn mistaken_choice(
 
 /// The value of an attribute without a final slash. `None` if it is unset or empty, which commonly
 /// stands for some other value.
-fn spelling(block: &Block, attribute: &Attribute) -> Option<Value> {
+fn spelling(block: &TrialBlock, attribute: &Attribute) -> Option<Value> {
     let value = match block.value(attribute)? {
         Value::String(text) => text.trim_end_matches('/').into(),
         other => other.clone(),

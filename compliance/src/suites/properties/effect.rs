@@ -10,7 +10,7 @@ use super::{Generated, Observation, alternative};
 use crate::case::{Answer, Declaration};
 use crate::check::{CheckResult, completed_cases};
 use crate::context::Context;
-use crate::generator::{Block, Budget, Probe, Refusal, Trial, unquoted};
+use crate::generator::{Budget, Probe, Refusal, Trial, TrialBlock, unquoted};
 use crate::leak::{MINIMUM_LENGTH, contains_whole};
 use crate::mutate::Mutator;
 use crate::service::Variation;
@@ -240,11 +240,11 @@ fn is_proved_by_case(
                 return false;
             };
 
-            let is_read = |block: Block| {
+            let is_read = |block: TrialBlock| {
                 probe.check(&block).ok()?;
                 Some(probe.read(&block, case.metadata.as_deref()).is_ok())
             };
-            let block = Block::of(&settings, probe.descriptor);
+            let block = TrialBlock::of(&settings, probe.descriptor);
             let others = values
                 .iter()
                 .map(|value| block.with(attribute, value.as_ref()));

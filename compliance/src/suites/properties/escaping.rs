@@ -8,7 +8,7 @@ use keyhost_policy::descriptor::Attribute;
 use super::Generated;
 use crate::case::Declaration;
 use crate::check::{CheckResult, completed_cases};
-use crate::generator::Block;
+use crate::generator::TrialBlock;
 use crate::suites::variations::ExampleSecret;
 
 /// A syntax in which a request may hold a secret.
@@ -65,9 +65,9 @@ fn unescaped_in_first_request(
     generated: &Generated<'_>,
     attribute: &Attribute,
     syntax: RequestSyntax,
-    base: &Block,
+    base: &TrialBlock,
     secret: &str,
-) -> Option<Block> {
+) -> Option<TrialBlock> {
     let secret = syntax.with_ending(secret);
     let block = base.with(attribute, Some(&secret.as_str().into()));
     let request = generated.probe.request(&block)?;
@@ -83,7 +83,7 @@ fn unescaped_in_example(
     generated: &Generated<'_>,
     attribute: &Attribute,
     syntax: RequestSyntax,
-) -> Option<Block> {
+) -> Option<TrialBlock> {
     ExampleSecret::all(generated.context, &attribute.name)
         .filter(|original| is_single_value(&original.value))
         .find_map(|original| {
@@ -93,7 +93,7 @@ fn unescaped_in_example(
                 return None;
             }
 
-            let block = Block::of(&original.settings, generated.probe.descriptor);
+            let block = TrialBlock::of(&original.settings, generated.probe.descriptor);
             Some(block.with(attribute, Some(&secret.into())))
         })
 }

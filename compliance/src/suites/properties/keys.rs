@@ -6,7 +6,7 @@ use keyhost_policy::descriptor::{Attribute, AttributeType};
 
 use super::Generated;
 use crate::check::{CheckResult, completed, not_applicable};
-use crate::generator::{Block, Budget, KeySource, Probe, Recipe, Response, Salt, Trial};
+use crate::generator::{Budget, KeySource, Probe, Recipe, Response, Salt, Trial, TrialBlock};
 use crate::mutate::shape;
 
 /// The budget for one salt with every block.
@@ -23,7 +23,7 @@ const NOT_DERIVED: &str = "the component derives no key without a server";
 fn recipe(response: &Response) -> Option<&Recipe> {
     match &response.written.as_ref()?.key {
         KeySource::Recipe(recipe) => Some(recipe),
-        KeySource::Request(_) => None,
+        KeySource::ObservedRequest(_) => None,
     }
 }
 
@@ -160,7 +160,7 @@ pub(super) fn round_trip(generated: &Generated<'_>) -> CheckResult {
 }
 
 /// Tries a few blocks with every salt. Each attempt that fails gives its block and the problem.
-fn try_salts(generated: &Generated<'_>, budget: &Budget<'_>) -> Vec<Option<(Block, String)>> {
+fn try_salts(generated: &Generated<'_>, budget: &Budget<'_>) -> Vec<Option<(TrialBlock, String)>> {
     let probe = generated.probe;
     let blocks = blocks_for_salts(generated);
     let salted = Salt::all().flat_map(|salt| blocks.iter().map(move |block| (*block, salt)));
@@ -175,7 +175,7 @@ fn try_salts(generated: &Generated<'_>, budget: &Budget<'_>) -> Vec<Option<(Bloc
 }
 
 /// Why a new key cannot be recovered, if it may encrypt and cannot.
-fn problem(probe: &Probe<'_>, block: &Block, response: &Response) -> Option<String> {
+fn problem(probe: &Probe<'_>, block: &TrialBlock, response: &Response) -> Option<String> {
     let written = response.written.as_ref()?;
     if recipe(response)?.weakness().is_some() {
         return None;
@@ -184,7 +184,7 @@ fn problem(probe: &Probe<'_>, block: &Block, response: &Response) -> Option<Stri
     let result = match probe.read(block, written.metadata.as_deref()) {
         Ok(key) if key == written.key => return None,
         // The key depends on a response that a generated block never gets.
-        Ok(KeySource::Request(_)) => return None,
+        Ok(KeySource::ObservedRequest(_)) => return None,
         Ok(KeySource::Recipe(_)) => "gives a different key".to_owned(),
         Err(refusal) => format!("is refused ({refusal})"),
     };
@@ -197,7 +197,7 @@ fn problem(probe: &Probe<'_>, block: &Block, response: &Response) -> Option<Stri
 
 /// A few blocks that may encode their salts differently: they differ in the fields of their
 /// metadata, in the length of a salt, or in a choice between a few values.
-pub(crate) fn blocks_for_salts<'a>(generated: &'a Generated<'_>) -> Vec<&'a Block> {
+pub(crate) fn blocks_for_salts<'a>(generated: &'a Generated<'_>) -> Vec<&'a TrialBlock> {
     let choices: Vec<_> = generated
         .probe
         .attributes

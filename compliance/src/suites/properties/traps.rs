@@ -8,11 +8,11 @@ use serde_json::Value;
 
 use super::Generated;
 use crate::check::{CheckResult, completed};
-use crate::generator::{Block, Refusal};
+use crate::generator::{Refusal, TrialBlock};
 
 pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     let trials = generated.blocks.trials();
-    let examples = |message: fn(&Generated<'_>, &Block, &Refusal) -> Option<String>| {
+    let examples = |message: fn(&Generated<'_>, &TrialBlock, &Refusal) -> Option<String>| {
         let failures = trials.iter().filter_map(|trial| {
             let text = message(generated, &trial.block, trial.result.as_ref().err()?)?;
             Some((trial.block.clone(), text))
@@ -42,7 +42,7 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     )
 }
 
-fn trap(generated: &Generated<'_>, block: &Block, refusal: &Refusal) -> Option<String> {
+fn trap(generated: &Generated<'_>, block: &TrialBlock, refusal: &Refusal) -> Option<String> {
     match refusal {
         Refusal::Trap(message) if !is_tolerated(generated, block) => Some(message.clone()),
         _ => None,
@@ -50,7 +50,11 @@ fn trap(generated: &Generated<'_>, block: &Block, refusal: &Refusal) -> Option<S
 }
 
 /// A failure that loses nothing and names its cause, but that validation could have prevented.
-fn late_failure(generated: &Generated<'_>, block: &Block, refusal: &Refusal) -> Option<String> {
+fn late_failure(
+    generated: &Generated<'_>,
+    block: &TrialBlock,
+    refusal: &Refusal,
+) -> Option<String> {
     match refusal {
         Refusal::Failed(_) if has_garbled_request(generated, block) => None,
         Refusal::Failed(message) | Refusal::Argument(message) => Some(message.clone()),
@@ -64,7 +68,7 @@ fn late_failure(generated: &Generated<'_>, block: &Block, refusal: &Refusal) -> 
 ///
 /// The component need not validate the syntax of URLs and headers, because the host refuses a
 /// malformed request. It should still reject an address without a scheme, which is a common mistake.
-fn has_garbled_request(generated: &Generated<'_>, block: &Block) -> bool {
+fn has_garbled_request(generated: &Generated<'_>, block: &TrialBlock) -> bool {
     let Generated {
         context,
         probe,
@@ -101,12 +105,12 @@ fn has_unusual_character(value: &Value) -> bool {
 }
 
 /// Whether a trap for this block is only a note.
-fn is_tolerated(generated: &Generated<'_>, block: &Block) -> bool {
+fn is_tolerated(generated: &Generated<'_>, block: &TrialBlock) -> bool {
     is_beyond_limits(generated, block) || generated.traps_on_failure()
 }
 
 /// Whether the block has a number that is too large for any cost or length that the host allows.
-fn is_beyond_limits(generated: &Generated<'_>, block: &Block) -> bool {
+fn is_beyond_limits(generated: &Generated<'_>, block: &TrialBlock) -> bool {
     generated
         .probe
         .attributes

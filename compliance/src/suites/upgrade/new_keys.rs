@@ -2,7 +2,7 @@
 
 use super::Releases;
 use crate::context::{Context, Previous};
-use crate::generator::{Block, KeySource, Recipe};
+use crate::generator::{KeySource, Recipe, TrialBlock};
 
 /// Adds a note for each block whose new keys the new release cannot make, or derives differently.
 pub(super) fn note_changes(
@@ -19,7 +19,7 @@ pub(super) fn note_changes(
     }
 }
 
-fn change(releases: &Releases<'_>, address: &str, block: &Block) -> Option<String> {
+fn change(releases: &Releases<'_>, address: &str, block: &TrialBlock) -> Option<String> {
     let cannot_encrypt =
         |reason: String| format!("the new release cannot make a new key for {address}: {reason}");
 

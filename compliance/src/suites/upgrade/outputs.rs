@@ -4,7 +4,7 @@
 use super::{BUDGET, NO_DESCRIPTOR};
 use crate::check::{CheckResult, Finding, completed, not_applicable};
 use crate::context::{Context, Previous};
-use crate::generator::{Block, Budget, Probe, Refusal};
+use crate::generator::{Budget, Probe, Refusal, TrialBlock};
 use crate::skip::Skip;
 use crate::suites::properties::Generated;
 
@@ -66,7 +66,7 @@ pub(super) fn check(previous: &Previous<'_>, context: &Context<'_>) -> CheckResu
 fn blocks<'a>(
     previous: &'a Previous<'_>,
     context: &Context<'_>,
-) -> Vec<(Option<&'a str>, &'a Block)> {
+) -> Vec<(Option<&'a str>, &'a TrialBlock)> {
     let mut blocks = Vec::new();
     for (address, block) in &previous.blocks {
         match block {
@@ -95,7 +95,7 @@ enum Comparison {
 }
 
 /// Returns `None` if the block has no deterministic output.
-fn compare(old: &Probe<'_>, new: &Probe<'_>, block: &Block) -> Option<Comparison> {
+fn compare(old: &Probe<'_>, new: &Probe<'_>, block: &TrialBlock) -> Option<Comparison> {
     let mut stable = old.outputs(block, 0).ok()?;
     let second = old.outputs(block, 1).ok()?;
     stable.retain(|output| second.contains(output));

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::generator::{KeySource, PartName, Request};
+use crate::generator::{KeySource, ObservedRequest, PartName};
 use crate::suites::properties::Generated;
 
 /// The parts of a request that may change between releases.
@@ -28,7 +28,7 @@ impl Tolerance {
             .trials()
             .iter()
             .filter_map(|trial| match &trial.written()?.key {
-                KeySource::Request(request) => Some(request.segments()),
+                KeySource::ObservedRequest(request) => Some(request.segments()),
                 KeySource::Recipe(_) => None,
             });
         let mut constants: BTreeSet<_> = urls
@@ -57,7 +57,7 @@ impl Tolerance {
     }
 
     /// Allows the differences between two requests that are known to give the same key.
-    pub(super) fn accept(&mut self, old: &Request, new: &Request) {
+    pub(super) fn accept(&mut self, old: &ObservedRequest, new: &ObservedRequest) {
         let before = old.segments();
         let after = new.segments();
         self.constants.extend(
@@ -71,7 +71,7 @@ impl Tolerance {
     }
 
     /// Why the new request may not return the key of the old one.
-    pub(super) fn loss(&self, old: &Request, new: &Request) -> Option<String> {
+    pub(super) fn loss(&self, old: &ObservedRequest, new: &ObservedRequest) -> Option<String> {
         let is_variable = |segment: &&str| {
             !self.constants.contains(*segment) || old.stored.iter().any(|value| value == segment)
         };
@@ -114,17 +114,17 @@ impl Tolerance {
 
 #[cfg(test)]
 mod tests {
-    use super::{PartName, Request, Tolerance};
+    use super::{ObservedRequest, PartName, Tolerance};
 
-    fn request(url: &str, parts: &[(&str, &str)]) -> Request {
+    fn request(url: &str, parts: &[(&str, &str)]) -> ObservedRequest {
         let owned = |(name, value): &(&str, &str)| {
             (PartName::Field((*name).to_owned()), (*value).to_owned())
         };
         let parts: Vec<_> = parts.iter().map(owned).collect();
-        Request {
+        ObservedRequest {
             url: url.to_owned(),
             parts,
-            ..Request::default()
+            ..ObservedRequest::default()
         }
     }
 

@@ -2,7 +2,7 @@
 
 use super::{Comparison, Releases, samples};
 use crate::context::{Context, Previous};
-use crate::generator::{Block, Budget};
+use crate::generator::{Budget, TrialBlock};
 use crate::suites::properties::Generated;
 
 const BUDGET: u64 = 450;
@@ -48,7 +48,7 @@ fn first_loss(previous: &Previous<'_>, backward: &Releases<'_>) -> Option<String
         .next()
 }
 
-fn loss(backward: &Releases<'_>, block: &Block) -> Option<String> {
+fn loss(backward: &Releases<'_>, block: &TrialBlock) -> Option<String> {
     let writer = backward.old;
     let reader = backward.new;
 

@@ -13,7 +13,7 @@ use wasm_encoder::{
 };
 use wasmparser::{FuncType, ValType};
 
-use super::Module;
+use super::CoreModule;
 
 /// WASI preview 1 error numbers: success, "bad file descriptor" and "not supported".
 const SUCCESS: i32 = 0;
@@ -38,7 +38,7 @@ const SUBSCRIPTION_FLAGS: u64 = 40;
 const EVENT_ERROR_AND_TYPE: u64 = 8;
 
 /// Builds an adapter module that defines each WASI function that `module` imports.
-pub(super) fn adapter(module: &Module) -> anyhow::Result<Vec<u8>> {
+pub(super) fn adapter(module: &CoreModule) -> anyhow::Result<Vec<u8>> {
     let mut types = TypeSection::new();
     let mut functions = FunctionSection::new();
     let mut exports = ExportSection::new();

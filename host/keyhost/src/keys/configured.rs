@@ -9,7 +9,7 @@ use keyhost_sandbox::plugins::error::CallError;
 
 use super::ephemeral::outputs::Outputs;
 use super::key_provider::graph::DerivationGraph;
-use super::key_provider::graph::block::Block;
+use super::key_provider::graph::block::GuestBlock;
 use super::key_provider::graph::secret_strings::SecretStrings;
 
 /// A component and the inputs for calling it.
@@ -19,7 +19,7 @@ pub(crate) struct Configured {
     pub(crate) component: Component,
     pub(crate) descriptor: Descriptor,
     pub(crate) graph: DerivationGraph,
-    pub(crate) block: Block,
+    pub(crate) block: GuestBlock,
 }
 
 impl Configured {
@@ -30,7 +30,7 @@ impl Configured {
             component: component.clone(),
             descriptor: descriptor.clone(),
             graph: DerivationGraph::default(),
-            block: Block::default(),
+            block: GuestBlock::default(),
         }
     }
 

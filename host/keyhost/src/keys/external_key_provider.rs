@@ -80,7 +80,7 @@ impl Explain for ExternalError {
 /// tree of small JSON values takes a hundred times the memory of its source.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Request<'a> {
+struct ProviderInput<'a> {
     #[serde(default, borrow)]
     external_data: Option<&'a RawValue>,
 }
@@ -116,7 +116,7 @@ pub fn read_request(input: impl Read) -> Result<Purpose, ExternalError> {
     }
 
     let shape = "expected null, or an object containing only external_data";
-    let request: Option<Request<'_>> =
+    let request: Option<ProviderInput<'_>> =
         serde_json::from_slice(bytes).map_err(|error| match error.classify() {
             Category::Data => ExternalError::Shape(shape),
             _ => ExternalError::Syntax {

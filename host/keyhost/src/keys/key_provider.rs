@@ -47,7 +47,7 @@ use checks::{disclosure, passphrase};
 use key_cache::KeyCache;
 use metadata::{MetadataError, Purpose, StoredMetadata};
 use output::{DecryptionKey, Output};
-use provider::Request;
+use provider::WantedKey;
 use remote::RemoteKeys;
 use resolve::ProviderBlocks;
 
@@ -194,10 +194,10 @@ impl<'a> KeyProviders<'a> {
     ) -> Result<(String, Option<String>)> {
         let chain = self.chain(address)?;
 
-        let new = chain.explain(Request::New)?;
+        let new = chain.explain(WantedKey::New)?;
         let existing = match purpose {
             Purpose::Encrypt => None,
-            Purpose::Decrypt(stored) => Some(chain.explain(Request::Stored(stored))?),
+            Purpose::Decrypt(stored) => Some(chain.explain(WantedKey::Stored(stored))?),
         };
         Ok((new, existing))
     }
@@ -445,9 +445,9 @@ impl<'a> KeyProviders<'a> {
         }
 
         let chain = self.chain(address)?;
-        let new = chain.evaluate(Request::New, Strength::Required, |node, inputs, graph| {
+        let new = chain.evaluate(WantedKey::New, Strength::Required, |node, inputs, graph| {
             node.provider
-                .provide(Request::New, inputs, graph)
+                .provide(WantedKey::New, inputs, graph)
                 .map(Arc::new)
         });
         passphrase::warn_about_stray_bytes(self, &chain, new.as_ref().ok());
@@ -521,7 +521,7 @@ impl<'a> KeyProviders<'a> {
         stored: &StoredMetadata,
         strength: Strength,
     ) -> Result<Evaluation> {
-        let request = Request::Stored(stored);
+        let request = WantedKey::Stored(stored);
         let fingerprints = chain.fingerprints(stored);
         let evaluation = chain.evaluate(request, strength, |node, inputs, graph| {
             self.keys.response(node, &fingerprints, || {

@@ -14,7 +14,7 @@ use serde_json::{Map, Value};
 use super::configured::Configured;
 use super::credentials::object::CredentialsObject;
 use super::ephemeral::outputs::Outputs;
-use super::key_provider::graph::block::{self, Block, SecretUse};
+use super::key_provider::graph::block::{self, GuestBlock, SecretUse};
 use super::key_provider::graph::weakness::KeyError;
 use super::key_provider::graph::{DerivationGraph, KeyHandle};
 use super::key_provider::metadata;
@@ -188,7 +188,7 @@ impl<'a> LoneComponent<'a> {
         settings: &Settings,
         key_of: fn(&KeyPair) -> Option<&Secret>,
         graph: &mut DerivationGraph,
-    ) -> Result<Block, CallError> {
+    ) -> Result<GuestBlock, CallError> {
         // A test credential has a minimum length too. The suite could not recognize a leak of a short
         // one, and existing case files expect it to be refused.
         let mut keys = block::read_secrets(
@@ -208,7 +208,7 @@ impl<'a> LoneComponent<'a> {
             keys.push((name.clone(), graph.add_key(key.clone(), name.clone())));
         }
 
-        Ok(Block {
+        Ok(GuestBlock {
             attributes: settings.attributes.clone(),
             keys,
         })

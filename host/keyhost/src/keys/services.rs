@@ -17,9 +17,9 @@ use serde::{Deserialize, Serialize};
 use super::configured::Configured;
 use super::key_provider::KeyProviders;
 use super::key_provider::graph::DerivationGraph;
-use super::key_provider::graph::block::{Block, InputReader, SecretUse};
+use super::key_provider::graph::block::{GuestBlock, InputReader, SecretUse};
 use super::key_provider::metadata::StoredMetadata;
-use super::key_provider::provider::Request;
+use super::key_provider::provider::WantedKey;
 use super::loaded::Loaded;
 use crate::error::{Error, Result};
 
@@ -101,7 +101,7 @@ impl<'a> Services<'a> {
             address,
             descriptor,
             secret_use: SecretUse::of(component.kind(), component.grants()),
-            request: Request::New,
+            request: WantedKey::New,
             is_nested: false,
         };
 
@@ -119,7 +119,7 @@ impl<'a> Services<'a> {
 
         let configured = Configured {
             graph,
-            block: Block {
+            block: GuestBlock {
                 attributes: decoded.attributes,
                 keys,
             },

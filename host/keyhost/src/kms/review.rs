@@ -32,7 +32,7 @@ pub struct Review {
 }
 
 /// A block whose requests need a grant.
-struct Block<'a> {
+struct BlockToReview<'a> {
     address: &'a Address,
     component: KmsComponent,
     protocol: Protocol,
@@ -74,7 +74,7 @@ impl Review {
             let protocol = block::configure(config, address, &component)?;
             check_login(config, address, &component)?;
             if component.needs_grant(&protocol) {
-                blocks.push(Block {
+                blocks.push(BlockToReview {
                     address,
                     component,
                     protocol,

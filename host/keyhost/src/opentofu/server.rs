@@ -26,7 +26,7 @@ use tempfile::TempDir;
 
 use super::agent::Agent;
 use super::agent::invocation::Invocation;
-use super::agent::protocol::{self, Payload, Request, Response, SOCKET_NAME, listen};
+use super::agent::protocol::{self, AgentRequest, Payload, Response, SOCKET_NAME, listen};
 use super::encryption::{Access, Encryption};
 use crate::error::{Result, failure};
 use crate::keys::migration::Migration;
@@ -123,7 +123,7 @@ fn serve(agent: &Agent, stream: &UnixStream) {
                 then = error
             ))
         };
-        let (request, mut payload) = protocol::read::<Request>(stream).map_err(invalid)?;
+        let (request, mut payload) = protocol::read::<AgentRequest>(stream).map_err(invalid)?;
         reads_messages = request.reads_messages;
 
         if agent.options.releases_terminal {

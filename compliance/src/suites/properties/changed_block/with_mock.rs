@@ -12,7 +12,7 @@ use keyhost_policy::descriptor::Attribute;
 use serde_json::Value;
 
 use super::{EXPECTED, Edit, Generated, UNREADABLE, differs_in_parameters, names_mock, problem};
-use crate::generator::{Block, KeySource, Probe, Recipe, Refusal, Written};
+use crate::generator::{KeySource, Probe, Recipe, Refusal, TrialBlock, Written};
 use crate::recorded::Changes;
 
 /// The maximum number of values that are tried for an attribute.
@@ -60,7 +60,7 @@ pub(super) fn try_edits(generated: &Generated<'_>, changes: &mut Changes) {
 struct MainData<'a> {
     generated: &'a Generated<'a>,
     probe: Probe<'a>,
-    block: &'a Block,
+    block: &'a TrialBlock,
     written: Written,
     /// The key as the main block recovers it, which may be by another recipe.
     recovered: KeySource,
@@ -90,7 +90,7 @@ impl<'a> MainData<'a> {
     }
 
     /// The valid cases that change the attribute together with a secret, as another user's login does.
-    fn other_identities(&self, attribute: &Attribute) -> impl Iterator<Item = &'a Block> {
+    fn other_identities(&self, attribute: &Attribute) -> impl Iterator<Item = &'a TrialBlock> {
         let blocks = self.generated.blocks.bases().map(|base| &base.block);
         blocks.filter(move |block| {
             let (secrets, plain): (Vec<_>, Vec<_>) = self
@@ -116,7 +116,7 @@ impl<'a> MainData<'a> {
         *are_all_same &= read.as_ref() == Ok(&self.recovered);
     }
 
-    fn try_edit(&self, attribute: &Attribute, after: &Block, changes: &mut Changes) {
+    fn try_edit(&self, attribute: &Attribute, after: &TrialBlock, changes: &mut Changes) {
         // A generated value may name something that the mock does not have.
         let Some(next) = new_key(&self.probe, after) else {
             return;
@@ -166,7 +166,7 @@ impl<'a> MainData<'a> {
     }
 }
 
-fn new_key(probe: &Probe<'_>, block: &Block) -> Option<Written> {
+fn new_key(probe: &Probe<'_>, block: &TrialBlock) -> Option<Written> {
     probe.run(block).ok()?.written
 }
 

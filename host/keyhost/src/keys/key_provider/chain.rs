@@ -22,7 +22,7 @@ use super::graph::derived::DerivedKeys;
 use super::graph::weakness::{KeyError, Weakness};
 use super::graph::{DerivationGraph, Input, KeyHandle};
 use super::metadata::StoredMetadata;
-use super::provider::{Provider, Request, Response, Trust};
+use super::provider::{Provider, Response, Trust, WantedKey};
 use crate::error::{Error, Result};
 
 /// How many independent providers are called in parallel. Each may wait for a remote service.
@@ -136,7 +136,7 @@ impl<'a> Chain<'a> {
     }
 
     /// Describes how the requested key is derived.
-    pub(super) fn explain(&self, request: Request<'_>) -> Result<String> {
+    pub(super) fn explain(&self, request: WantedKey<'_>) -> Result<String> {
         let evaluation = self.evaluate(request, Strength::Any, |node, inputs, graph| {
             node.provider.explain(request, inputs, graph).map(Arc::new)
         })?;
@@ -147,7 +147,7 @@ impl<'a> Chain<'a> {
     /// derivation graph. With [`Strength::Required`], a weak key is an error.
     pub(super) fn evaluate(
         &self,
-        request: Request<'_>,
+        request: WantedKey<'_>,
         strength: Strength,
         call: impl Fn(&Node<'_>, &[Input], &DerivationGraph) -> Result<Arc<Response>> + Sync,
     ) -> Result<Evaluation> {
@@ -182,7 +182,7 @@ impl<'a> Chain<'a> {
     fn inputs(
         &self,
         node: &Node<'_>,
-        request: Request<'_>,
+        request: WantedKey<'_>,
         evaluation: &mut Evaluation,
     ) -> Result<Vec<Input>> {
         let reader = InputReader {
@@ -247,12 +247,12 @@ pub(crate) struct Evaluation {
 }
 
 impl Evaluation {
-    fn new(root: Address, request: Request<'_>) -> Self {
+    fn new(root: Address, request: WantedKey<'_>) -> Self {
         Self {
             root,
             graph: match request {
-                Request::New => DerivationGraph::default(),
-                Request::Stored(_) => DerivationGraph::for_stored_data(),
+                WantedKey::New => DerivationGraph::default(),
+                WantedKey::Stored(_) => DerivationGraph::for_stored_data(),
             },
             keys: BTreeMap::new(),
             responses: BTreeMap::new(),
@@ -300,7 +300,7 @@ impl Evaluation {
     fn add(
         &mut self,
         node: &Node<'_>,
-        request: Request<'_>,
+        request: WantedKey<'_>,
         inputs: &[Input],
         response: Arc<Response>,
     ) -> Result<()> {
@@ -311,7 +311,7 @@ impl Evaluation {
         // A third-party component without `secrets` or `choose_keys` must use every input in its
         // decryption key. Otherwise forged metadata could select the one input that an attacker
         // knows.
-        if let (Request::Stored(_), Trust::None) = (request, trust)
+        if let (WantedKey::Stored(_), Trust::None) = (request, trust)
             && let Some(name) = self.graph.unused_input(key, inputs)
         {
             let cause = KeyError::UnusedInput(name.to_owned());

@@ -13,7 +13,7 @@ use super::KeyProviders;
 use super::class::Class;
 use super::graph::DerivationGraph;
 use super::metadata::{Purpose, StoredMetadata};
-use super::provider::{Provider, Request, Trust};
+use super::provider::{Provider, Trust, WantedKey};
 use crate::error::Result;
 
 /// The fields of the metadata that are compared if a block has no complete recipe.
@@ -60,11 +60,11 @@ fn of_recipe(
     stored: &StoredMetadata,
 ) -> Result<Vec<String>> {
     // If the block cannot use this metadata, decryption reports that.
-    let Ok(old) = steps(providers, block, Request::Stored(stored)) else {
+    let Ok(old) = steps(providers, block, WantedKey::Stored(stored)) else {
         return Ok(Vec::new());
     };
 
-    lasting_differences(name, &old, || steps(providers, block, Request::New))
+    lasting_differences(name, &old, || steps(providers, block, WantedKey::New))
 }
 
 /// The differences that each of several new recipes has.
@@ -86,7 +86,11 @@ fn lasting_differences(
 
 /// The derivations in a block's own recipe. The component sees only handles, so placeholders
 /// replace its secrets and the keys of other blocks.
-fn steps(providers: &KeyProviders<'_>, block: &Address, request: Request<'_>) -> Result<Vec<Step>> {
+fn steps(
+    providers: &KeyProviders<'_>,
+    block: &Address,
+    request: WantedKey<'_>,
+) -> Result<Vec<Step>> {
     let provider = providers.blocks.without_secrets(block)?;
 
     let mut graph = DerivationGraph::default();

@@ -9,7 +9,7 @@ use super::KeyProviders;
 use super::chain::{Chain, Strength};
 use super::class::Class;
 use super::metadata::StoredMetadata;
-use super::provider::Request;
+use super::provider::WantedKey;
 
 /// Derives and caches the key for `guess`, the metadata that a later request is expected to have.
 /// Does nothing unless the chain is free of side effects.
@@ -21,7 +21,7 @@ pub(crate) fn prefetch(
     guess: &StoredMetadata,
 ) -> Option<()> {
     let chain = pure_chain(providers, address)?;
-    let request = Request::Stored(guess);
+    let request = WantedKey::Stored(guess);
     let evaluation = chain
         .evaluate(request, Strength::Any, |node, inputs, graph| {
             node.provider.provide(request, inputs, graph).map(Arc::new)

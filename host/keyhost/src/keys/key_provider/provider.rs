@@ -21,7 +21,7 @@ pub(crate) const NO_SERVICE: &str = "derivation";
 
 /// Which key is requested.
 #[derive(Clone, Copy)]
-pub(crate) enum Request<'a> {
+pub(crate) enum WantedKey<'a> {
     /// A key for new data.
     New,
     /// The key of the data that this metadata was stored with.
@@ -33,7 +33,7 @@ pub(crate) trait Provider: Send + Sync {
     /// Handles a request. `inputs` are the block's secrets and the keys that it refers to.
     fn provide(
         &self,
-        request: Request<'_>,
+        request: WantedKey<'_>,
         inputs: &[Input],
         graph: &DerivationGraph,
     ) -> Result<Response>;
@@ -42,7 +42,7 @@ pub(crate) trait Provider: Send + Sync {
     /// placeholder.
     fn explain(
         &self,
-        request: Request<'_>,
+        request: WantedKey<'_>,
         inputs: &[Input],
         graph: &DerivationGraph,
     ) -> Result<Response> {

@@ -18,7 +18,7 @@ use zeroize::Zeroizing;
 
 use super::NewKey;
 use crate::keys::program::{Protocol, TIMEOUT};
-use request::Request;
+use request::RequestStream;
 
 /// The absolute limit on a response, in bytes.
 const MAXIMUM_RESPONSE_SIZE: usize = 1 << 30;
@@ -96,7 +96,12 @@ fn run_with_timeout(
     let mut command = Command::new(&words[0]);
     command.args(&words[1..]);
     PROTOCOL
-        .call(&mut command, Request::new(key, payload), timeout, maximum)
+        .call(
+            &mut command,
+            RequestStream::new(key, payload),
+            timeout,
+            maximum,
+        )
         .map_err(|error| error.to_string())
 }
 

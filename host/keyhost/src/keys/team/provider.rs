@@ -18,7 +18,7 @@ use crate::error::{Error, Result};
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::graph::{DerivationGraph, Input};
 use crate::keys::key_provider::metadata::{self, StoredMetadata};
-use crate::keys::key_provider::provider::{ProvidedKey, Provider, Request, Response, Trust};
+use crate::keys::key_provider::provider::{ProvidedKey, Provider, Response, Trust, WantedKey};
 use crate::keys::key_provider::selection::variable_advice;
 
 pub(crate) struct TeamProvider<'a> {
@@ -136,8 +136,13 @@ impl<'a> TeamProvider<'a> {
 }
 
 impl Provider for TeamProvider<'_> {
-    fn provide(&self, request: Request<'_>, _: &[Input], _: &DerivationGraph) -> Result<Response> {
-        let Request::Stored(stored) = request else {
+    fn provide(
+        &self,
+        request: WantedKey<'_>,
+        _: &[Input],
+        _: &DerivationGraph,
+    ) -> Result<Response> {
+        let WantedKey::Stored(stored) = request else {
             recovery::check_block(self.providers.config, &self.team)?;
             let contents = &self.team.file.contents;
             let secret = self.secret(contents.generations.len() - 1)?;
@@ -156,7 +161,7 @@ impl Provider for TeamProvider<'_> {
     }
 
     /// Uses a placeholder key, so that nothing is unlocked.
-    fn explain(&self, _: Request<'_>, _: &[Input], _: &DerivationGraph) -> Result<Response> {
+    fn explain(&self, _: WantedKey<'_>, _: &[Input], _: &DerivationGraph) -> Result<Response> {
         Ok(self.response(Secret::new(vec![0; 32]), None))
     }
 

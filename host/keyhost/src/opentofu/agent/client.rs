@@ -13,7 +13,7 @@ use keyhost_secrets::message::message;
 use keyhost_secrets::secret::KeyPair;
 use zeroize::Zeroizing;
 
-use super::protocol::{self, Operation, Payload, Request, Response, unexpected_response};
+use super::protocol::{self, AgentRequest, Operation, Payload, Response, unexpected_response};
 use crate::error::{Result, failure};
 use crate::keys::credentials::action::CredentialsAction;
 use crate::keys::key_provider::KeyProviders;
@@ -179,7 +179,7 @@ impl Client {
             return Ok(None);
         }
 
-        let request = Request {
+        let request = AgentRequest {
             version: protocol::VERSION,
             config: self.config.clone(),
             caller: self.caller.clone(),
@@ -202,7 +202,7 @@ impl Client {
         }
     }
 
-    fn exchange(&self, request: &Request, payload: &[u8]) -> io::Result<(Response, Payload)> {
+    fn exchange(&self, request: &AgentRequest, payload: &[u8]) -> io::Result<(Response, Payload)> {
         let stream = UnixStream::connect(&self.socket)?;
         protocol::write(&stream, request, payload)?;
         stream.shutdown(Shutdown::Write)?;

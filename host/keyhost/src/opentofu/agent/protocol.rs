@@ -44,7 +44,7 @@ pub(crate) const SOCKET_NAME: &str = "run";
 const OPTION: &str = "--keyhost-call";
 
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Request {
+pub(crate) struct AgentRequest {
     #[serde(default)]
     pub(crate) version: u32,
     /// The [identity](crate::paths::identity) of the caller's configuration.
@@ -262,7 +262,7 @@ pub(crate) enum Response {
     Text(Zeroizing<String>),
     /// The payload holds the decrypted data.
     Plaintext,
-    /// The text of an error, for a request without [`Request::reads_messages`].
+    /// The text of an error, for a request without [`AgentRequest::reads_messages`].
     Failed(String, Blame),
     Explained(Message, Blame),
 }

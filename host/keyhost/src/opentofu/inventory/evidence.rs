@@ -17,9 +17,11 @@ use crate::error::{Error, Result, UnitError};
 use crate::opentofu::state_resolution::backend::{Backend, STATE_FILE};
 use crate::opentofu::state_resolution::command_line::{CommandLine, TWO_READINGS};
 use crate::opentofu::state_resolution::environment::Environment;
-use crate::opentofu::state_resolution::gap::{Block, FileKind, Gap, Sign, Suggestion, pattern_of};
+use crate::opentofu::state_resolution::gap::{
+    FileKind, Gap, ModuleBlockContent, Sign, Suggestion, pattern_of,
+};
 use crate::opentofu::state_resolution::lookup::{Declared, Origin};
-use crate::opentofu::state_resolution::site::{Location, Module, Site, StateVariables};
+use crate::opentofu::state_resolution::site::{Location, ModuleInputs, Site, StateVariables};
 use crate::opentofu::state_resolution::unreadable::Unreadable;
 use crate::paths::{absolute, directory_of, shown};
 
@@ -28,7 +30,7 @@ const PLACEHOLDER: &str = "FILE";
 
 /// The inputs from which a module's backend locations are determined.
 pub(crate) struct Evidence<'a> {
-    pub(crate) module: Module<'a>,
+    pub(crate) module: ModuleInputs<'a>,
     pub(crate) declared: &'a Declared,
     pub(crate) environment: &'a Environment,
     /// The backend files that no declaration uses, relative to the module.
@@ -180,7 +182,7 @@ impl Evidence<'_> {
 
     /// Whether `-var`, `TF_VAR_name` or a variables file in the inputs sets one of `variables`.
     fn is_given(&self, variables: &BTreeSet<String>) -> bool {
-        let Module {
+        let ModuleInputs {
             inputs, context, ..
         } = self.module;
 
@@ -219,7 +221,7 @@ impl Evidence<'_> {
     /// `tofu` does not resolve a link in `abspath` and `path.cwd`.
     fn link_with_other_backend(&self, backend: &Backend) -> Option<&PathBuf> {
         self.links.iter().find(|working| {
-            let linked = Module {
+            let linked = ModuleInputs {
                 working,
                 ..self.module
             };
@@ -355,7 +357,12 @@ impl Evidence<'_> {
             .iter()
             .filter(|file| !self.declared.excludes(file))
             .filter_map(Unreadable::at)
-            .map(|file| self.gap(Sign::UnreadableFile(file, self.suggest(Block::Empty))))
+            .map(|file| {
+                self.gap(Sign::UnreadableFile(
+                    file,
+                    self.suggest(ModuleBlockContent::Empty),
+                ))
+            })
             .collect()
     }
 
@@ -483,7 +490,7 @@ impl Evidence<'_> {
 
         let name = sanitize(names.first()?);
         let cause = format!("the backend's `{name}` depends on the workspace");
-        let suggestion = self.suggest(Block::PerWorkspace(names));
+        let suggestion = self.suggest(ModuleBlockContent::PerWorkspace(names));
         Some(self.other_locations(locations, cause, suggestion))
     }
 
@@ -491,7 +498,7 @@ impl Evidence<'_> {
     /// For example, only OpenTofu 1.13 drops a newline at the end of a unit's `key`.
     fn other_reading(&self, locations: &[Location]) -> Option<Gap> {
         let init = &self.module.init.other_reading()?;
-        let other = Module {
+        let other = ModuleInputs {
             init,
             ..self.module
         };
@@ -509,7 +516,7 @@ impl Evidence<'_> {
             declarations => declarations.iter().any(is_ambiguous),
         };
         has_gap.then(|| {
-            let suggestion = self.suggest(Block::BackendFile(PLACEHOLDER.to_owned()));
+            let suggestion = self.suggest(ModuleBlockContent::BackendFile(PLACEHOLDER.to_owned()));
             self.other_locations(locations, TWO_READINGS.to_owned(), suggestion)
         })
     }
@@ -543,12 +550,12 @@ impl Evidence<'_> {
         });
         let is_missing = needs_block && matches!(BackendBlock::read(self.module.working), Ok(None));
 
-        is_missing.then(|| self.gap(Sign::NoBackend(self.suggest(Block::Empty))))
+        is_missing.then(|| self.gap(Sign::NoBackend(self.suggest(ModuleBlockContent::Empty))))
     }
 
     /// The gap for a local state that is expected, but missing. Another checkout may have it.
     fn absence(&self, location: &Location) -> Option<Gap> {
-        let suggestion = self.suggest(Block::Empty);
+        let suggestion = self.suggest(ModuleBlockContent::Empty);
         let workspaces = location.site.backend.local_workspaces();
         let path = self.absent_state(location, &workspaces)?;
 
@@ -612,8 +619,11 @@ impl Evidence<'_> {
             .all(|file| self.module.source.join(file).exists());
 
         if has_files && self.module.backend(&bypassing).is_ok() {
-            self.unknown(cause_of(&error), self.suggest(Block::Everything))
-                .into()
+            self.unknown(
+                cause_of(&error),
+                self.suggest(ModuleBlockContent::Everything),
+            )
+            .into()
         } else {
             error
         }
@@ -635,17 +645,19 @@ impl Evidence<'_> {
         let evaluated = self.module.backend(&Declaration::default());
 
         let block = match (pattern_of(self.backend_files), evaluated) {
-            (Some(files), _) => Block::BackendFile(files),
+            (Some(files), _) => ModuleBlockContent::BackendFile(files),
             (_, Ok((backend, variables))) if variables.is_empty() => {
                 if backend.is_completed_by(self.environment) {
-                    Block::Empty
+                    ModuleBlockContent::Empty
                 } else {
-                    Block::BackendFile(placeholder())
+                    ModuleBlockContent::BackendFile(placeholder())
                 }
             }
-            (_, Ok((backend, _))) if backend.missing.is_some() => Block::BackendFile(placeholder()),
-            (_, Err(_)) if !self.has_backend_variables() => Block::Everything,
-            _ => Block::VariablesFile(
+            (_, Ok((backend, _))) if backend.missing.is_some() => {
+                ModuleBlockContent::BackendFile(placeholder())
+            }
+            (_, Err(_)) if !self.has_backend_variables() => ModuleBlockContent::Everything,
+            _ => ModuleBlockContent::VariablesFile(
                 pattern_of(&self.variables_files()).unwrap_or_else(placeholder),
             ),
         };
@@ -654,7 +666,7 @@ impl Evidence<'_> {
 
     /// Suggests a block for another location than that of the `backend` block. A declaration
     /// replaces the inferred location. That is no gap, because a complete block may be a placeholder.
-    fn suggest_location(&self, block: Block) -> Suggestion {
+    fn suggest_location(&self, block: ModuleBlockContent) -> Suggestion {
         let mut suggestion = self.suggest(block);
         suggestion.omits_own_location = self
             .own_location()
@@ -664,7 +676,7 @@ impl Evidence<'_> {
 
     /// The backend that a plain `tofu init` configures, if the module's block suffices.
     fn own_location(&self) -> Option<Backend> {
-        let plain = Module {
+        let plain = ModuleInputs {
             inputs: &Inputs::default(),
             init: &CommandLine::default(),
             ..self.module
@@ -708,7 +720,7 @@ impl Evidence<'_> {
         names
     }
 
-    fn suggest(&self, block: Block) -> Suggestion {
+    fn suggest(&self, block: ModuleBlockContent) -> Suggestion {
         Suggestion::new(self.declared, self.module.source).with(block)
     }
 }
@@ -732,14 +744,14 @@ fn with_file(declaration: &Declaration, file: &str, kind: FileKind) -> Declarati
 }
 
 /// The block that would declare an unused file, in the manner of the `first` declaration.
-fn block_for_file(first: &Declaration, file: &str, kind: FileKind) -> Block {
+fn block_for_file(first: &Declaration, file: &str, kind: FileKind) -> ModuleBlockContent {
     let settings = first.backend_config.len() + first.var_files.len();
     if settings == 1 && kind == FileKind::Variables {
-        Block::VariablesFile(file.to_owned())
+        ModuleBlockContent::VariablesFile(file.to_owned())
     } else if settings <= 1 && first.var_files.is_empty() && first.backend.is_none() {
-        Block::BackendFile(file.to_owned())
+        ModuleBlockContent::BackendFile(file.to_owned())
     } else {
-        Block::Like(first.place.clone())
+        ModuleBlockContent::Like(first.place.clone())
     }
 }
 

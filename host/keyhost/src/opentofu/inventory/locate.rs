@@ -34,7 +34,7 @@ pub(super) fn module(
 ) -> Result<Located> {
     let launch = Launch::direct(runner);
     let evidence = Evidence {
-        module: site::Module {
+        module: site::ModuleInputs {
             source: &candidate.source,
             working: &candidate.source,
             context: runner.agent().root().config().context(),
@@ -65,7 +65,7 @@ pub(super) fn unit(
 ) -> Result<Located> {
     let (working, launch) = candidate.terragrunt(runner).prepare(rendered, outputs)?;
     let evidence = Evidence {
-        module: site::Module {
+        module: site::ModuleInputs {
             source: &candidate.source,
             working: &working,
             context: runner.agent().root().config().context(),

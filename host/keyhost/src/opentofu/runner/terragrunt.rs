@@ -488,7 +488,7 @@ impl Outputs {
         // keyhost's stand-in for `tofu` intercepted Terragrunt's `init` call, so no backend was
         // saved. Evaluate the backend from that call's arguments instead.
         if let Some(init) = &launch.init {
-            let module = site::Module {
+            let module = site::ModuleInputs {
                 source: site.source(),
                 working: &site.working,
                 context: &Context::default(),

@@ -157,7 +157,7 @@ fn given_values(module: &Module<'_>) -> Result<Map<String, Value>> {
     let inherited = ["plan", "apply", "init"]
         .map(|name| CommandLine::new(vec![name.to_owned()], &module.launch.environment));
     for init in inherited.iter().chain(&module.launch.init) {
-        let module = site::Module {
+        let module = site::ModuleInputs {
             source: site.source(),
             working: &site.working,
             context,

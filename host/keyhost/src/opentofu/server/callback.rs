@@ -30,7 +30,7 @@ impl Callback {
     pub fn parse_messages(data: &[u8]) {
         let _ = String::from_utf8_lossy(data).parse::<Self>();
         let _ = read_payload(data);
-        let _ = protocol::read::<protocol::Request>(data);
+        let _ = protocol::read::<protocol::AgentRequest>(data);
         let _ = protocol::read::<Response>(data);
         let _ = protocol::read::<relay::Message>(data);
     }

@@ -30,7 +30,9 @@ use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::{overridden, storage};
 use crate::mutex::lock;
 use crate::opentofu::agent::journal::{Overridden, RequestError};
-use crate::opentofu::agent::protocol::{Call, HexKey, Operation, Payload, Request, Response, Role};
+use crate::opentofu::agent::protocol::{
+    AgentRequest, Call, HexKey, Operation, Payload, Response, Role,
+};
 use crate::opentofu::agent::running::Run;
 use crate::opentofu::agent::secrets::{check_hidden, enclosing};
 use crate::opentofu::agent::{Agent, Client, Session};
@@ -58,7 +60,11 @@ pub(super) struct Resolved<'a> {
 }
 
 /// Responds to a request, and keeps the errors of `tofu`'s calls for the end of the command.
-pub(super) fn handle(agent: &Agent, request: Request, payload: &mut Payload) -> Result<Response> {
+pub(super) fn handle(
+    agent: &Agent,
+    request: AgentRequest,
+    payload: &mut Payload,
+) -> Result<Response> {
     let caller = match &request.operation {
         Operation::Tofu(call, _) if !call.exceeds_access() => request.caller.clone(),
         _ => return respond(agent, request, payload),
@@ -89,7 +95,7 @@ pub(super) fn handle(agent: &Agent, request: Request, payload: &mut Payload) -> 
     })
 }
 
-fn respond(agent: &Agent, request: Request, payload: &mut Payload) -> Result<Response> {
+fn respond(agent: &Agent, request: AgentRequest, payload: &mut Payload) -> Result<Response> {
     if let Operation::Warning(text) = &request.operation {
         agent.warn_once(text);
         return Ok(Response::Text(Zeroizing::default()));
@@ -125,7 +131,7 @@ fn respond(agent: &Agent, request: Request, payload: &mut Payload) -> Result<Res
 fn perform(
     agent: &Agent,
     loaded: Arc<Loaded>,
-    request: Request,
+    request: AgentRequest,
     payload: &mut Payload,
 ) -> Result<Response> {
     let session = agent.session(&loaded);
@@ -322,8 +328,8 @@ fn check_expected(agent: &Agent, call: &Call, caller: &Caller) -> Result<Option<
 /// Returns the configuration that a request names, or `None` if the caller has to load it
 /// itself. A configuration that fails to load also gives `None`, so that the caller reports the
 /// error.
-fn served_config(agent: &Agent, request: &Request) -> Result<Option<Arc<Loaded>>> {
-    let Request {
+fn served_config(agent: &Agent, request: &AgentRequest) -> Result<Option<Arc<Loaded>>> {
+    let AgentRequest {
         config,
         caller,
         operation,

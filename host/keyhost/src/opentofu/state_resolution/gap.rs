@@ -258,14 +258,14 @@ pub(crate) struct Suggestion {
     pub(crate) config: PathBuf,
     /// The module's directory, relative to the configuration.
     directory: String,
-    pub(super) block: Block,
+    pub(super) block: ModuleBlockContent,
     /// Whether the `backend` block has a location of its own, which this block would not cover.
     pub(crate) omits_own_location: bool,
 }
 
 /// What a `module` block has to say.
 #[derive(Clone, Debug)]
-pub(crate) enum Block {
+pub(crate) enum ModuleBlockContent {
     /// Nothing, because the backend block and the environment are enough.
     Empty,
     BackendFile(String),
@@ -297,12 +297,12 @@ impl Suggestion {
         Self {
             config,
             directory,
-            block: Block::Empty,
+            block: ModuleBlockContent::Empty,
             omits_own_location: false,
         }
     }
 
-    pub(crate) fn with(self, block: Block) -> Self {
+    pub(crate) fn with(self, block: ModuleBlockContent) -> Self {
         Self { block, ..self }
     }
 
@@ -313,10 +313,16 @@ impl Suggestion {
 
     pub(crate) fn declaration(&self) -> String {
         let body = match &self.block {
-            Block::Empty | Block::Everything | Block::Like(_) => String::new(),
-            Block::BackendFile(file) => format!(" backend_config = [\"{}\"] ", escape(file)),
-            Block::VariablesFile(file) => format!(" var_files = [\"{}\"] ", escape(file)),
-            Block::PerWorkspace(names) => {
+            ModuleBlockContent::Empty
+            | ModuleBlockContent::Everything
+            | ModuleBlockContent::Like(_) => String::new(),
+            ModuleBlockContent::BackendFile(file) => {
+                format!(" backend_config = [\"{}\"] ", escape(file))
+            }
+            ModuleBlockContent::VariablesFile(file) => {
+                format!(" var_files = [\"{}\"] ", escape(file))
+            }
+            ModuleBlockContent::PerWorkspace(names) => {
                 let entries: Vec<_> = names
                     .iter()
                     .map(|name| format!("\"{}=VALUE\"", escape(name)))
@@ -334,7 +340,7 @@ impl Suggestion {
         }
 
         let mut advice = vec![self.declare_block()];
-        if matches!(self.block, Block::PerWorkspace(_)) {
+        if matches!(self.block, ModuleBlockContent::PerWorkspace(_)) {
             advice.push("use one block per workspace, with that workspace's VALUE, and leave no block of the module without one".to_owned());
         }
         if self.omits_own_location {
@@ -350,10 +356,12 @@ impl Suggestion {
         let config = shown(&self.config);
         let declaration = self.declaration();
         let settings = match &self.block {
-            Block::Like(place) => {
+            ModuleBlockContent::Like(place) => {
                 return format!("declare that location too, with a block like the one at {place}");
             }
-            Block::Everything => ", with `backend = \"TYPE\"` and `backend_config = [\"FILE\"]`",
+            ModuleBlockContent::Everything => {
+                ", with `backend = \"TYPE\"` and `backend_config = [\"FILE\"]`"
+            }
             _ => "",
         };
         format!("declare each location in a `states` block of {config}: `{declaration}`{settings}")

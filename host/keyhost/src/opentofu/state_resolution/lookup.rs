@@ -16,7 +16,7 @@ use super::caller::Caller;
 use super::command_line::CommandLine;
 use super::download::{Download, is_unnamed_dependency, to_logical_path};
 use super::environment::Environment;
-use super::site::Module;
+use super::site::ModuleInputs;
 use super::sparse::{self, Omitted};
 use super::stack_copy::refuse_copy;
 use super::tree::Tree;
@@ -412,7 +412,7 @@ impl Declared {
 
 /// Whether a module's backend is partial, or depends on a variable.
 fn has_several_locations(source: &Path) -> bool {
-    let module = Module {
+    let module = ModuleInputs {
         source,
         working: source,
         context: &Context::default(),

@@ -69,7 +69,7 @@ impl StateVariables {
     /// The variables of the declaration that covers `backend`. If no declaration does, or several
     /// disagree, the variables that the declarations set are not allowed to take their defaults.
     pub(crate) fn of(
-        module: &Module<'_>,
+        module: &ModuleInputs<'_>,
         declared: &[Declaration],
         backend: Option<&Backend>,
     ) -> Result<Self> {
@@ -146,7 +146,7 @@ impl Site {
                 .map(|(name, value)| (name.clone(), value.to_string()))
                 .collect();
         }
-        let module = Module {
+        let module = ModuleInputs {
             source: site.source(),
             working,
             context: &Context::default(),
@@ -157,7 +157,7 @@ impl Site {
         let init = &caller.command;
         let declared = lookup.declared(site.source())?.locations;
         if configures_backend(init, is_initialized) {
-            let next = Module { init, ..module }.next_backend(&declared);
+            let next = ModuleInputs { init, ..module }.next_backend(&declared);
             site.variables = StateVariables::of(&module, &declared, next.as_ref())?;
             site.next_backend = next;
         } else {
@@ -305,7 +305,7 @@ fn configures_backend(command: &CommandLine, is_initialized: bool) -> bool {
 }
 
 /// A module with the inputs that its `backend` block is evaluated with.
-pub(crate) struct Module<'a> {
+pub(crate) struct ModuleInputs<'a> {
     pub(crate) source: &'a Path,
     pub(crate) working: &'a Path,
     /// Caches the variables files that were read, because a pipe can be read only once.
@@ -315,7 +315,7 @@ pub(crate) struct Module<'a> {
     pub(crate) init: &'a CommandLine,
 }
 
-impl Module<'_> {
+impl ModuleInputs<'_> {
     /// The backend of a declared location, and the variables that it depends on.
     pub(crate) fn backend(&self, declared: &Declaration) -> Result<(Backend, BTreeSet<String>)> {
         let own = BackendBlock::read(self.working)

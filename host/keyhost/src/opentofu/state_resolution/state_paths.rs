@@ -14,7 +14,7 @@ use super::caller::Caller;
 use super::command_line::CommandLine;
 use super::environment::Environment;
 use super::lookup::Lookup;
-use super::site::{Module, Site, StateVariables};
+use super::site::{ModuleInputs, Site, StateVariables};
 use super::tree::Listing;
 use crate::error::{Result, failure};
 use crate::paths::{canonical, directory_of, module_name, shown, target};
@@ -39,7 +39,7 @@ pub(super) struct Mismatch<'a> {
 /// What differs between two states that have different keys.
 #[derive(Clone, Copy)]
 pub(super) enum Subject {
-    Module,
+    ModuleInputs,
     Workspace,
     Location,
 }
@@ -47,7 +47,7 @@ pub(super) enum Subject {
 impl Subject {
     pub(super) fn name(self) -> &'static str {
         match self {
-            Self::Module => "module",
+            Self::ModuleInputs => "module",
             Self::Workspace => "workspace",
             Self::Location => "backend location",
         }
@@ -115,7 +115,7 @@ impl StatePaths {
         };
 
         let advice = match subject {
-            Subject::Module => format!("run the command in {}", module_name(site.source())),
+            Subject::ModuleInputs => format!("run the command in {}", module_name(site.source())),
             Subject::Workspace => format!("set TF_WORKSPACE={}", sanitize(&workspace)),
             Subject::Location => {
                 let mut advice = "outside the module, pass".to_owned();
@@ -171,7 +171,7 @@ impl StatePaths {
         for (site, workspace) in self.owners(file) {
             let subject = match self.lookup.state_config(site.source(), None)? {
                 Some(path) if directory_of(&path) != canonical(config.directory()) => {
-                    Subject::Module
+                    Subject::ModuleInputs
                 }
                 _ if config.depends_on_workspace() && workspace != selected => Subject::Workspace,
                 Some(path) if has_other_values(&self.lookup, &path, &site.variables, config) => {
@@ -246,7 +246,7 @@ fn local_sites(lookup: &Lookup, working: &Path) -> Vec<Site> {
         variables: StateVariables::default(),
     };
 
-    let module = Module {
+    let module = ModuleInputs {
         source: base.source(),
         working,
         context: &Context::default(),

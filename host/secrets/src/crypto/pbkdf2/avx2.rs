@@ -17,7 +17,7 @@ use zeroize::Zeroizing;
 
 use super::prf;
 use crate::threads;
-use block::Block;
+use block::KeyBlock;
 use kernel::Kernel;
 use scheduler::Scheduler;
 
@@ -51,7 +51,7 @@ pub(super) fn derive_into(password: &[u8], salt: &[u8], iterations: u32, key: &m
     clippy::vec_box,
     reason = "moving an unboxed block would leave an unwiped copy"
 )]
-fn start(password: &[u8], salt: &[u8], key_length: usize) -> Vec<Box<Block>> {
+fn start(password: &[u8], salt: &[u8], key_length: usize) -> Vec<Box<KeyBlock>> {
     let mut first = Zeroizing::new(vec![0; key_length.next_multiple_of(BLOCK_LENGTH)]);
     let prf = pbkdf2::pbkdf2::<prf::Sha512>(password, salt, 1, &mut first)
         .and_then(|()| prf::Sha512::new_from_slice(password))
@@ -60,7 +60,7 @@ fn start(password: &[u8], salt: &[u8], key_length: usize) -> Vec<Box<Block>> {
     let (digests, _) = first.as_chunks::<BLOCK_LENGTH>();
     digests
         .iter()
-        .map(|digest| Block::new(prf.key_states(), digest))
+        .map(|digest| KeyBlock::new(prf.key_states(), digest))
         .collect()
 }
 

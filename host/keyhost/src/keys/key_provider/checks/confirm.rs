@@ -30,7 +30,7 @@ use crate::keys::key_provider::chain::{Chain, Strength};
 use crate::keys::key_provider::class::Class;
 use crate::keys::key_provider::metadata::{Purpose, StoredMetadata};
 use crate::keys::key_provider::output::Output;
-use crate::keys::key_provider::provider::Request;
+use crate::keys::key_provider::provider::WantedKey;
 
 /// Implements [`KeyProviders::confirm`].
 pub(crate) fn confirm_all(providers: &KeyProviders<'_>) -> Result<()> {
@@ -230,7 +230,7 @@ fn recovers(
     }
 
     // The cached responses were obtained with the first value.
-    let request = Request::Stored(&new.metadata);
+    let request = WantedKey::Stored(&new.metadata);
     let stored = chain.evaluate(request, Strength::Any, |node, inputs, graph| {
         node.provider.provide(request, inputs, graph).map(Arc::new)
     })?;

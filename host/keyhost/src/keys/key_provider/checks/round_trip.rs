@@ -16,7 +16,7 @@ use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::chain::{Chain, Evaluation, Strength};
 use crate::keys::key_provider::class::Class;
 use crate::keys::key_provider::graph::weakness::KeyError;
-use crate::keys::key_provider::provider::{ProvidedKey, Request};
+use crate::keys::key_provider::provider::{ProvidedKey, WantedKey};
 use crate::mutex::lock;
 
 const DIFFERENT_KEY: &str = "the provider returned a different key";
@@ -82,7 +82,7 @@ fn replay(
     new: &Evaluation,
     is_mirrored: bool,
 ) -> Result<(Evaluation, Option<Recovery>)> {
-    let request = Request::Stored(&new.metadata);
+    let request = WantedKey::Stored(&new.metadata);
     let fingerprints = chain.fingerprints(&new.metadata);
     let denied = Mutex::new(None);
 

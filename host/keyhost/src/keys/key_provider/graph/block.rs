@@ -21,7 +21,7 @@ use super::derived::DerivedKeys;
 use super::weakness::{KeyError, MINIMUM_LENGTH};
 use super::{DerivationGraph, Input, KeyHandle};
 use crate::error::{Error, Result};
-use crate::keys::key_provider::provider::Request;
+use crate::keys::key_provider::provider::WantedKey;
 
 /// The longest key, in bytes.
 const MAXIMUM_KEY_LENGTH: usize = 1 << 10;
@@ -49,14 +49,14 @@ impl SecretUse {
 
 /// A component's block, after the host has extracted its secrets.
 #[derive(Clone, Default)]
-pub(crate) struct Block {
+pub(crate) struct GuestBlock {
     /// The attributes that the component sees.
     pub(crate) attributes: Map<String, Value>,
     /// The secret attributes and keys, which the component receives only as handles.
     pub(crate) keys: Vec<Input>,
 }
 
-impl Block {
+impl GuestBlock {
     /// The arguments of a call to the component.
     pub(crate) fn given(&self, component: &Component, graph: &DerivationGraph) -> Given {
         let reveal = self.reveal_callback(component, graph);
@@ -103,7 +103,7 @@ pub(crate) struct InputReader<'a> {
     pub(crate) address: &'a Address,
     pub(crate) descriptor: &'a Descriptor,
     pub(crate) secret_use: SecretUse,
-    pub(crate) request: Request<'a>,
+    pub(crate) request: WantedKey<'a>,
     /// Whether another block refers to this one. If so, the description of each input includes this
     /// block's address.
     pub(crate) is_nested: bool,
@@ -146,8 +146,8 @@ impl InputReader<'_> {
     /// The half of a literal key pair that the request needs.
     fn literal_key(&self, pair: &KeyPair) -> Result<Secret> {
         match self.request {
-            Request::New => Ok(pair.encryption_key.clone()),
-            Request::Stored(_) => pair.decryption_key.clone().ok_or_else(|| Error::Key {
+            WantedKey::New => Ok(pair.encryption_key.clone()),
+            WantedKey::Stored(_) => pair.decryption_key.clone().ok_or_else(|| Error::Key {
                 address: self.address.clone(),
                 cause: KeyError::NoDecryptionKey,
             }),

@@ -8,11 +8,11 @@ use keyhost_sandbox::plugins::error::CallError;
 use keyhost_secrets::sha256::Digest;
 use serde_json::{Map, Value};
 
-use super::{NO_SERVICE, ProvidedKey, Provider, Request, Response, Trust};
+use super::{NO_SERVICE, ProvidedKey, Provider, Response, Trust, WantedKey};
 use crate::error::{Error, Result};
 use crate::keys::cache::Cache;
 use crate::keys::key_provider::checks::exposure::{KEY_IN_METADATA, is_exposed};
-use crate::keys::key_provider::graph::block::{Block, SecretUse};
+use crate::keys::key_provider::graph::block::{GuestBlock, SecretUse};
 use crate::keys::key_provider::graph::{DerivationGraph, Input};
 use crate::keys::key_provider::metadata::{self, MetadataError};
 use crate::keys::loaded::Loaded;
@@ -34,19 +34,19 @@ pub(crate) type CheckedBlocks = Cache<(Address, Map<String, Value>), ()>;
 impl Provider for ComponentProvider {
     fn provide(
         &self,
-        request: Request<'_>,
+        request: WantedKey<'_>,
         inputs: &[Input],
         graph: &DerivationGraph,
     ) -> Result<Response> {
         let stored = self.stored_metadata(request)?;
 
-        let block = Block {
+        let block = GuestBlock {
             attributes: self.attributes.clone(),
             keys: inputs.to_vec(),
         };
         self.check_block(&block, graph)?;
 
-        let is_new = matches!(request, Request::New);
+        let is_new = matches!(request, WantedKey::New);
         let response = block
             .provide(&self.loaded.component, graph, is_new, stored.as_deref())
             .map_err(|cause| self.failed(cause))?;
@@ -103,8 +103,8 @@ impl Provider for ComponentProvider {
 
 impl ComponentProvider {
     /// This provider's part of the stored metadata, validated for the component.
-    fn stored_metadata(&self, request: Request<'_>) -> Result<Option<String>> {
-        let Request::Stored(all) = request else {
+    fn stored_metadata(&self, request: WantedKey<'_>) -> Result<Option<String>> {
+        let WantedKey::Stored(all) = request else {
             return Ok(None);
         };
 
@@ -116,7 +116,7 @@ impl ComponentProvider {
     }
 
     /// Asks the component whether the block is valid, unless it has already accepted it.
-    fn check_block(&self, block: &Block, graph: &DerivationGraph) -> Result<()> {
+    fn check_block(&self, block: &GuestBlock, graph: &DerivationGraph) -> Result<()> {
         let component = &self.loaded.component;
         let id = (self.address.clone(), self.attributes.clone());
 
@@ -126,12 +126,12 @@ impl ComponentProvider {
     }
 
     /// The metadata that belongs to the key. Only a new key gets what the component `returned`.
-    fn metadata_to_keep(&self, request: Request<'_>, returned: String) -> Result<String> {
+    fn metadata_to_keep(&self, request: WantedKey<'_>, returned: String) -> Result<String> {
         match request {
-            Request::New => self.check_new(returned),
+            WantedKey::New => self.check_new(returned),
             // The component returned metadata, so it needs metadata to derive its key. If none was
             // stored, the key cannot be the right one.
-            Request::Stored(all) => metadata::require(&self.metadata_key, all)
+            WantedKey::Stored(all) => metadata::require(&self.metadata_key, all)
                 .map(str::to_owned)
                 .map_err(|cause| self.invalid(cause)),
         }

@@ -6,7 +6,7 @@ use keyhost_config::reference::Address;
 use keyhost_native::KeyProvider;
 use keyhost_secrets::secret::Secret;
 
-use super::{ProvidedKey, Provider, Request, Response, Trust};
+use super::{ProvidedKey, Provider, Response, Trust, WantedKey};
 use crate::error::{Error, Result};
 use crate::keys::key_provider::graph::{DerivationGraph, Input};
 use crate::keys::key_provider::metadata::{self, MetadataError};
@@ -20,7 +20,12 @@ pub(crate) struct NativeProvider {
 }
 
 impl Provider for NativeProvider {
-    fn provide(&self, request: Request<'_>, _: &[Input], _: &DerivationGraph) -> Result<Response> {
+    fn provide(
+        &self,
+        request: WantedKey<'_>,
+        _: &[Input],
+        _: &DerivationGraph,
+    ) -> Result<Response> {
         let failed = |cause| Error::Native {
             address: self.address.clone(),
             cause,
@@ -31,12 +36,12 @@ impl Provider for NativeProvider {
         };
 
         match request {
-            Request::New => {
+            WantedKey::New => {
                 let new = self.inner.new_key().map_err(failed)?;
                 metadata::check_new_native(&self.metadata_key, &new.metadata).map_err(invalid)?;
                 Ok(self.response(new.key, Some(new.metadata)))
             }
-            Request::Stored(all) => {
+            WantedKey::Stored(all) => {
                 let text = metadata::require(&self.metadata_key, all).map_err(invalid)?;
                 metadata::check_native(&self.metadata_key, text).map_err(invalid)?;
 
@@ -48,7 +53,7 @@ impl Provider for NativeProvider {
     }
 
     /// Uses a placeholder key, so that no service is contacted.
-    fn explain(&self, _: Request<'_>, _: &[Input], _: &DerivationGraph) -> Result<Response> {
+    fn explain(&self, _: WantedKey<'_>, _: &[Input], _: &DerivationGraph) -> Result<Response> {
         Ok(self.response(Secret::new(vec![0; 32]), None))
     }
 

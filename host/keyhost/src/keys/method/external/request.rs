@@ -13,14 +13,14 @@ use zeroize::Zeroizing;
 const CHUNK_SIZE: usize = 48 << 10;
 
 /// Streams `{"key":"…","payload":"…"}` with base64 values. `key` is omitted if there is none.
-pub(super) struct Request<'a> {
+pub(super) struct RequestStream<'a> {
     rest: &'a [u8],
     chunk: Zeroizing<Vec<u8>>,
     sent: usize,
     ended: bool,
 }
 
-impl<'a> Request<'a> {
+impl<'a> RequestStream<'a> {
     pub(super) fn new(key: Option<&Secret>, payload: &'a [u8]) -> Self {
         let mut start = Zeroizing::new(Vec::new());
         match key {
@@ -44,7 +44,7 @@ impl<'a> Request<'a> {
     }
 }
 
-impl BufRead for Request<'_> {
+impl BufRead for RequestStream<'_> {
     /// Returns an empty slice at the end of the request.
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
         if self.sent == self.chunk.len() && !self.ended {
@@ -66,7 +66,7 @@ impl BufRead for Request<'_> {
     }
 }
 
-impl Read for Request<'_> {
+impl Read for RequestStream<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let length = self.fill_buf()?.read(buffer)?;
         self.consume(length);
@@ -78,10 +78,10 @@ impl Read for Request<'_> {
 mod tests {
     use std::io::Read;
 
-    use super::{CHUNK_SIZE, Request};
+    use super::{CHUNK_SIZE, RequestStream};
     use keyhost_secrets::secret::Secret;
 
-    fn read_secrets(mut request: Request<'_>, step: usize) -> String {
+    fn read_secrets(mut request: RequestStream<'_>, step: usize) -> String {
         let mut text = String::new();
         let mut chunk = vec![0; step];
         while let length @ 1.. = request.read(&mut chunk).expect("a chunk") {
@@ -94,11 +94,11 @@ mod tests {
     fn matches_the_request_that_opentofu_sends() {
         let key = Secret::from(&b"key"[..]);
         assert_eq!(
-            read_secrets(Request::new(Some(&key), b"payload"), 5),
+            read_secrets(RequestStream::new(Some(&key), b"payload"), 5),
             "{\"key\":\"a2V5\",\"payload\":\"cGF5bG9hZA==\"}\n"
         );
         assert_eq!(
-            read_secrets(Request::new(None, b"payload"), 1_000),
+            read_secrets(RequestStream::new(None, b"payload"), 1_000),
             "{\"payload\":\"cGF5bG9hZA==\"}\n"
         );
     }
@@ -106,7 +106,7 @@ mod tests {
     #[test]
     fn only_the_last_chunk_is_padded() {
         let payload = vec![255; CHUNK_SIZE * 2 + 1];
-        let text = read_secrets(Request::new(None, &payload), 10_000);
+        let text = read_secrets(RequestStream::new(None, &payload), 10_000);
         let encoded = text.len() - "{\"payload\":\"\"}\n".len();
         assert_eq!(encoded, (CHUNK_SIZE * 2 + 1).div_ceil(3) * 4);
         assert_eq!(text.find('='), Some(text.len() - 5));

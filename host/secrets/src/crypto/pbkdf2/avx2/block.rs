@@ -4,7 +4,7 @@ use zeroize::Zeroizing;
 
 /// One 64-byte block of a derived key in progress, as SHA-512 words.
 #[derive(Default)]
-pub(super) struct Block {
+pub(super) struct KeyBlock {
     /// The hash states after HMAC's inner and outer key blocks.
     pub(super) key: Zeroizing<[[u64; 8]; 2]>,
     /// The latest HMAC, `U` in RFC 8018.
@@ -13,7 +13,7 @@ pub(super) struct Block {
     pub(super) sum: Zeroizing<[u64; 8]>,
 }
 
-impl Block {
+impl KeyBlock {
     /// `first` is the result of the first iteration.
     pub(super) fn new([inner, outer]: [&[u64; 8]; 2], first: &[u8; 64]) -> Box<Self> {
         let mut block = Box::<Self>::default();

@@ -1,6 +1,6 @@
 //! Run-time detection of the CPU features that the kernels need.
 
-use super::block::Block;
+use super::block::KeyBlock;
 use super::{lanes, single};
 
 /// How many bytes of stack are wiped after a kernel runs. This is more than either kernel uses in
@@ -21,7 +21,7 @@ impl Kernel {
 
     /// Applies `iterations` more HMACs to each of up to [`lanes::LANES`] blocks.
     #[allow(unsafe_code)]
-    pub(super) fn iterate(self, blocks: &mut [&mut Block], iterations: u32) {
+    pub(super) fn iterate(self, blocks: &mut [&mut KeyBlock], iterations: u32) {
         // SAFETY: `self` exists only if `detect` found every feature that these functions enable.
         unsafe {
             match blocks {

@@ -7,7 +7,7 @@ use std::arch::x86_64::{
 };
 use std::array;
 
-use super::block::{Block, K, PADDING, unroll};
+use super::block::{K, KeyBlock, PADDING, unroll};
 
 pub(super) const LANES: usize = 4;
 
@@ -22,7 +22,7 @@ macro_rules! rotate {
 /// Applies `iterations` more HMACs to each of up to [`LANES`] blocks.
 #[target_feature(enable = "avx2")]
 #[inline(never)]
-pub(super) fn iterate(blocks: &mut [&mut Block], iterations: u32) {
+pub(super) fn iterate(blocks: &mut [&mut KeyBlock], iterations: u32) {
     let key = [0, 1].map(|half| gather(blocks, |block| &block.key[half]));
     let mut last = gather(blocks, |block| &block.last);
     let mut sum = gather(blocks, |block| &block.sum);
@@ -43,7 +43,7 @@ pub(super) fn iterate(blocks: &mut [&mut Block], iterations: u32) {
 }
 
 #[target_feature(enable = "avx2")]
-fn gather(blocks: &[&mut Block], field: impl Fn(&Block) -> &[u64; 8]) -> Words {
+fn gather(blocks: &[&mut KeyBlock], field: impl Fn(&KeyBlock) -> &[u64; 8]) -> Words {
     array::from_fn(|word| {
         let lane = |lane: usize| {
             blocks

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 
-use super::block::Block;
+use super::block::KeyBlock;
 use super::kernel::Kernel;
 use super::lanes::LANES;
 use crate::mutex::lock;
@@ -29,12 +29,12 @@ struct State {
     idle_cores: usize,
     last_id: u64,
     queue: VecDeque<Task>,
-    finished: BTreeMap<u64, Box<Block>>,
+    finished: BTreeMap<u64, Box<KeyBlock>>,
 }
 
 struct Task {
     id: u64,
-    block: Box<Block>,
+    block: Box<KeyBlock>,
     remaining: u32,
 }
 
@@ -51,7 +51,7 @@ impl Scheduler {
     }
 
     /// Applies `iterations` more HMACs to a block.
-    pub(super) fn run(&self, block: Box<Block>, iterations: u32) -> Box<Block> {
+    pub(super) fn run(&self, block: Box<KeyBlock>, iterations: u32) -> Box<KeyBlock> {
         let mut state = self.lock();
         state.last_id += 1;
         let id = state.last_id;

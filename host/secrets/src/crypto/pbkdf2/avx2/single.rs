@@ -9,12 +9,12 @@ use std::arch::x86_64::{
 };
 use std::hint::black_box;
 
-use super::block::{Block, K, PADDING, unroll};
+use super::block::{K, KeyBlock, PADDING, unroll};
 
 /// Applies `iterations` more HMACs to a block.
 #[target_feature(enable = "avx2,bmi1,bmi2")]
 #[inline(never)]
-pub(super) fn iterate(block: &mut Block, iterations: u32) {
+pub(super) fn iterate(block: &mut KeyBlock, iterations: u32) {
     for _ in 0..iterations {
         for state in block.key.iter() {
             compress(state, &mut block.last);

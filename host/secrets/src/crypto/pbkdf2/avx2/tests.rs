@@ -4,7 +4,7 @@ use keyhost_test_support::skipped;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
-use super::block::Block;
+use super::block::KeyBlock;
 use super::kernel::Kernel;
 use super::lanes::LANES;
 use super::scheduler::{SLICE, Scheduler, batch_size};
@@ -13,7 +13,7 @@ use crate::threads;
 
 /// Returns a block after its first iteration, and the key that the `pbkdf2` crate derives with
 /// `more` further iterations.
-fn case(seed: u64, more: u32) -> (Box<Block>, [u8; 64]) {
+fn case(seed: u64, more: u32) -> (Box<KeyBlock>, [u8; 64]) {
     let mut random = StdRng::seed_from_u64(seed);
     let [password, salt]: [Vec<u8>; 2] = [(); 2].map(|()| {
         (0..random.random_range(0..300))
@@ -24,7 +24,7 @@ fn case(seed: u64, more: u32) -> (Box<Block>, [u8; 64]) {
     (start(&password, &salt, 64).remove(0), expected)
 }
 
-fn key(block: &Block) -> [u8; 64] {
+fn key(block: &KeyBlock) -> [u8; 64] {
     let mut key = [0; 64];
     block.write(&mut key);
     key
