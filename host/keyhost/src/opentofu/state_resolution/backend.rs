@@ -1,4 +1,22 @@
 //! A module's backend: its settings, and what keyhost knows about each type.
+//!
+//! Each *location*, the place where a backend keeps a module's states, can have its own key, and
+//! `rekey` must visit them all. So keyhost has to tell whether two sets of settings mean the same
+//! location. Every setting counts, apart from the known *options*, such as credentials and locking.
+//! A setting of a newer `tofu`, or an unknown backend, thus never makes two locations look like
+//! one.
+//!
+//! The comparisons differ in what they make of a setting that `self` omits. `self` usually comes
+//! from the module's files, and `other` from what `tofu init` saved.
+//!
+//! | Method | Asks | `other` may add |
+//! |---|---|---|
+//! | [`Backend::is_at`] | Is it the same location, in this environment? | The environment's `conn_str` |
+//! | [`Backend::covers`] | Does `self` declare that location? | Any `conn_str` |
+//! | [`Backend::agrees_with`] | Could `self` have led to it? | Anything, if `self` is partial |
+//! | [`Backend::is_part_of`] | Was nothing in `self` replaced? | Anything |
+//!
+//! A backend can also describe its location without secrets, and find its local states and backups.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -27,7 +45,7 @@ const WORKSPACE_DIRECTORY: &str = "terraform.tfstate.d";
 /// The maximum size of a local state that keyhost examines, in bytes.
 pub(crate) const MAXIMUM_STATE_SIZE: usize = 64 << 20;
 
-/// The settings that are not part of a description, but are known not to be secret.
+/// The settings that are known not to be secret, so that [`Backend::describe_among`] may show them.
 const SHOWN_SETTINGS: [&str; 12] = [
     "address",
     "config_context",
@@ -43,8 +61,12 @@ const SHOWN_SETTINGS: [&str; 12] = [
     "workspace_key_prefix",
 ];
 
-/// For each backend type: the settings that its location requires, and its credentials and options.
-/// A block that lacks a required setting is partial. A final `*` matches any ending.
+/// For each backend type: the settings that name its location, and its options. A final `*` matches
+/// any ending. A setting in neither list, such as `endpoint`, can change the location too.
+///
+/// The first kind are called *required*, and a block that lacks one is *partial*: users probably
+/// supply it with `-backend-config`. That holds even for `prefix` and the local `path`, for which
+/// `tofu` has defaults.
 const BACKENDS: [(&str, &str, &str); 10] = [
     (
         "azurerm",
@@ -100,13 +122,23 @@ const BACKENDS: [(&str, &str, &str); 10] = [
 /// The required settings that a backend also reads from the environment.
 const VARIABLES: [(&str, &str); 2] = [("address", "TF_HTTP_ADDRESS"), ("conn_str", "PG_CONN_STR")];
 
+/// The endings of the settings whose values can be paths.
+const FILE_SUFFIXES: [&str; 6] = [
+    "_file",
+    "_files",
+    "_path",
+    "_paths",
+    "_bundle",
+    "credentials",
+];
+
 /// A backend with evaluated settings. Paths in them are absolute.
 #[derive(Clone)]
 pub(crate) struct Backend {
     pub(crate) kind: String,
     /// The settings, which can include credentials.
     pub(crate) settings: Settings,
-    /// The first setting that the location needs and that was not given.
+    /// The first required setting that was not given, if the backend is partial.
     pub(crate) missing: Option<&'static str>,
     /// The settings that come from `-backend-config` or a declaration, and not from the block.
     pub(crate) overridden: BTreeSet<String>,
@@ -115,7 +147,8 @@ pub(crate) struct Backend {
 }
 
 impl Backend {
-    /// `module` is the absolute directory in which `tofu` runs.
+    /// `module` is the absolute directory in which `tofu` runs. A caller that has evaluated a
+    /// `backend` block also sets `overridden` and `by_workspace`.
     pub(crate) fn new(kind: &str, mut settings: Settings, module: &Path) -> Self {
         remove_nulls(&mut settings);
         let missing = required(kind).find(|name| !settings.contains_key(*name));
@@ -133,15 +166,7 @@ impl Backend {
         }
 
         for (name, value) in &mut settings {
-            let suffixes = [
-                "_file",
-                "_files",
-                "_path",
-                "_paths",
-                "_bundle",
-                "credentials",
-            ];
-            if suffixes.iter().any(|suffix| name.ends_with(suffix)) {
+            if FILE_SUFFIXES.iter().any(|suffix| name.ends_with(suffix)) {
                 make_files_absolute(value, module);
             }
         }
@@ -155,7 +180,7 @@ impl Backend {
         }
     }
 
-    /// The backend of a module without a `backend` block.
+    /// The backend of a module without a `backend` block, which is not partial.
     pub(crate) fn implicit(module: &Path) -> Self {
         Self {
             missing: None,
@@ -209,7 +234,8 @@ impl Backend {
         self.kind == "local"
     }
 
-    /// Whether `tofu init` needs no more settings. It has a default for a missing `prefix` or local `path`.
+    /// Whether `tofu init` needs no more settings. It has a default for a missing `prefix` or local
+    /// `path`.
     pub(crate) fn works_as_written(&self) -> bool {
         self.missing
             .is_none_or(|name| name == "prefix" || self.is_local())
@@ -224,7 +250,8 @@ impl Backend {
             .collect()
     }
 
-    /// Whether `tofu` sends the backend plaintext in addition to the encrypted state.
+    /// Whether `tofu` uploads plaintext in addition to the encrypted state: the whole state to
+    /// `cloud`, and all outputs to `remote`.
     pub(crate) fn receives_plaintext(&self) -> bool {
         matches!(self.kind.as_str(), "cloud" | "remote")
     }
@@ -259,8 +286,9 @@ impl Backend {
         envelope_metadata(&self.state_path(workspace)?)
     }
 
-    /// Copies a workspace's local state to its backup file. `tofu` does that only if the contents
-    /// change, and truncates the state before it encrypts.
+    /// Copies a workspace's local state to its backup file, before `tofu` rewrites it with a method
+    /// that keyhost has not tried. `tofu` truncates the state before it encrypts, and makes its own
+    /// backup only if the contents change, so a failing method would lose the state.
     pub(crate) fn back_up_local_state(&self, workspace: &str) -> Result<()> {
         let Some(state) = self.state_path(workspace) else {
             return Ok(());
@@ -336,7 +364,8 @@ impl Backend {
         backups
     }
 
-    /// The backend's type and the location of a workspace's state in it.
+    /// The backend's type and the location of a workspace's state in it. This is not only for
+    /// messages: [`Backend::is_at`] compares the results, so they must keep locations apart.
     pub(crate) fn describe(&self, workspace: &str, environment: &Environment) -> String {
         let get = |name: &str| self.text(name).unwrap_or_default();
         let or_variable = |name: &str, variable: &str, default: &'static str| {
@@ -419,6 +448,7 @@ impl Backend {
         match self.settings.get(name) {
             None => format!("no {name}"),
             Some(value) if SHOWN_SETTINGS.contains(&name) => {
+                // `endpoints` is an object with a URL for each service, and S3 has the states.
                 let text = value.as_str().or(value["s3"].as_str()).unwrap_or_default();
                 if text.contains(['@', '?']) {
                     format!("{name} {}", without_credentials(text))
@@ -432,9 +462,6 @@ impl Backend {
 
     /// Whether `other` has the same states. `self` may omit the connection string, which contains a
     /// password and often comes from the environment.
-    ///
-    /// Every setting counts, apart from the known credentials and options. So a setting of a newer
-    /// `tofu`, or a backend that keyhost does not know, never makes two locations look like one.
     pub(crate) fn covers(&self, other: &Self) -> bool {
         self.compare(other, |name| {
             name == "conn_str" && !self.settings.contains_key(name)
@@ -446,13 +473,15 @@ impl Backend {
     pub(crate) fn agrees_with(&self, other: &Self) -> bool {
         match self.missing {
             None => self.covers(other),
+            // A missing local `path` is in `settings`, because `new` has filled in the default.
             Some(missing) => self.compare(other, |name| {
                 name == missing || !self.settings.contains_key(name)
             }),
         }
     }
 
-    /// Whether `other` has every setting of this backend that affects the location.
+    /// Whether `other` has every setting of this backend that affects the location. A wrapper may
+    /// have added more.
     pub(crate) fn is_part_of(&self, other: &Self) -> bool {
         self.compare(other, |name| !self.settings.contains_key(name))
     }
@@ -476,8 +505,10 @@ impl Backend {
         self.covers(other) && describe(self) == describe(other)
     }
 
-    /// This backend with the settings of `saved`, if they change anything. They replace the block's,
-    /// which may be placeholders, but not the overridden ones, which may be newer.
+    /// This backend with the settings of `saved`, if they change anything. They replace the
+    /// block's, which may be placeholders, but not the overridden ones, which may be newer. This
+    /// backend must [cover](Backend::covers) `saved`, so the only required setting that it can gain
+    /// is `conn_str`.
     pub(crate) fn with_saved(&self, saved: &Self) -> Option<Self> {
         let mut merged = self.clone();
         for (name, value) in &saved.settings {
@@ -608,8 +639,8 @@ fn is_option(kind: &str, name: &str) -> bool {
         })
 }
 
-/// `-backend-config` passes Booleans and numbers as strings, and `tofu` saves an absent block as an
-/// empty list.
+/// Normalizes a setting for comparison. `-backend-config` passes Booleans and numbers as strings,
+/// and `tofu` saves an absent block as an empty list.
 fn comparable(value: Option<&Value>) -> Option<Value> {
     match value? {
         Value::Array(list) if list.is_empty() => None,

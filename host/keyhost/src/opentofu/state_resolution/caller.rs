@@ -112,7 +112,7 @@ impl Caller {
             .map(|command| self.clone().running(command))
     }
 
-    /// The same caller without its directory and command, for requesting a configuration's keys
+    /// A caller with only this one's workspace and variables, for requesting a configuration's keys
     /// independently of any module.
     #[must_use]
     pub(crate) fn without_module(self) -> Self {

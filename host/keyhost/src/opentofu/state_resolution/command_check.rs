@@ -1,20 +1,27 @@
 //! Refuses a `tofu` command that would write a state without that state's key.
+//!
+//! `tofu` requests one key per command, and does not say which state it encrypts with it. keyhost
+//! gives it the key of the module, workspace and backend location that the command appears to work
+//! on. `apply -state=../prod/terraform.tfstate` would write another module's state with that key,
+//! and an option that keyhost does not know might do the same.
+//!
+//! A command can have two *readings*: OpenTofu 1.13 obeys `" -var-file=prod.tfvars"`, with its
+//! leading space, while earlier versions take it for an operand. keyhost does not know the version,
+//! so both readings must pass, and must lead to the same key.
 
 use keyhost_config::Config;
 use keyhost_config::method::Method;
 use keyhost_config::target::TargetName;
 
 use super::caller::Caller;
-use super::command_line::TWO_READINGS;
+use super::command_line::{CommandLine, TWO_READINGS};
 use super::lookup::Lookup;
 use super::site::Site;
 use super::state_paths::{StatePaths, Subject};
 use crate::error::{Result, UnitError};
 use crate::paths::absolute;
 
-/// `tofu` requests one key per command, and does not say which state it encrypts with it. If the
-/// key depends on the workspace or the backend location, the command therefore has to be known to
-/// write only the state that `site` and `caller` describe, whichever version of `tofu` reads it.
+/// Checks that the caller's command writes only states that have the key of `config` for `site`.
 pub(crate) fn check_command(
     lookup: &Lookup,
     config: &Config,
@@ -47,6 +54,7 @@ fn check_reading(lookup: &Lookup, config: &Config, site: &Site, caller: &Caller)
     check_written_files(lookup, config, site, caller)?;
 
     let command = &caller.command;
+    // A command such as `output` only decrypts, so a wrong key can do no damage.
     if command.only_prints_state() {
         return Ok(());
     }
@@ -59,9 +67,11 @@ fn check_reading(lookup: &Lookup, config: &Config, site: &Site, caller: &Caller)
     } else if config.depends_on_location() {
         Subject::Location.name()
     } else {
+        // All the module's states have one key, so it does not matter which one is written.
         return Ok(());
     };
 
+    // An argument that keyhost does not understand could select another workspace or location.
     match command.doubt() {
         Some(cause) => Err(UnitError::UnclearCommand { subject, cause }.into()),
         None => Ok(()),
@@ -76,13 +86,12 @@ fn check_written_files(
     caller: &Caller,
 ) -> Result<()> {
     let command = &caller.command;
-    // `tofu state` never encrypts such a file. Other commands ignore it with a remote backend.
-    let is_plain = command.words().first() == Some(&"state");
-    // OpenTofu 1.12 writes a new workspace's state to the file that it was meant to copy.
-    let creates_workspace = matches!(command.words()[..], ["workspace", "new", ..]);
-    let writes =
-        creates_workspace || !command.only_reads_state() && command.flag("dry-run") != Some(true);
-    if !writes || !(is_plain || site.backend.is_local()) {
+    if !may_write_files(command) {
+        return Ok(());
+    }
+    // With a remote backend, only `tofu state` obeys these options.
+    let is_state_command = command.words().first() == Some(&"state");
+    if !is_state_command && !site.backend.is_local() {
         return Ok(());
     }
 
@@ -105,21 +114,37 @@ fn check_written_files(
         let Some(path) = file(option) else {
             continue;
         };
+        // With `-state-out`, other commands only read `-state`. They may also write the module's
+        // own state, because they encrypt it as usual.
         let is_only_read = option == "state" && file("state-out").is_some();
-        if !is_plain && (is_only_read || Some(&path) == own.as_ref()) {
+        if !is_state_command && (is_only_read || Some(&path) == own.as_ref()) {
             continue;
         }
 
         let paths = StatePaths::read(lookup, std::slice::from_ref(&path));
-        // With `-state`, the input is a copy that the user has already decrypted.
-        let exposes = || file("state").is_none() || paths.is_state(&path);
-        if is_plain && option.starts_with("state") && exposes() && encrypts() {
+
+        // `tofu state` leaves the files of `-state` and `-state-out` unencrypted. That is allowed
+        // only for editing a copy that the user has already decrypted: `-state` must name the
+        // input, and the file must not be the state of any module.
+        let is_plaintext = is_state_command && matches!(option, "state" | "state-out");
+        let edits_copy = || file("state").is_some() && !paths.is_state(&path);
+        if is_plaintext && !edits_copy() && encrypts() {
             return Err(UnitError::PlaintextStateFile { option }.into());
         }
+
+        // The file may be a state or backup of a module, workspace or location with another key.
         if let Some(mismatch) = paths.mismatch(&path, config, workspace)? {
             let subject = mismatch.subject.name();
             return Err(UnitError::OtherStateFile { subject, option }.into());
         }
     }
     Ok(())
+}
+
+fn may_write_files(command: &CommandLine) -> bool {
+    // OpenTofu 1.12 writes a new workspace's state to the file that it was meant to copy.
+    if matches!(command.words()[..], ["workspace", "new", ..]) {
+        return true;
+    }
+    !command.only_reads_state() && command.flag("dry-run") != Some(true)
 }

@@ -1,11 +1,17 @@
 //! The arguments of a `tofu` command, read as `tofu` reads them.
 //!
-//! A key request names neither the workspace nor the backend, so keyhost has to take both from the
-//! command line. Whatever keyhost does not understand is a [doubt](CommandLine::doubt).
+//! A key request names neither the workspace nor the backend, and the arguments can change both:
+//! `tofu workspace new prod` writes the state of `prod`, not that of the selected workspace. So
+//! keyhost parses them, including those from `TF_CLI_ARGS…`. Whatever it does not understand is a
+//! [doubt](CommandLine::doubt).
 //!
-//! A command that OpenTofu's two [parsers](parser) understand differently has two
-//! [readings](CommandLine::readings). That alone is no doubt, because it rarely concerns the key, as
-//! in `-var='note=a '`. But a check that protects a state must pass for both.
+//! OpenTofu 1.12 and earlier have [`Parser::Old`], and 1.13 has [`Parser::New`]. A command that
+//! they understand differently has two [readings](CommandLine::readings). That alone is no doubt,
+//! because it rarely concerns the key, as in `-var='note=a '`. Each method answers for one reading,
+//! normally the old one, so a check that protects a state must pass for both.
+//!
+//! A new subcommand goes into [`vocabulary`]. It counts as one that writes the state, unless
+//! [`CommandLine::only_reads_state`] or [`CommandLine::only_prints_state`] lists it.
 
 mod parser;
 mod vocabulary;
@@ -38,9 +44,9 @@ pub(crate) struct CommandLine {
     /// The parser for which the methods answer.
     #[serde(default)]
     parser: Parser,
-    /// Why the lists of arguments may be wrong.
-    #[serde(default)]
-    doubt: Option<String>,
+    /// See [`CommandLine::inexact`].
+    #[serde(default, rename = "doubt")]
+    why_inexact: Option<String>,
     /// The running `tofu` from which the arguments were read.
     #[serde(default)]
     pub(crate) process: Option<Process>,
@@ -71,7 +77,7 @@ impl CommandLine {
         line
     }
 
-    /// Returns the arguments in `TF_CLI_ARGS…`, and records any doubt about them.
+    /// Returns the arguments in `TF_CLI_ARGS…`, and records if `tofu` may split them differently.
     fn read_variables(&mut self, parser: Parser, environment: &Environment) -> Vec<String> {
         let mut inherited = Vec::new();
         for name in [&parser.variable(&self.arguments), "TF_CLI_ARGS"] {
@@ -79,7 +85,7 @@ impl CommandLine {
             let (words, is_certain) = parser.split(&text);
             inherited.extend(words);
             if !is_certain {
-                self.doubt = Some(format!("{name} has shell syntax or an empty word"));
+                self.why_inexact = Some(format!("{name} has shell syntax or an empty word"));
             }
         }
         inherited
@@ -94,19 +100,22 @@ impl CommandLine {
         });
 
         let mut line = Self::among(lines, environment);
+        // `among` stops reading at `tofu`, so that is the last process read, if it was found.
         if !line.arguments.is_empty() {
             line.process = last_read.and_then(Process::with_id);
         }
         line
     }
 
-    /// `ancestors` has `None` for a process that cannot be read.
+    /// Takes the arguments of the nearest `tofu` among `ancestors`, which start with the parent and
+    /// have `None` for a process that cannot be read. If there is no `tofu`, another program wants
+    /// the key, and the result is empty and exact.
     fn among(
         ancestors: impl Iterator<Item = Option<(String, Vec<String>)>>,
         environment: &Environment,
     ) -> Self {
         let unreadable = |cause: &str| Self {
-            doubt: Some(cause.to_owned()),
+            why_inexact: Some(cause.to_owned()),
             ..Self::default()
         };
         let is_tofu = |word: &String| is_tofu(word.as_ref(), environment);
@@ -115,16 +124,15 @@ impl CommandLine {
             let is_near = distance <= MAXIMUM_WRAPPERS;
             let (program, arguments) = match ancestor {
                 Some(line) => line,
+                // A hidden process nearby may be `tofu`. A distant one is assumed not to be.
                 None if is_near => {
                     return unreadable("the operating system does not show tofu's arguments");
                 }
                 None => break,
             };
 
-            // The parent can be `tofu` under any name. A wrapper has keyhost's command instead.
-            let may_be_tofu = distance == 0 && arguments.iter().all(|word| word != "external");
-            let has_subcommand = !Parser::New.parse(&arguments).subcommand().is_empty();
-            if is_tofu(&program) || may_be_tofu && has_subcommand {
+            let is_parent = distance == 0;
+            if is_tofu(&program) || (is_parent && may_be_renamed_tofu(&arguments)) {
                 return if is_near {
                     Self::new(arguments, environment)
                 } else {
@@ -155,19 +163,22 @@ impl CommandLine {
         &self.arguments
     }
 
-    /// The subcommand, with any alias resolved, and the operands.
+    /// The subcommand, with any alias resolved, and the operands: `env new -lock=false prod` gives
+    /// `["workspace", "new", "prod"]`.
     pub(crate) fn words(&self) -> Vec<&str> {
         let mut words = self.parsed().words;
         vocabulary::resolve_alias(&mut words);
         words
     }
 
-    /// Why `tofu` may have other arguments than these.
+    /// Why `tofu` may have other arguments than these: keyhost could not read them, or may have
+    /// split `TF_CLI_ARGS…` differently. Use this before relying on an option's value or absence.
     pub(crate) fn inexact(&self) -> Option<&str> {
-        self.doubt.as_deref()
+        self.why_inexact.as_deref()
     }
 
-    /// The first part of the command that keyhost does not understand. It quotes no value.
+    /// Why keyhost cannot tell what the command does: it is [inexact](Self::inexact), or has an
+    /// unknown subcommand or option. The text quotes no value, because values can be secrets.
     pub(crate) fn doubt(&self) -> Option<String> {
         let parsed = self.parsed();
         let of_words = match self.words()[..] {
@@ -181,7 +192,7 @@ impl CommandLine {
             ["workspace", _, _, _, ..] => Some("it names several workspaces".to_owned()),
             _ => None,
         };
-        self.doubt.clone().or(parsed.doubt).or(of_words)
+        self.why_inexact.clone().or(parsed.doubt).or(of_words)
     }
 
     /// Whether an option makes `tofu` print its help or its version instead of running the command.
@@ -197,22 +208,27 @@ impl CommandLine {
     /// Whether the command is known never to replace an existing state's contents.
     pub(crate) fn only_reads_state(&self) -> bool {
         match self.words()[..] {
+            // Either option makes `init` copy the state to a new backend.
             ["init", ..] => !self.has("migrate-state") && !self.has("force-copy"),
+            // `workspace` can create or delete a state, but does not overwrite one.
             ["console" | "graph" | "plan" | "providers" | "workspace", ..] => true,
             _ => self.only_prints_state(),
         }
     }
 
-    /// Whether the command may write the state, or plans to.
+    /// Whether the command may replace an existing state's contents, or plans to.
     pub(crate) fn plans_or_writes(&self) -> bool {
         !self.only_reads_state() || self.words() == ["plan"]
     }
 
-    /// Whether the command puts data into a state or plan, unlike `init` or `test`.
+    /// Whether the command puts data into a state or a saved plan, which a wrong key would expose.
     pub(crate) fn stores_data(&self) -> bool {
         match self.words()[..] {
+            // `test` keeps its states in memory, and `force-unlock` changes only the lock.
             ["test" | "force-unlock", ..] => false,
+            // A new workspace is empty, unless `-state=FILE` fills it.
             ["workspace", "new", ..] => self.has("state"),
+            // `plan -out=FILE` only reads the state, but saves a plan.
             _ => self.has("out") || !self.only_reads_state(),
         }
     }
@@ -232,6 +248,7 @@ impl CommandLine {
     }
 
     /// Whether the command needs all the module's variables. Users rarely give them to any other.
+    /// `apply` with an operand does not, because a saved plan has its own.
     pub(crate) fn evaluates_module(&self) -> bool {
         matches!(
             self.words()[..],
@@ -239,7 +256,8 @@ impl CommandLine {
         )
     }
 
-    /// Whether the command works on the state alone, without the module's variables.
+    /// Whether the command works on the state alone, without the module's variables. This includes
+    /// commands that change nothing, such as `state list`.
     pub(crate) fn only_edits_state(&self) -> bool {
         matches!(self.words()[..], ["state" | "taint" | "untaint", ..])
     }
@@ -287,6 +305,7 @@ impl CommandLine {
     /// The last value of a Boolean option.
     pub(crate) fn flag(&self, name: &str) -> Option<bool> {
         let (_, value) = self.options().rfind(|(other, _)| *other == name)?;
+        // These are the spellings of Go's `strconv.ParseBool`.
         let is_off = matches!(value, Some("0" | "f" | "F" | "false" | "False" | "FALSE"));
         Some(!is_off)
     }
@@ -308,25 +327,36 @@ impl CommandLine {
 
     /// `tofu` inserts the inherited arguments after the subcommand, and then parses the result.
     fn parsed(&self) -> Parsed<'_> {
-        let parser = self.parser;
-        let own = parser.parse(&self.arguments);
-        let position = own.subcommand().last().and_then(|last| {
+        let (before, after) = self.arguments.split_at(self.insertion_point());
+        self.parser
+            .parse(before.iter().chain(self.inherited()).chain(after))
+    }
+
+    fn insertion_point(&self) -> usize {
+        let own = self.parser.parse(&self.arguments);
+        let last_of_subcommand = own.subcommand().last().and_then(|last| {
             self.arguments
                 .iter()
-                .position(|word| parser.trim(word) == *last)
+                .position(|word| self.parser.trim(word) == *last)
         });
-        let end = match position {
+        match last_of_subcommand {
             Some(position) => position + 1,
+            // The subcommand itself may be in `TF_CLI_ARGS`. It then follows `tofu -chdir=app`.
             None => self
                 .arguments
                 .iter()
                 .take_while(|word| word.starts_with("-chdir="))
                 .count(),
-        };
-
-        let (before, after) = self.arguments.split_at(end);
-        parser.parse(before.iter().chain(self.inherited()).chain(after))
+        }
     }
+}
+
+/// `tofu` can be installed under any name, so a parent with one of its subcommands counts too. A
+/// wrapper, as in `op run -- keyhost external`, is told apart by keyhost's subcommand `external`.
+/// This test is too weak for a more distant process, such as `make apply`.
+fn may_be_renamed_tofu(arguments: &[String]) -> bool {
+    let is_wrapper = arguments.iter().any(|word| word == "external");
+    !is_wrapper && !Parser::New.parse(arguments).subcommand().is_empty()
 }
 
 #[cfg(test)]

@@ -91,7 +91,8 @@ impl Environment {
         value.to_str()
     }
 
-    /// Whether a variable has the value that [`set_leased`] gave it.
+    /// Whether [`set_leased`] set a variable. Only for an AWS credential does this also check that
+    /// the value is still the same.
     pub(crate) fn is_leased(&self, name: &str) -> bool {
         let Some(found) = self.value(&format!("{LEASED_PREFIX}{name}")) else {
             return false;

@@ -104,7 +104,8 @@ impl Gap {
     }
 
     /// Whether no correct setup has this gap. Such a gap fails `status --check` and `rekey`, which
-    /// only name the others. Any gap but that of an empty location blocks `team retire`.
+    /// only warn about other gaps. Every gap blocks `team retire`, except that of an empty location
+    /// without a wildcard.
     pub fn is_mistake(&self) -> bool {
         match &self.sign {
             Sign::UnusedFile { kind, .. } => *kind == FileKind::Backend,

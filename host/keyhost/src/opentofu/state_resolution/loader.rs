@@ -1,4 +1,12 @@
-//! Loads a command's configurations with its inputs, and caches each by workspace and variables.
+//! Loads the configurations of one command, and caches them.
+//!
+//! One `keyhost.hcl` can select another key for each workspace, and for each backend location's
+//! `var_files`. So it is evaluated once for each such [`Variant`]. If a file changes later:
+//!
+//! - A configuration or variables file makes loading fail, because the command's inputs, which can
+//!   be secrets, were given to the earlier contents.
+//! - A data file, such as a passphrase or a list of recipients, makes the variant *stale*, and it
+//!   is evaluated again.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -32,8 +40,8 @@ pub(crate) struct Loaded {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Variant {
     pub(crate) identity: PathBuf,
-    /// `None` if the configuration does not depend on the workspace, or uses the workspace of its
-    /// own directory.
+    /// `None` if the configuration does not depend on the workspace. It is also `None` for
+    /// [`Loader::root`], which has the workspace that the command started in.
     pub(crate) workspace: Option<String>,
     pub(crate) variables: StateVariables,
 }
@@ -48,18 +56,28 @@ impl Loaded {
 /// The configurations of one command.
 pub(crate) struct Loader {
     pub(crate) inputs: Inputs,
+    /// Describes the `keyhost exec` that this command runs under, if any.
     pub(crate) enclosing: Option<Enclosing>,
     /// The configuration that the command started with.
     pub(crate) root: Arc<Loaded>,
+    /// When [`Loader::refuse_later_files`] was called.
     cutoff: Mutex<Option<SystemTime>>,
-    /// The configuration files, keyed by their [`identity`].
-    files: Mutex<BTreeMap<PathBuf, File>>,
+    /// Every file that was to be loaded, even if that failed, by its [`identity`].
+    files: Mutex<BTreeMap<PathBuf, ConfigFile>>,
 }
 
-struct File {
+struct ConfigFile {
     path: PathBuf,
     context: Context,
     variants: BTreeMap<Variant, Arc<Loaded>>,
+}
+
+impl ConfigFile {
+    /// A configuration depends on the workspace if its text refers to it, so any variant can tell.
+    fn is_known_to_ignore_workspace(&self) -> bool {
+        let first = self.variants.values().next();
+        first.is_some_and(|first| !first.config.depends_on_workspace())
+    }
 }
 
 impl Loader {
@@ -84,7 +102,7 @@ impl Loader {
             config: Config::load_in(&context, path, &inputs)?,
         });
 
-        let file = File {
+        let file = ConfigFile {
             path: path.to_owned(),
             context,
             variants: [(variant.clone(), Arc::clone(&root))].into(),
@@ -104,28 +122,25 @@ impl Loader {
         *lock(&self.cutoff) = Some(SystemTime::now());
     }
 
-    /// The file that makes [`Loader::load`] refuse the configuration at `path`, if any. It either
-    /// changed after loading or was written after [`Loader::refuse_later_files`].
+    /// The file that makes [`Loader::load`] refuse the configuration at `path`. It either changed
+    /// after loading or was written after [`Loader::refuse_later_files`]. Returns `None` if nothing
+    /// has tried to load `path`.
     pub(crate) fn changed_file(&self, path: &Path) -> Option<PathBuf> {
-        let is_late = || {
-            let metadata = fs::metadata(path).ok()?;
-            let changed = Duration::new(
-                metadata.ctime().try_into().ok()?,
-                metadata.ctime_nsec().try_into().ok()?,
-            );
-            Some(SystemTime::UNIX_EPOCH.checked_add(changed)? > (*lock(&self.cutoff))?)
-        };
-
         let files = lock(&self.files);
         let file = files.get(&identity(path))?;
         if let Some(changed) = file.context.changed_file() {
             return Some(changed);
         }
-        (file.variants.is_empty() && is_late()?).then(|| path.to_owned())
+
+        // A file that has been loaded was accepted, and its contents are still the same.
+        if !file.variants.is_empty() {
+            return None;
+        }
+        (change_time(path)? > (*lock(&self.cutoff))?).then(|| path.to_owned())
     }
 
     /// Every configuration that has been loaded so far. One that was evaluated for several
-    /// workspaces or sets of variables appears only once.
+    /// workspaces or sets of variables appears only once, so do not rely on the variables' values.
     pub(crate) fn loaded(&self) -> Vec<Arc<Loaded>> {
         lock(&self.files)
             .values()
@@ -143,15 +158,16 @@ impl Loader {
     ) -> Result<Arc<Loaded>> {
         let mut files = lock(&self.files);
         let identity = identity(path);
-        let file = files.entry(identity.clone()).or_insert_with(|| File {
-            path: path.to_owned(),
-            context: prepare(
-                self.root.config.context().fork(),
-                path,
-                true,
-                self.enclosing.as_ref(),
-            ),
-            variants: BTreeMap::new(),
+        let file = files.entry(identity.clone()).or_insert_with(|| {
+            // A fork shares the files already read, but watches only those of this configuration.
+            let context = self.root.config.context().fork();
+            // Only the starting configuration can have been named by the user.
+            let is_found = true;
+            ConfigFile {
+                path: path.to_owned(),
+                context: prepare(context, path, is_found, self.enclosing.as_ref()),
+                variants: BTreeMap::new(),
+            }
         });
 
         if file.context.has_changed() {
@@ -159,11 +175,9 @@ impl Loader {
             return Err(ConfigError::new(message).into());
         }
 
-        let first = file.variants.values().next();
-        let is_shared = first.is_some_and(|first| !first.config.depends_on_workspace());
         let mut variant = Variant {
             identity,
-            workspace: (!is_shared).then(|| workspace.to_owned()),
+            workspace: (!file.is_known_to_ignore_workspace()).then(|| workspace.to_owned()),
             variables: variables.clone(),
         };
         if let Some(current) = file.variants.get(&variant)
@@ -189,6 +203,7 @@ impl Loader {
         }
 
         let config = Config::load_in(&context, &file.path, &inputs)?;
+        // Before a file's first evaluation, it was not known that all workspaces can share it.
         if !config.depends_on_workspace() {
             variant.workspace = None;
         }
@@ -203,8 +218,23 @@ impl Loader {
     }
 }
 
-/// Prepares the context for loading `path`. If keyhost found the file by searching (`is_found`),
-/// the loaded configuration must not depend on the directory in which the search started.
+/// When a file's contents or metadata last changed.
+fn change_time(path: &Path) -> Option<SystemTime> {
+    let metadata = fs::metadata(path).ok()?;
+    let since_epoch = Duration::new(
+        metadata.ctime().try_into().ok()?,
+        metadata.ctime_nsec().try_into().ok()?,
+    );
+    SystemTime::UNIX_EPOCH.checked_add(since_epoch)
+}
+
+/// Prepares the context for loading `path`.
+///
+/// `is_found` says that the lookup found the file, and the user did not name it. Its keys must then
+/// not depend on where the search started, so it is evaluated as if in its own directory.
+///
+/// An `enclosing` `keyhost exec` may have variables that this process did not inherit. Their
+/// defaults are disabled, because they could select another key.
 pub(crate) fn prepare(
     context: Context,
     path: &Path,

@@ -1,4 +1,14 @@
-//! Maps a working directory to its source directory, and finds the configurations above that.
+//! Finds the `keyhost.hcl` files that may apply to a module, and what they declare about it.
+//!
+//! A state must get the same key however `tofu` was started. So the search begins at the module's
+//! *source directory*: its own, or the original unit if Terragrunt runs a copy
+//! ([`Lookup::origin`]). It goes up to the top of the repository ([`Lookup::candidates`]), and the
+//! nearest file that encrypts wins ([`Lookup::choose`]). The `states` blocks of all those files
+//! apply ([`Lookup::declared`]). If a file may be meant for the module but cannot be used, the
+//! lookup fails rather than risk the wrong key.
+//!
+//! The *starting configuration* is the one for the directory where the user ran keyhost, or the one
+//! that `--config` or `KEYHOST_CONFIG` names. Outside Git, the search ends at its directory.
 
 use std::mem;
 use std::path::{Path, PathBuf};
@@ -41,11 +51,13 @@ pub(crate) enum Origin {
 #[derive(Clone)]
 pub(crate) struct Lookup {
     pub(crate) environment: Environment,
-    /// The configuration that the command started with.
+    /// The starting configuration.
     start: Option<PathBuf>,
-    /// If this is false, `start` applies everywhere.
+    /// False if the user named `start`. It then applies to every module, and there is no search.
     pub(crate) is_enabled: bool,
+    /// The directories below [`Lookup::top`], read on first use.
     tree: Arc<Mutex<Option<Arc<Tree>>>>,
+    /// The configurations that a sparse checkout omits.
     pub(super) omitted: Omitted,
 }
 
@@ -58,6 +70,11 @@ impl Lookup {
             tree: Arc::default(),
             omitted: Omitted::default(),
         }
+    }
+
+    /// An enabled lookup in this process's environment, with `start` as the starting configuration.
+    pub(super) fn searching_from(start: &Path) -> Self {
+        Self::new(Environment::current(), Some(start), true)
     }
 
     /// A copy that shares the cached repository tree, for a nested command that started with
@@ -128,18 +145,23 @@ impl Lookup {
             .any(|declared| declared.excludes(path))
     }
 
+    /// Finds the source directory of the caller's working directory.
     pub(crate) fn origin(&self, caller: &Caller) -> Origin {
         let working = caller.directory();
-        let environment = &self.environment;
-        let Some(download) = Download::containing(working) else {
-            return if is_unnamed_dependency(caller) {
-                Origin::Dependency
-            } else {
-                Origin::Source(lookup::outside_caches(working))
-            };
-        };
+        match Download::containing(working) {
+            Some(download) => self
+                .find_original(&download)
+                .map_or(Origin::UnknownUnit, Origin::Source),
+            None if is_unnamed_dependency(caller) => Origin::Dependency,
+            None => Origin::Source(lookup::outside_caches(working)),
+        }
+    }
 
-        let among = |tree: &Tree| {
+    /// Finds the unit that Terragrunt copied. The copy's path has only a digest of the unit's path,
+    /// so each step tries some units against it. The default layout comes first, and needs no tree.
+    fn find_original(&self, download: &Download<'_>) -> Option<PathBuf> {
+        let environment = &self.environment;
+        let find_in = |tree: &Tree| {
             let (_, unit) = tree
                 .units
                 .iter()
@@ -148,21 +170,20 @@ impl Lookup {
                 .find(|(path, _)| download.belongs_to(path, environment))?;
             Some(unit.clone())
         };
-        let in_tree = || among(&self.tree());
-        // Terragrunt generates the units of a stack while it runs, so the cached tree may lack the
-        // unit and has to be read again.
-        let in_current_tree = || {
-            lock(&self.tree).take();
-            in_tree()
-        };
 
         download
             .adjacent_unit(environment)
-            .or_else(in_tree)
-            .or_else(in_current_tree)
-            .or_else(|| download.containing_unit())
-            .or_else(|| among(&self.tree().read_hidden()))
-            .map_or(Origin::UnknownUnit, Origin::Source)
+            // With a custom download directory, the unit can be anywhere in the repository.
+            .or_else(|| find_in(&self.tree()))
+            // Terragrunt generates a stack's units while it runs, so the cached tree may lack them.
+            .or_else(|| {
+                lock(&self.tree).take();
+                find_in(&self.tree())
+            })
+            // Terragrunt may have hashed a path through a link that the tree does not have.
+            .or_else(|| download.unit_with_same_file())
+            // The tree skips hidden directories.
+            .or_else(|| find_in(&self.tree().read_hidden()))
     }
 
     /// Applies [`Lookup::check_link`] to the path by which Terragrunt reached `unit`, if `working`
@@ -171,7 +192,8 @@ impl Lookup {
         let Some(download) = Download::containing(working) else {
             return Ok(());
         };
-        if !self.is_enabled || download.is_of(unit) {
+        // If Terragrunt hashed the unit's real path, it followed no link.
+        if !self.is_enabled || download.is_digest_of(unit) {
             return Ok(());
         }
 
@@ -184,13 +206,15 @@ impl Lookup {
             .find(|path| download.belongs_to(path, &self.environment));
         match used {
             Some(path) => self.check_link(&path),
+            // The link is unknown, so there is no path to check.
             None => Ok(()),
         }
     }
 
-    /// Refuses a Terragrunt unit whose absolute `path` leads through a link, below a configuration
-    /// that is not above the link's target. Terragrunt chooses the state by the path, so that
-    /// configuration may be meant for it, whereas the lookup resolves links.
+    /// Refuses a Terragrunt unit whose absolute `path` has a link that leads out of a
+    /// configuration's directory, such as `prod/app -> ../shared/app` with `prod/keyhost.hcl`.
+    /// Terragrunt chooses the state by the path, so that configuration may be meant for it. But the
+    /// lookup starts at the link's target, and would find another.
     pub(crate) fn check_link(&self, path: &Path) -> Result<()> {
         if !self.is_enabled {
             return Ok(());
@@ -223,17 +247,19 @@ impl Lookup {
 
         self.choose(self.candidates(source), |path| {
             // An invalid file ends the search, and the caller reports the error when it loads it.
-            let ends_search = !self.is_enabled
+            let is_match = !self.is_enabled
                 || lookup::encryption_blocks(path, &self.environment.inputs())
                     .ok()
                     .is_none_or(|blocks| blocks.iter().any(is_wanted));
-            Ok((path.to_owned(), ends_search))
+            Ok((path.to_owned(), is_match))
         })
     }
 
-    /// Chooses the nearest configuration that encrypts states or plans, according to `load`. A
-    /// nearer one may exist only for ephemeral resources or a credentials helper. If none encrypts,
-    /// the starting configuration is preferred to the nearest.
+    /// Chooses the nearest candidate for which `load` returns `true`, which normally means that it
+    /// encrypts states or plans. A nearer one may exist only for ephemeral resources or a
+    /// credentials helper. If none matches, the result is the starting configuration if that is a
+    /// candidate, and otherwise the nearest. An unusable candidate is an error only if the search
+    /// reaches it.
     pub(super) fn choose<T>(
         &self,
         candidates: Vec<Result<PathBuf>>,
@@ -242,8 +268,8 @@ impl Lookup {
         let mut chosen = None;
         for path in candidates {
             let path = path?;
-            let (loaded, encrypts) = load(&path)?;
-            if encrypts {
+            let (loaded, is_match) = load(&path)?;
+            if is_match {
                 return Ok(Some(loaded));
             }
             if chosen.is_none() || self.start().map(identity) == Some(identity(&path)) {
@@ -266,18 +292,27 @@ impl Lookup {
             .map(|path| refuse_copy(path?))
             .collect();
 
-        // A file that the search passes over may be meant to choose the key.
+        self.insert_missed_files(source, &mut found);
+        found
+    }
+
+    /// Adds an error for each file that may be meant to choose the key, but that the search cannot
+    /// return: a `keyhost.json`, or a `keyhost.hcl` that a sparse checkout omits.
+    fn insert_missed_files(&self, source: &Path, found: &mut Vec<Result<PathBuf>>) {
+        // `found` has one entry for each `keyhost.hcl` on the way up, so their count is an index.
         let mut position = 0;
-        let mut passed = Vec::new();
+        let mut missed = Vec::new();
         for parent in source.ancestors() {
             let path = parent.join(FILE_NAME);
             let json = path.with_extension("json");
             if path.symlink_metadata().is_ok() {
                 position += 1;
             } else if position == 0 && !found.is_empty() && json.is_file() {
-                passed.push((0, UnitError::JsonConfiguration(shown(&json))));
+                // The JSON file is the nearest, and a parent's file would take its place. If there
+                // is no such parent, `fallback::check` reports it.
+                missed.push((0, UnitError::JsonConfiguration(shown(&json))));
             } else if let Some(error) = self.omitted.hides_config_in(parent) {
-                passed.push((position, error));
+                missed.push((position, error));
             }
 
             if parent.join(".git").exists() {
@@ -285,13 +320,16 @@ impl Lookup {
             }
         }
 
-        for (position, error) in passed.into_iter().rev() {
+        // Insert the farthest first, so that the other positions stay valid.
+        for (position, error) in missed.into_iter().rev() {
             found.insert(position.min(found.len()), Err(error.into()));
         }
-        found
     }
 
     /// Collects the declarations for a source directory from the `states` blocks in and above it.
+    /// Each declares a *location*: one set of backend settings, perhaps with `var_files` that
+    /// select its key. Unusable candidates are skipped, because [`Lookup::choose`] reports those
+    /// that would have been chosen.
     pub(crate) fn declared(&self, source: &Path) -> Result<Declared> {
         let mut declared = Declared::default();
         let candidates = self.candidates(source);
@@ -299,7 +337,7 @@ impl Lookup {
             self.check_unseen_declarations(source, &candidates)?;
         }
 
-        let mut passed_over = None;
+        let mut block_with_variables = None;
         for config in candidates.into_iter().flatten() {
             let top = directory_of(&config);
             let Ok(path) = source.strip_prefix(&top) else {
@@ -313,13 +351,14 @@ impl Lookup {
             let sets_variables = mem::take(&mut states.modules)
                 .into_iter()
                 .find(|block| block.applies_to(path) && !block.var_files.is_empty());
-            passed_over = passed_over.or(sets_variables);
+            block_with_variables = block_with_variables.or(sets_variables);
 
             declared.nearest.get_or_insert((config, path.to_owned()));
             declared.blocks.push((top, states));
         }
 
-        // A pattern also matches child modules, to which backend settings cannot apply.
+        // A label such as `module "svc/*"` also matches child modules. They have no `backend`
+        // block, so `backend_config` cannot apply to them.
         declared.locations.retain(|location| {
             let needs_block = location.is_pattern()
                 && location.backend.is_none()
@@ -327,8 +366,10 @@ impl Lookup {
             !needs_block || !matches!(BackendBlock::read(source), Ok(None))
         });
 
-        // The variables' defaults would choose the key of all its locations.
-        if let Some(block) = passed_over
+        // A block with `var_files` names this module, but its file patterns match nothing there, so
+        // it declares no location. All the module's locations would then get the key that the
+        // variables' defaults select.
+        if let Some(block) = block_with_variables
             && declared.locations.is_empty()
             && !declared.is_excluded
             && has_several_locations(source)
@@ -343,8 +384,9 @@ impl Lookup {
         Ok(declared)
     }
 
-    /// Refuses a module whose key may depend on the `var_files` in a parent's configuration that is
-    /// not among the `candidates`, or is not checked out.
+    /// Refuses a module if a parent's configuration may declare `var_files` for it, but is not
+    /// checked out or is beyond the search. Without those variables, the module could get another
+    /// key.
     fn check_unseen_declarations(
         &self,
         source: &Path,
@@ -358,6 +400,8 @@ impl Lookup {
             }
         }
 
+        // In a repository, the search reaches every parent that counts. Outside one, it ends at the
+        // starting configuration, so a command that starts higher up would see more files.
         if repository(source).is_some() {
             return Ok(());
         }

@@ -1,6 +1,7 @@
 //! Recognizes a *neighbour*: a module that shares a repository with keyhost's, but does not use it.
 //!
-//! The starting configuration can still apply to such a module, as in `tofu -chdir=../other`, so
+//! For example, `app` has a `keyhost.hcl`, and its sibling `legacy` has none. The configuration
+//! that a command starts with can still apply to `legacy`, as in `tofu -chdir=../legacy`, so
 //! commands examine its states. They must not advise giving those states that key, because neither
 //! `tofu` nor keyhost could then read them in their own directory.
 
@@ -16,26 +17,38 @@ use super::site::Site;
 use super::tree::may_have_module;
 use crate::paths::{directory_of, module_name, repository};
 
-/// Whether the module in the absolute directory `source` has no configuration at or above it, no
-/// guard file and no committed block.
+/// Whether the module in the absolute directory `source` has no configuration that is meant for it,
+/// and no other sign of keyhost.
 pub(crate) fn is_neighbour(lookup: &Lookup, source: &Path) -> bool {
     let lacks_config = match lookup.start() {
-        // A named file is meant for every module, unless it is the `keyhost.hcl` of others.
-        Some(named) if !lookup.is_enabled => {
-            named.ends_with(FILE_NAME)
-                && repository(source).is_some_and(|top| directory_of(named).starts_with(top))
-                && lookup
-                    .starting_with(named, true)
-                    .candidates(source)
-                    .is_empty()
-                && may_have_module(&directory_of(named))
-        }
+        // `--config` or `KEYHOST_CONFIG` has named a file, and so disabled the search.
+        Some(named) if !lookup.is_enabled => belongs_to_other_modules(lookup, named, source),
         _ => lookup.candidates(source).is_empty(),
     };
     lacks_config && !has_keyhost_files(source)
 }
 
-/// Like [`is_neighbour`]. Terragrunt may generate a guard file in its copy of a unit.
+/// A named configuration is normally meant for every module. The exception is a command such as
+/// `keyhost --config app/keyhost.hcl rekey`, which names the ordinary configuration of other
+/// modules in the same repository, while a search from `source` would find nothing.
+fn belongs_to_other_modules(lookup: &Lookup, named: &Path, source: &Path) -> bool {
+    let is_in_same_repository =
+        || repository(source).is_some_and(|top| directory_of(named).starts_with(top));
+    let search_finds_nothing = || {
+        let is_enabled = true;
+        let search = lookup.starting_with(named, is_enabled);
+        search.candidates(source).is_empty()
+    };
+
+    named.ends_with(FILE_NAME)
+        && is_in_same_repository()
+        && search_finds_nothing()
+        // A file with no module in or below its directory can only be meant for modules elsewhere.
+        && may_have_module(&directory_of(named))
+}
+
+/// Like [`is_neighbour`], but also examines Terragrunt's copy of a unit, in which it may generate a
+/// guard file. A copy whose original is unknown is no neighbour: that may have a configuration.
 pub(crate) fn is_neighbouring_site(lookup: &Lookup, site: &Site) -> bool {
     matches!(site.origin, Origin::Source(_))
         && is_neighbour(lookup, site.source())
@@ -50,7 +63,8 @@ pub(crate) fn advice(source: &Path) -> String {
     )
 }
 
-/// Whether a module has a guard file or a committed block.
+/// Whether a module has a guard file, which makes `tofu` fail without keyhost, or a committed
+/// block: an `encryption` block in its own files that starts keyhost.
 fn has_keyhost_files(module: &Path) -> bool {
     module.join(GUARD_FILE).exists()
         || Outline::read(module, &Inputs::default())

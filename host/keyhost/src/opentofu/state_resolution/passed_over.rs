@@ -1,4 +1,13 @@
 //! Finds a file that is meant to select a module's key, but that a command does not use.
+//!
+//! Suppose that `prod` has its own key, which fewer people have than the root's. Its state would
+//! get the root's key in two cases:
+//!
+//! - A leftover `KEYHOST_CONFIG` names the root's file, so `prod/keyhost.hcl` is *passed over*.
+//! - `prod/keyhost.team`, a team's key file, is there, but the `keyhost.hcl` beside it is missing.
+//!
+//! Both can be intended, so the result is a warning, which the setting `strict` can make a refusal.
+//! This module also has the advice that helps users to avoid such a mix-up of keys.
 
 use std::path::{Path, PathBuf};
 
@@ -9,7 +18,6 @@ use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::message::{Message, message};
 
-use super::environment::Environment;
 use super::lookup::Lookup;
 use super::resolver::original_in_worktree;
 use super::stack_copy::refuse_copy;
@@ -37,12 +45,14 @@ impl PassedOver {
     /// Searches the absolute directory `module` and its parents, as far as the lookup would.
     pub(crate) fn find(providers: &KeyProviders<'_>, module: &Path) -> Self {
         let config = providers.config;
-        let own = canonical(config.directory());
+        let own_directory = canonical(config.directory());
         let module = lookup::outside_caches(module);
-        let top = match repository(&module) {
-            _ if module.starts_with(&own) => &*own,
-            Some(top) => top,
-            None => &module,
+        let top = if module.starts_with(&own_directory) {
+            // Files above the configuration in use are not nearer than it.
+            &*own_directory
+        } else {
+            // Outside Git, the lookup would search no parent.
+            repository(&module).unwrap_or(&module)
         };
 
         let mut found = Self {
@@ -52,12 +62,16 @@ impl PassedOver {
         };
         for directory in module.ancestors().take_while(|path| path.starts_with(top)) {
             let other = directory.join(FILE_NAME);
+            // A file that a Terragrunt stack copied from a unit's source may not choose the key.
             let has_config = other.is_file() && refuse_copy(other.clone()).is_ok();
             if has_config && is_in_use(config, &other) {
                 break;
             }
+            // A passed-over file's `strict` applies even if the next step finds nothing to warn of.
             found.is_strict |= has_config && lookup::sets_strict(&other);
 
+            // Another configuration that uses this directory's key file selects the same key, so
+            // this comes before the warnings.
             let key_file = directory.join(team::FILE_NAME);
             if key_file.is_file() && used_key_file(providers) == Some(canonical(&key_file)) {
                 break;
@@ -68,14 +82,22 @@ impl PassedOver {
                 found.config = Some(other);
                 break;
             }
-            if key_file.is_file() && directory != own && found.warning.is_none() {
+
+            // An unused key file beside the configuration in use does not suggest a missing one.
+            // The search goes on, because a passed-over configuration above takes precedence.
+            if key_file.is_file() && directory != own_directory && found.warning.is_none() {
                 found.warning = Some(about_key_file(&module, &key_file));
             }
         }
         found
     }
 
-    /// An opaque block that encrypts the state, unless the nearer file has the same block.
+    /// An opaque block that encrypts the state, unless the passed-over file has the same block.
+    ///
+    /// The caller drops the warning if the key in use decrypts the existing state. That proves
+    /// nothing for an *opaque* provider, which is an `external` program or a component with network
+    /// access. Its service may decrypt production's state while the block names the development
+    /// key.
     pub(crate) fn other_opaque_block(
         &self,
         providers: &KeyProviders<'_>,
@@ -100,8 +122,8 @@ impl PassedOver {
     }
 }
 
-/// Whether the configuration at `path` encrypts `module` with a block that differs from `block` only
-/// in its secret attributes.
+/// Whether the configuration at `path` encrypts `module` with a block that differs from `block`
+/// only in its secret attributes, as a CI job's copy of a configuration does.
 fn has_same_block(
     providers: &KeyProviders<'_>,
     block: &Address,
@@ -109,6 +131,7 @@ fn has_same_block(
     module: &Path,
 ) -> Result<bool> {
     let own = providers.config;
+    // `other` is evaluated with the workspace and the supplied, non-secret values of `own`.
     let other = own.load_for_comparison(path)?;
 
     let is_writer = other.target(&TargetName::State)?.methods[0]
@@ -121,7 +144,8 @@ fn has_same_block(
     } else {
         own.component(block)?.sha256 == other.component(block)?.sha256
     };
-    // Otherwise `own` serves all workspaces, and `other` was evaluated for only one.
+    // If only `other` depends on the workspace, a match in this one says nothing about the rest,
+    // for which `own` has the same block.
     let has_same_workspace = own.depends_on_workspace() || !other.depends_on_workspace();
     if !(is_writer && has_same_code && has_same_workspace) {
         return Ok(false);
@@ -130,10 +154,12 @@ fn has_same_block(
     let descriptor = providers.blocks.descriptor(block)?;
     let attributes = other.decode_plain(block, &descriptor)?;
 
-    // `other` has the values of `own`, which its `var_files` would replace.
+    // In real use, the `var_files` that `other` declares would replace the values from `own`. So
+    // the comparison fails if they set a variable of the block, unless `own` too has it from
+    // `var_files`.
     let mut variables = other.variables_of(block, |name| attributes.contains_key(name));
     variables.retain(|name| !own.is_set_by_location(name));
-    let declared = Lookup::new(Environment::current(), Some(path), true).declared(module)?;
+    let declared = Lookup::searching_from(path).declared(module)?;
     for file in declared
         .locations
         .iter()
@@ -184,7 +210,8 @@ fn is_in_use(config: &Config, path: &Path) -> bool {
             .is_some_and(|original| is_own(&original))
 }
 
-/// A file that cannot be parsed counts, as it does for the lookup.
+/// Whether a configuration has a `state` or `plan` block. A file that cannot be parsed counts, as
+/// it does for the lookup.
 fn encrypts(config: &Path) -> bool {
     lookup::encryption_blocks(config, &Inputs::default())
         .ok()

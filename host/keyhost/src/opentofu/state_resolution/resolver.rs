@@ -1,4 +1,15 @@
-//! Turns a working directory and a workspace into the configuration that protects its state.
+//! Turns a request for a key into a [`Unit`]: one state, and the configuration that protects it.
+//!
+//! `tofu` does not say which state it wants a key for. [`Resolver::resolve`] works that out:
+//!
+//! 1. The caller's directory and arguments give the [`Site`], a module with one set of backend
+//!    settings, and the workspace.
+//! 2. The nearest `keyhost.hcl` above the module that encrypts is evaluated for them. If there is
+//!    none, the *starting configuration*, which keyhost loaded when the user ran it, may apply.
+//! 3. The command is refused if it could write a state that has another key.
+//!
+//! This module also lists the other configurations that may have encrypted a unit's state, and
+//! reads the metadata that the state has now.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -36,10 +47,8 @@ pub(crate) struct Unit {
 }
 
 impl Unit {
-    /// Whether the caller applies a saved plan, and the configuration declares a variable that this
-    /// backend location's `var_files` set, so that the key may depend on the location. `tofu`
-    /// writes to the backend that a saved plan names, whichever backend the module is initialized
-    /// with.
+    /// Whether the command may write to a backend location that has another key. `tofu` applies a
+    /// saved plan to the backend that the plan names, whichever one the module is initialized with.
     pub(crate) fn may_use_other_location(&self, caller: &Caller) -> bool {
         caller.command.applies_saved_plan(&self.site.working)
             && self.loaded.config.depends_on_location()
@@ -50,7 +59,8 @@ impl Unit {
 pub(crate) struct Resolver {
     pub(crate) lookup: Lookup,
     pub(crate) loader: Loader,
-    /// Maps each scratch directory to the module and backend location that it stands for.
+    /// `status` and `rekey` run `tofu` in temporary modules. This maps the directory of each to the
+    /// real module and backend location that it stands for.
     pub(crate) scratch: Mutex<BTreeMap<PathBuf, Site>>,
 }
 
@@ -88,6 +98,8 @@ impl Resolver {
         let start = lookup.start().unwrap_or(&self.loader.root.path);
 
         let nearest = lookup.choose(self.candidates(lookup, &site), |path| {
+            // In Terragrunt's temporary worktree, a configuration may lack an untracked file that
+            // it needs. An identical original can then take its place, whatever the error was.
             let loaded = load(path).or_else(|error| {
                 let original = original_in_worktree(path, &lookup.top()).ok_or(error)?;
                 load(&relative(&original))
@@ -100,6 +112,7 @@ impl Resolver {
             Some(loaded) => loaded,
             None => {
                 let loaded = load(start)?;
+                // This fails if starting elsewhere could have given the module another key.
                 fallback::check(lookup, &loaded, &site)?;
                 loaded
             }
@@ -115,14 +128,17 @@ impl Resolver {
     /// Fails if the unit has its configuration only because a nearer one, which was loaded, has been
     /// deleted since.
     pub(crate) fn check_deleted_configs(&self, unit: &Unit) -> Result<()> {
-        let chosen = &unit.loaded.variant.identity;
+        let chosen_path = &unit.loaded.variant.identity;
+        // The loader reports a change only for a file that it has read.
+        let was_deleted =
+            |path: &PathBuf| !path.exists() && self.loader.changed_file(path).is_some();
         let deleted = unit
             .site
             .source()
             .ancestors()
-            .take_while(|directory| !chosen.starts_with(directory))
+            .take_while(|directory| !chosen_path.starts_with(directory))
             .map(|directory| directory.join(FILE_NAME))
-            .find(|path| !path.exists() && self.loader.changed_file(path).is_some());
+            .find(was_deleted);
         let Some(path) = deleted else {
             return Ok(());
         };
@@ -152,8 +168,7 @@ impl Resolver {
 
     /// The other configurations that may have encrypted a unit's data: those of its parent
     /// directories, and the one that the command started with, both in its current version and as
-    /// first loaded. For a Terragrunt dependency, they include all configurations in the repository
-    /// if lookup is enabled.
+    /// first loaded. One that does not load has no key to try, and is left out.
     pub(crate) fn predecessors(&self, lookup: &Lookup, unit: &Unit) -> Vec<Arc<Loaded>> {
         let mut paths: Vec<_> = self
             .candidates(lookup, &unit.site)
@@ -161,6 +176,8 @@ impl Resolver {
             .flatten()
             .collect();
         paths.push(self.loader.root.path.clone());
+        // Terragrunt reads a dependency in a directory that does not identify it, so the state
+        // could be that of any unit.
         if unit.site.origin == Origin::Dependency && lookup.is_enabled {
             paths.extend(lookup.tree().configs.iter().map(|path| relative(path)));
         }
@@ -184,8 +201,9 @@ impl Resolver {
         found
     }
 
-    /// Every configuration of the repository that can be loaded. The one that the command
-    /// started with comes first.
+    /// Every configuration of the repository that can be loaded, except those in hidden
+    /// directories. The starting configuration comes first, and is the only one if the user named
+    /// it.
     pub(crate) fn all(&self) -> Vec<Arc<Loaded>> {
         let mut all = vec![Arc::clone(&self.loader.root)];
         if self.lookup.is_enabled {
@@ -194,7 +212,7 @@ impl Resolver {
         all
     }
 
-    /// The configurations in hidden directories, which [`Resolver::all`] lacks.
+    /// The configurations that [`Resolver::all`] lacks. They cost a second, uncached search.
     pub(crate) fn hidden(&self) -> Vec<Arc<Loaded>> {
         if self.lookup.is_enabled {
             self.others_in(&self.lookup.tree().read_hidden())
@@ -205,7 +223,8 @@ impl Resolver {
 
     fn others_in(&self, tree: &Tree) -> Vec<Arc<Loaded>> {
         let load = |path: &PathBuf| {
-            // Go through the lookup, because it refuses a file that another user owns.
+            // Go through the lookup, because it refuses a file that another user owns. The first
+            // candidate of a file's own directory is that file.
             let candidates = self.lookup.candidates(path.parent().unwrap_or(path));
             let path = candidates.into_iter().next()?.ok()?;
             self.loader

@@ -1,4 +1,18 @@
-//! Where a `tofu` process works: its module, its backend, and the variables that belong to them.
+//! Works out where a `tofu` process works: its module, its backend, and that backend's variables.
+//!
+//! One module can have several *locations*, or sets of backend settings, and each can have its own
+//! key. A `states` block in `keyhost.hcl` *declares* them:
+//!
+//! ```hcl
+//! module "app" {
+//!   backend_config = ["env/prod.tfbackend"]
+//!   var_files      = ["env/prod.tfvars"]
+//! }
+//! ```
+//!
+//! keyhost evaluates each declaration's backend, and compares it with the one in use. The
+//! `var_files` of the one that matches then set variables of `keyhost.hcl`. If none matches, those
+//! variables may not take their defaults, which could select another location's key.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -22,21 +36,6 @@ use super::lookup::{Lookup, Origin};
 use super::tree::UNIT_FILES;
 use crate::error::Result;
 use crate::paths::{canonical, module_name};
-
-fn undeclared() -> Message {
-    message!(
-        "the `states` block sets it for each location of this module, and the backend in use is none of them",
-        help =
-            "run `tofu init` with a declared backend configuration, or declare this location too"
-    )
-}
-
-fn ambiguous() -> Message {
-    message!(
-        "the `states` block has several `var_files` for this location, and they cannot differ by workspace",
-        help = "select the key by `terraform.workspace`, and remove those `var_files`"
-    )
-}
 
 /// One backend location of a module.
 #[derive(Clone)]
@@ -112,15 +111,24 @@ impl StateVariables {
     }
 
     pub(crate) fn add_to(&self, mut context: Context) -> Context {
-        let reason = if self.is_ambiguous {
-            ambiguous
-        } else {
-            undeclared
-        };
         for name in &self.undeclared {
-            context = context.withhold(name, reason());
+            context = context.withhold(name, self.why_withheld());
         }
         context.state_files(self.files.clone())
+    }
+
+    /// The cause in the error about a variable that has no value. "It" is that variable.
+    fn why_withheld(&self) -> Message {
+        if self.is_ambiguous {
+            return message!(
+                "the `states` block has several `var_files` for this location, and they cannot differ by workspace",
+                help = "select the key by `terraform.workspace`, and remove those `var_files`"
+            );
+        }
+        message!(
+            "the `states` block sets it for each location of this module, and the backend in use is none of them",
+            help = "run `tofu init` with a declared backend configuration, or declare this location too"
+        )
     }
 }
 
@@ -137,9 +145,11 @@ impl Site {
             next_backend: None,
             variables: StateVariables::default(),
         };
+        // Terragrunt may have reached the unit through a link that hides its configuration.
         lookup.check_copy(working, site.source())?;
 
         let mut inputs = lookup.environment.inputs();
+        // `tofu init` evaluates the backend with its own `TF_VAR_…`, which a wrapper may have set.
         if let Some(variables) = &caller.init_variables {
             inputs.module_environment = variables
                 .iter()
@@ -157,6 +167,7 @@ impl Site {
         let init = &caller.command;
         let declared = lookup.declared(site.source())?.locations;
         if configures_backend(init, is_initialized) {
+            // Whatever `init` writes goes to the new backend, so that one selects the key.
             let next = ModuleInputs { init, ..module }.next_backend(&declared);
             site.variables = StateVariables::of(&module, &declared, next.as_ref())?;
             site.next_backend = next;
@@ -175,9 +186,10 @@ impl Site {
         }
     }
 
-    /// A warning if Terragrunt works here for a directory that the search for states does not take
-    /// for a unit, as it does with `--config prod.hcl`.
+    /// A warning if `rekey` would not find this Terragrunt unit. Its search knows a unit by the
+    /// file `terragrunt.hcl`, and misses one that runs with `--config prod.hcl`.
     pub(crate) fn unlisted_unit(&self, lookup: &Lookup) -> Option<Message> {
+        // Only a working directory that is Terragrunt's copy shows that Terragrunt runs here.
         Download::containing(&self.working)?;
         let source = self.source();
         if UNIT_FILES.iter().any(|name| source.join(name).exists()) {
@@ -198,7 +210,8 @@ impl Site {
             cause = "Terragrunt runs there without a terragrunt.hcl",
             help = "name each unit's configuration terragrunt.hcl, in a directory of its own"
         );
-        // Only a directory below the configuration's own can be excluded.
+        // An exclusion needs the unit's source directory, which must be known, and must be below
+        // the configuration's own.
         let suggestion = Suggestion::new(&declared, source);
         if suggestion.is_top() || !matches!(self.origin, Origin::Source(_)) {
             return Some(warning);
@@ -219,6 +232,7 @@ impl Site {
         let states = workspaces
             .iter()
             .filter_map(|name| self.backend.state_path(name));
+        // Terragrunt's copy of a file has the same relative path as the original.
         let originals: Vec<_> = states
             .chain(backups.iter().map(|path| canonical(path)))
             .collect();
@@ -275,6 +289,7 @@ impl Site {
         } else {
             return false;
         };
+        // The states stay where they are.
         if let Some(next) = &self.next_backend
             && next.covers(&source)
         {
@@ -283,8 +298,10 @@ impl Site {
 
         let is_other = |name: &String| name != caller.workspace() && source.has_local_state(name);
         match source.kind.as_str() {
+            // This backend has no workspaces.
             "http" => false,
             "local" => source.local_workspaces().iter().any(is_other),
+            // The module's files do not show which workspaces a remote backend has.
             _ => true,
         }
     }
@@ -322,6 +339,8 @@ impl ModuleInputs<'_> {
             .map_err(Into::into)
             .and_then(|block| self.evaluate(block, declared));
 
+        // A declaration names the type if the module's block is generated or cannot be evaluated.
+        // Its `backend_config` then has all settings, so it needs no usable block of that type.
         match (&declared.backend, own) {
             (Some(kind), Ok((backend, variables))) if backend.kind == *kind && self.has_block() => {
                 Ok((backend, variables))
@@ -372,11 +391,16 @@ impl ModuleInputs<'_> {
         Ok((backend, evaluated.variables))
     }
 
-    /// Ranks the variables as for a configuration: the location's `var_files` come last. Among the
-    /// `-var` and `-var-file` options of `tofu init`, the later one wins.
+    /// The inputs for evaluating the `backend` block. A later source overrides an earlier one:
+    ///
+    /// 1. keyhost's `--var-file`, and then its `--var`.
+    /// 2. The `-var` and `-var-file` options of `tofu init`, in their order. As an exception, such
+    ///    a `-var-file` does not override keyhost's `--var`.
+    /// 3. The location's `var_files`.
     pub(crate) fn backend_inputs(&self, declared: &Declaration) -> Inputs {
         let mut inputs = self.inputs.clone();
         let mut values = Vec::new();
+        // In `Inputs`, values override files. So a file wins by removing the earlier values.
         let mut add_file = |path: PathBuf, earlier: &mut Vec<(String, String)>| {
             let names = self.context.variables_in(&path).unwrap_or_default();
             earlier.retain(|(name, _)| !names.contains(name));
@@ -432,7 +456,8 @@ pub(crate) struct Location {
     /// Whether only `.terraform` names this location, so that `tofu` has to confirm that it is
     /// current.
     pub(crate) may_be_stale: bool,
-    /// A gap that counts only once this location is open, such as a local state that the checkout lacks.
+    /// A sign of a missed state, such as a local state that the checkout lacks. It is reported only
+    /// when a command lists this location's workspaces.
     pub(crate) gap: Option<Gap>,
 }
 

@@ -1,4 +1,11 @@
-//! Finds and loads one configuration without an agent, by the same rules as `Resolver`.
+//! Finds and loads one configuration without an agent.
+//!
+//! Under `keyhost exec`, an agent resolves each request for a key. Other commands must find their
+//! configuration themselves, as must a keyhost that `tofu` starts from a module's own `encryption`
+//! block or from an exported `TF_ENCRYPTION`. A state must get the same key either way, so these
+//! functions are built from the agent's parts: `Lookup`, `Site`, `Resolver` and `check_command`.
+//!
+//! The `find_…` functions return a path, and the `load_…` functions evaluate it.
 
 use std::path::{self, Path, PathBuf};
 
@@ -26,22 +33,26 @@ use crate::paths::{canonical, directory_of, identity, repository};
 /// `directory` is Terragrunt's copy of a unit, the search starts at the original.
 ///
 /// # Errors
-/// If the configuration belongs to another user, or the directory is a copy of a unit that
-/// cannot be found.
+/// If the configuration is in a parent directory and belongs to another user, if a Terragrunt stack
+/// copied it from a unit's source, or if the directory is a copy of a unit that cannot be found.
 pub fn find_config(directory: &Path) -> Result<Option<PathBuf>> {
     let environment = Environment::current();
     let caller = Caller::new(&environment, directory);
     let start = enclosing_config();
-    let lookup = Lookup::new(environment, start.as_deref(), true);
+    let is_enabled = true;
+    let lookup = Lookup::new(environment, start.as_deref(), is_enabled);
 
     let source = match lookup.origin(&caller) {
         Origin::Source(source) => source,
+        // Terragrunt only reads a dependency's outputs here, and has no unit to start a search at.
         Origin::Dependency => return Ok(None),
+        // The original may have a configuration, so "none" would be a guess.
         Origin::UnknownUnit => {
             return Err(UnitError::UnknownUnit(caller.directory().to_owned()).into());
         }
     };
 
+    // The directory's own file needs no search, and only a parent's owner has to be checked.
     let own = directory.join(lookup::FILE_NAME);
     if source == caller.directory() && own.symlink_metadata().is_ok() {
         return refuse_copy(own).map(Some);
@@ -60,27 +71,27 @@ pub fn find_state_config(directory: &Path, provider: Option<&str>) -> Result<Opt
         return Ok(None);
     };
 
-    let start =
+    // Outside Git, the search ends at the starting configuration. Under a `keyhost exec` that
+    // started further up, it must reach as far as the agent's.
+    let enclosing =
         enclosing_config().filter(|config| identity(&nearest).starts_with(directory_of(config)));
-    let lookup = Lookup::new(
-        Environment::current(),
-        start.as_deref().or(Some(&nearest)),
-        true,
-    );
+    let lookup = Lookup::searching_from(enclosing.as_deref().unwrap_or(&nearest));
 
     match lookup.state_config(&directory_of(&nearest), provider)? {
         Some(found) if identity(&found) != identity(&nearest) => Ok(Some(found)),
+        // For the same file, keep the path as `find_config` spelled it.
         _ => Ok(Some(nearest)),
     }
 }
 
-/// For a directory in which [`find_config`] found nothing.
+/// Explains why [`find_config`] found nothing for a directory, if a configuration is above it.
 ///
 /// # Errors
 /// If a configuration is above the directory, but the search did not reach it outside Git.
 pub fn refuse_unsearched_config(directory: &Path) -> Result<()> {
     let directory = canonical(directory);
     let above = fallback::unsearched_config(&directory, repository(&directory));
+    // The file may be a `keyhost.json` instead, for which the caller has other advice.
     match above.filter(|config| config.ends_with(lookup::FILE_NAME)) {
         Some(config) => Err(UnitError::UnsearchedConfiguration { directory, config }.into()),
         None => Ok(()),
@@ -110,71 +121,92 @@ pub fn is_terragrunt_unit(directory: &Path) -> bool {
 /// provider. `exported` is the configuration that `TF_ENCRYPTION` was printed for, if any.
 ///
 /// # Errors
-/// As for [`find_config`], and if the module has another configuration than `exported`.
+/// As for [`find_config`], if the module has another configuration than `exported`, and if both the
+/// module's configuration and a nearer one declare the provider.
 pub fn find_config_for_tofu(
     exported: Option<&Path>,
     address: &Address,
     inputs: &Inputs,
 ) -> Result<Option<PathBuf>> {
-    if let Some(exported) = exported
-        && let Some(config) = named_config()
-    {
-        let file = |path: &Path| identity(&own_file(path).unwrap_or_else(|_| path.to_owned()));
-        let exported = exported.to_owned();
-        if file(&exported) != file(&config) {
-            return Err(UnitError::ExportedElsewhere { exported, config }.into());
-        }
-        return Ok(Some(exported));
+    if let Some(exported) = exported {
+        check_exported(exported, inputs)?;
+        return Ok(Some(exported.to_owned()));
     }
 
-    let start = match exported {
-        Some(path) => path.to_owned(),
-        None => match find_config(Path::new(""))? {
-            Some(path) => path,
-            None => return Ok(None),
-        },
+    match find_config(Path::new(""))? {
+        Some(nearest) => choose_for_provider(nearest, address, inputs).map(Some),
+        None => Ok(None),
+    }
+}
+
+/// An exported `TF_ENCRYPTION` stays in the shell when the user moves to a module with another key.
+/// So it works only where `keyhost exec` would use the configuration that it was printed for.
+fn check_exported(exported: &Path, inputs: &Inputs) -> Result<()> {
+    let config = if let Some(named) = named_config() {
+        // A named configuration applies to every module. Either path may be a module's directory.
+        let file = |path: &Path| identity(&own_file(path).unwrap_or_else(|_| path.to_owned()));
+        if file(exported) == file(&named) {
+            return Ok(());
+        }
+        named
+    } else {
+        let (resolver, caller) = resolver_for_tofu(exported, inputs)?;
+        let unit = resolver.resolve(&resolver.lookup, &caller)?;
+        if identity(&unit.loaded.path) == resolver.loader.root.variant.identity {
+            return Ok(());
+        }
+        unit.loaded.path.clone()
     };
-    let lookup = Lookup::new(Environment::current(), Some(&start), true);
+
+    let exported = exported.to_owned();
+    Err(UnitError::ExportedElsewhere { exported, config }.into())
+}
+
+/// Chooses between the `nearest` configuration and the one that `keyhost exec` would use. They
+/// differ if the nearest encrypts neither states nor plans.
+fn choose_for_provider(nearest: PathBuf, address: &Address, inputs: &Inputs) -> Result<PathBuf> {
+    // If the file does not load, an agent may still serve it. Otherwise the caller reports the
+    // error.
+    let Ok((resolver, caller)) = resolver_for_tofu(&nearest, inputs) else {
+        return Ok(nearest);
+    };
+    let nearest_loaded = &resolver.loader.root;
+    if nearest_loaded.has_targets() {
+        return Ok(nearest);
+    }
+
+    let unit = resolver.resolve(&resolver.lookup, &caller)?;
+    let config = unit.loaded.path.clone();
+    if identity(&config) == nearest_loaded.variant.identity {
+        return Ok(nearest);
+    }
+
+    if !declares(&nearest_loaded.config, address) {
+        return Ok(config);
+    }
+    if !declares(&unit.loaded.config, address) {
+        return Ok(nearest);
+    }
+    Err(UnitError::AmbiguousProvider {
+        address: address.to_string(),
+        nearest,
+        config,
+    }
+    .into())
+}
+
+/// A resolver like that of a `keyhost exec` that started with `start`, and the request that the
+/// parent `tofu` would make. Fails if `start` does not load.
+fn resolver_for_tofu(start: &Path, inputs: &Inputs) -> Result<(Resolver, Caller)> {
+    let lookup = Lookup::searching_from(start);
     let caller = Caller::started_by_tofu(&lookup.environment);
 
     let mut inputs = inputs.clone();
     // A pipe can be read only once, and values do not affect which configuration applies.
     inputs.files.retain(|path| path.is_file());
     let context = Context::default().workspace(caller.workspace());
-    let loader = match Loader::new(&lookup, &start, inputs, context) {
-        Ok(loader) if exported.is_some() || !loader.root.has_targets() => loader,
-        Err(error) if exported.is_some() => return Err(error),
-        // If it does not load, the agent serves it, or the caller reports the error.
-        Ok(_) | Err(_) => return Ok(Some(start)),
-    };
-
-    let resolver = Resolver::new(lookup, loader);
-    let unit = resolver.resolve(&resolver.lookup, &caller)?;
-    let root = &resolver.loader.root;
-    let config = unit.loaded.path.clone();
-    if identity(&config) == root.variant.identity {
-        return Ok(Some(start));
-    }
-    if exported.is_some() {
-        return Err(UnitError::ExportedElsewhere {
-            exported: start,
-            config,
-        }
-        .into());
-    }
-
-    if !declares(&root.config, address) {
-        return Ok(Some(config));
-    }
-    if !declares(&unit.loaded.config, address) {
-        return Ok(Some(start));
-    }
-    Err(UnitError::AmbiguousProvider {
-        address: address.to_string(),
-        nearest: start,
-        config,
-    }
-    .into())
+    let loader = Loader::new(&lookup, start, inputs, context)?;
+    Ok((Resolver::new(lookup, loader), caller))
 }
 
 fn declares(config: &Config, address: &Address) -> bool {
@@ -220,7 +252,8 @@ pub fn has_enclosing_files(files: &[PathBuf]) -> bool {
 }
 
 /// Loads a configuration for the module in the working directory. `is_found` says that `path` came
-/// from [`find_config`].
+/// from [`find_config`], and the user did not name it. The file is then evaluated as if in its own
+/// directory, and the `states` blocks of the module's other parents apply too.
 ///
 /// # Errors
 /// [`Error::Config`](crate::Error::Config) if the configuration is invalid.
@@ -286,7 +319,8 @@ pub fn load_nested_config(path: &Path, inputs: &Inputs, workspace: &str) -> Resu
     let context = Context::default()
         .workspace(workspace)
         .optional_values(names);
-    load_without_state(context, path, true, inputs)
+    let is_found = true;
+    load_without_state(context, path, is_found, inputs)
 }
 
 fn load_without_state(

@@ -1,5 +1,9 @@
-//! Finds the module whose local state a file is. That module's configuration governs every write
-//! to the file, wherever the command runs.
+//! Finds the module whose local state a file is.
+//!
+//! A command can write any path, as in `keyhost state encrypt -o prod/terraform.tfstate` or
+//! `tofu apply -state=../prod/terraform.tfstate`. It would use its own key, which may have other
+//! readers than that of `prod`. So a file that is a module's state or backup may be written only
+//! with the key that its *owner* has: that module, with that workspace and backend location.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -12,7 +16,6 @@ use keyhost_secrets::shown_text::sanitize;
 use super::backend::Backend;
 use super::caller::Caller;
 use super::command_line::CommandLine;
-use super::environment::Environment;
 use super::lookup::Lookup;
 use super::site::{ModuleInputs, Site, StateVariables};
 use super::tree::Listing;
@@ -22,10 +25,12 @@ use crate::paths::{canonical, directory_of, module_name, shown, target};
 /// The local backends of a repository's modules.
 pub struct StatePaths {
     lookup: Lookup,
+    /// See [`local_sites`].
     sites: Vec<Site>,
     /// The positions in `sites`, by each of their [`known_paths`].
     index: BTreeMap<PathBuf, Vec<usize>>,
-    /// Whether the command writes more than one file.
+    /// Whether the command writes more than one file. The key check then assumes that they may
+    /// belong to several workspaces or locations.
     pub(crate) has_several_files: bool,
 }
 
@@ -39,7 +44,7 @@ pub(super) struct Mismatch<'a> {
 /// What differs between two states that have different keys.
 #[derive(Clone, Copy)]
 pub(super) enum Subject {
-    ModuleInputs,
+    Module,
     Workspace,
     Location,
 }
@@ -47,7 +52,7 @@ pub(super) enum Subject {
 impl Subject {
     pub(super) fn name(self) -> &'static str {
         match self {
-            Self::ModuleInputs => "module",
+            Self::Module => "module",
             Self::Workspace => "workspace",
             Self::Location => "backend location",
         }
@@ -57,10 +62,7 @@ impl Subject {
 impl StatePaths {
     /// For a command that found the configuration `config`, and writes `files`.
     pub fn new(config: &Path, files: &[PathBuf]) -> Self {
-        Self::read(
-            &Lookup::new(Environment::current(), Some(config), true),
-            files,
-        )
+        Self::read(&Lookup::searching_from(config), files)
     }
 
     pub(crate) fn read(lookup: &Lookup, files: &[PathBuf]) -> Self {
@@ -115,7 +117,7 @@ impl StatePaths {
         };
 
         let advice = match subject {
-            Subject::ModuleInputs => format!("run the command in {}", module_name(site.source())),
+            Subject::Module => format!("run the command in {}", module_name(site.source())),
             Subject::Workspace => format!("set TF_WORKSPACE={}", sanitize(&workspace)),
             Subject::Location => {
                 let mut advice = "outside the module, pass".to_owned();
@@ -148,19 +150,20 @@ impl StatePaths {
                 return false;
             };
 
-            let context = site.variables.add_to(config.context().fork().beside(&path));
+            let context = context_for(&path, &site.variables, config);
             Config::load_in(&context, &path, &self.lookup.environment.inputs())
                 .is_ok_and(|own| own.is_set_by_location(name) && !own.has_other_value(name, config))
         })
     }
 
-    /// Whether a backend that is in use has this file.
+    /// Whether a module whose backend is still local has this file. See [`local_sites`].
     pub(super) fn is_state(&self, file: &Path) -> bool {
         self.owners(file)
             .any(|(site, _)| site.next_backend.is_none())
     }
 
-    /// If several modules share the state, the key of any of them will do.
+    /// Returns an owner of `file` that has another key than `config` has for the `selected`
+    /// workspace. If several modules share the state, the key of any of them will do.
     pub(super) fn mismatch(
         &self,
         file: &Path,
@@ -169,9 +172,11 @@ impl StatePaths {
     ) -> Result<Option<Mismatch<'_>>> {
         let mut mismatch = None;
         for (site, workspace) in self.owners(file) {
+            // An owner without a configuration has no key of its own, and may use `config`. That
+            // can still give each workspace another key.
             let subject = match self.lookup.state_config(site.source(), None)? {
                 Some(path) if directory_of(&path) != canonical(config.directory()) => {
-                    Subject::ModuleInputs
+                    Subject::Module
                 }
                 _ if config.depends_on_workspace() && workspace != selected => Subject::Workspace,
                 Some(path) if has_other_values(&self.lookup, &path, &site.variables, config) => {
@@ -191,9 +196,10 @@ impl StatePaths {
     /// The sites that have this file as the state of a workspace, or as its backup.
     pub(crate) fn owners(&self, file: &Path) -> impl Iterator<Item = (&Site, String)> + use<'_> {
         let file = target(file);
-        // `tofu state` puts the time before a backup's extension.
+        // A backup is named `STATE.backup`, or `STATE.TIME.backup` if `tofu state` wrote it.
         let stem = file.with_extension("");
         let without_time = stem.with_extension("");
+        // The index lacks a new workspace, whose state is `DIRECTORY/WORKSPACE/terraform.tfstate`.
         let workspace_directory = file.ancestors().nth(2);
         let positions: BTreeSet<_> = [&*file, &stem, &without_time]
             .into_iter()
@@ -205,11 +211,11 @@ impl StatePaths {
         positions.into_iter().filter_map(move |position| {
             let site = &self.sites[*position];
             let parent = file.parent()?.file_name().unwrap_or_default();
+            let is_backup = file.extension() == Some("backup".as_ref());
             let has_file = |workspace: &&str| {
                 let state = site.backend.state_path(workspace).unwrap_or_default();
                 state == file
-                    || file.extension() == Some("backup".as_ref())
-                        && (state == stem || state == without_time)
+                    || (is_backup && (state == stem || state == without_time))
                     || state.canonicalize().is_ok_and(|target| target == file)
             };
 
@@ -234,8 +240,12 @@ fn known_paths(backend: &Backend) -> BTreeSet<PathBuf> {
         .collect()
 }
 
-/// A module's declared locations, the initialized one, and that of its `backend` block. Errors are
-/// ignored, because a broken module must not stop the work on another.
+/// A site for each of a module's declared locations, the initialized one, and that of its `backend`
+/// block. Errors are ignored, because a broken module must not stop the work on another.
+///
+/// Each site's `backend` is local. A module with a remote backend can still have states and backups
+/// from before it moved there, so it gets the default local `backend`, and the remote one as its
+/// `next_backend`.
 fn local_sites(lookup: &Lookup, working: &Path) -> Vec<Site> {
     let caller = Caller::new(&lookup.environment, working);
     let base = Site {
@@ -274,7 +284,6 @@ fn local_sites(lookup: &Lookup, working: &Path) -> Vec<Site> {
                 StateVariables::of(&module, &declared, Some(&backend)).unwrap_or_default();
             site.backend = backend;
         } else {
-            // The module can still have local states and backups from before it had this backend.
             site.next_backend = Some(backend);
         }
         sites.push(site);
@@ -282,14 +291,22 @@ fn local_sites(lookup: &Lookup, working: &Path) -> Vec<Site> {
     sites
 }
 
+/// The context in which the configuration at `path` is evaluated for a location. It shares the
+/// files that `config` has read, because a pipe can be read only once.
+fn context_for(path: &Path, variables: &StateVariables, config: &Config) -> Context {
+    variables.add_to(config.context().fork().beside(path))
+}
+
 /// Whether a location's `var_files` would change a variable of `config`, which is at `path`.
+/// Variables with a `command` or `file` are not compared. If the configuration does not load with
+/// those files, nothing shows that the key is the same, so that counts as a change.
 fn has_other_values(
     lookup: &Lookup,
     path: &Path,
     variables: &StateVariables,
     config: &Config,
 ) -> bool {
-    let context = variables.add_to(config.context().fork().beside(path));
+    let context = context_for(path, variables, config);
     variables
         .files
         .iter()

@@ -1,4 +1,13 @@
 //! Searches the modules for settings that affect the generated `TF_ENCRYPTION`.
+//!
+//! `tofu` merges `TF_ENCRYPTION` over a module's own `encryption` block, so a generated setting
+//! would replace the module's. keyhost therefore leaves out what a module already has. It also
+//! generates a `default` for remote states only if a module needs one, because `tofu` warns about
+//! the `unencrypted` method in it.
+//!
+//! Data sources are found by searching the text, because Terragrunt generates files from strings.
+//! Finding too many is the safer mistake: it costs that warning, while a missed one may get no
+//! `default`, and could then not read an encrypted state.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -16,31 +25,40 @@ use super::tree::Listing;
 
 const MAXIMUM_FILE_SIZE: usize = 16 << 20;
 
-const TYPE: &str = "terraform_remote_state";
+const DATA_SOURCE_TYPE: &str = "terraform_remote_state";
+
+/// A file without any of these words has no `encryption` setting that [`Survey`] records, so it
+/// need not be parsed.
+const ENCRYPTION_WORDS: [&str; 3] = ["key_provider", "fallback", "remote_state_data_sources"];
 
 /// The settings found in a set of modules. A flag is set if it holds for at least one
 /// of them.
 #[derive(Default)]
 pub(crate) struct Survey {
-    /// Whether a file mentions `terraform_remote_state`. Any mention counts, because it may be in a
-    /// string from which Terragrunt generates a file.
+    /// Whether a file mentions `terraform_remote_state`, so that a `default` is needed.
     pub(crate) reads_remote_state: bool,
     pub(crate) sources: DataSources,
     /// Whether a module calls a child module, which may not be installed yet.
     pub(crate) has_children: bool,
     /// The data sources for which a module's own `encryption` block has a method that does not come
-    /// from keyhost.
+    /// from keyhost. Other configurations' settings for these names are left out.
     pub(crate) foreign_sources: BTreeSet<String>,
-    /// Whether the command may install or generate modules that do not exist yet.
+    /// The caller sets this if the settings must also serve modules that do not exist yet, as for a
+    /// wrapper or `init --print`. With a team key, a `default` is then always needed.
     pub(crate) is_incomplete: bool,
+    /// Whether a module's `remote_state_data_sources` has a `default`. keyhost then generates none,
+    /// except with a team key.
     pub(crate) has_remote_default: bool,
-    /// Whether the `default` block of a module's `remote_state_data_sources` might use other
-    /// key providers than the module's `state` target.
+    /// Whether that `default` might use other key providers than the module's `state` target. It is
+    /// then kept even with a team key.
     pub(crate) has_other_remote_default: bool,
+    /// Whether a module's `state` target has a fallback, which a generated one would replace.
     pub(crate) has_state_fallback: bool,
+    /// The same for its `plan` target.
     pub(crate) has_plan_fallback: bool,
-    /// For each module whose own `encryption` block gets the state's key from keyhost, the metadata
-    /// key of the key provider in that block.
+    /// The metadata keys under which the modules' own blocks look for keyhost's metadata in a
+    /// state. The generated settings store a copy under each, so that those blocks can still
+    /// decrypt it.
     pub(crate) own_keys: BTreeSet<String>,
 }
 
@@ -57,6 +75,7 @@ impl Survey {
 
         let children = manifest["Modules"].as_array().into_iter().flatten();
         for child in children.filter_map(|module| module["Dir"].as_str()) {
+            // Only a root module configures encryption, but a child can read remote states.
             let child = Self::of_directory(&directory.join(child));
             survey.reads_remote_state |= child.reads_remote_state;
             survey.sources.extend(child.sources);
@@ -64,7 +83,8 @@ impl Survey {
         survey
     }
 
-    /// Whether a `remote_state_data_source` block with this label may apply to the module.
+    /// Whether a `remote_state_data_source` block with this label may apply to the module. A label
+    /// such as `child.network` may be for a child module that is not installed yet.
     pub(crate) fn may_have_source(&self, label: &str) -> bool {
         self.sources.contains(label) || self.has_children && label.contains('.')
     }
@@ -75,21 +95,23 @@ impl Survey {
         survey
     }
 
+    /// Adds the files of one directory. One that is unreadable or too large counts as empty.
     pub(crate) fn add(&mut self, listing: &Listing) {
         let mut has_encryption = false;
         for name in &listing.files {
-            if name != GUARD_FILE && (is_module_file(name) || name.ends_with(".hcl")) {
-                let text =
-                    file::read(&listing.path.join(name), MAXIMUM_FILE_SIZE).unwrap_or_default();
-                let mentions = |word: &str| memmem::find(&text, word.as_bytes()).is_some();
+            // The guard file is keyhost's own, and its settings are meant to be replaced.
+            if name == GUARD_FILE || !(is_module_file(name) || name.ends_with(".hcl")) {
+                continue;
+            }
 
-                self.reads_remote_state |= mentions("terraform_remote_state");
-                self.sources.extend(DataSources::in_text(&text));
-                self.has_children |= is_module_file(name) && calls_module(&text);
-                has_encryption |= is_module_file(name)
-                    && ["key_provider", "fallback", "remote_state_data_sources"]
-                        .into_iter()
-                        .any(mentions);
+            let text = file::read(&listing.path.join(name), MAXIMUM_FILE_SIZE).unwrap_or_default();
+            let mentions = |word: &str| memmem::find(&text, word.as_bytes()).is_some();
+            self.reads_remote_state |= mentions(DATA_SOURCE_TYPE);
+            self.sources.extend(DataSources::in_text(&text));
+
+            if is_module_file(name) {
+                self.has_children |= calls_module(&text);
+                has_encryption |= ENCRYPTION_WORDS.into_iter().any(mentions);
             }
         }
 
@@ -121,55 +143,41 @@ impl Survey {
     }
 }
 
+/// Whether HCL has a line that starts a `module` block, or JSON has the string `"module"`.
 fn calls_module(text: &[u8]) -> bool {
-    let mut lines = text
-        .split(|byte| *byte == b'\n')
-        .map(<[u8]>::trim_ascii_start);
-    let is_block = |line: &[u8]| {
-        line.starts_with(b"module ") && !line[7..].trim_ascii_start().starts_with(b"=")
+    let starts_block = |line: &[u8]| {
+        let rest = line.trim_ascii_start().strip_prefix(b"module ");
+        // `module = …` is an attribute.
+        rest.is_some_and(|rest| !rest.trim_ascii_start().starts_with(b"="))
     };
-    lines.any(is_block)
-        || text.trim_ascii_start().starts_with(b"{") && memmem::find(text, b"\"module\"").is_some()
+    let is_json = text.trim_ascii_start().starts_with(b"{");
+
+    text.split(|byte| *byte == b'\n').any(starts_block)
+        || (is_json && memmem::find(text, b"\"module\"").is_some())
 }
 
-/// The names that some files declare or refer to.
-///
-/// They are found by searching the text, because Terragrunt generates files from strings.
+/// The names of the `terraform_remote_state` data sources that some files declare or refer to.
 #[derive(Default)]
 pub(crate) struct DataSources(BTreeSet<String>);
 
 impl DataSources {
     pub(crate) fn in_text(text: &[u8]) -> Self {
-        let is_name =
-            |byte: &&u8| byte.is_ascii_alphanumeric() || b"_-".contains(byte) || **byte > 127;
-        let is_punctuation = |byte: &&u8| byte.is_ascii_whitespace() || br#"."\:{["#.contains(byte);
-
-        let mut searched = 0;
-        let mut line = 0;
         let mut names = BTreeSet::new();
-        for start in memmem::find_iter(text, TYPE) {
-            if let Some(end) = memchr::memrchr(b'\n', &text[searched..start]) {
-                line = start - text[searched + end..start].trim_ascii_start().len();
+        let mut previous_match = 0;
+        // Where the current line's text starts. Indentation is skipped, except in the first line.
+        let mut line_start = 0;
+        for start in memmem::find_iter(text, DATA_SOURCE_TYPE) {
+            // Search back only to the previous match, so that a long line is scanned only once.
+            let between = &text[previous_match..start];
+            if let Some(newline) = memchr::memrchr(b'\n', between) {
+                line_start = start - between[newline..].trim_ascii_start().len();
             }
-            searched = start;
-            let is_comment = text[line..].starts_with(b"#") || text[line..].starts_with(b"//");
-            if is_comment {
-                continue;
-            }
+            previous_match = start;
 
-            // In prose, the type is not followed by a quote or by a period and a name.
-            let rest = &text[start + TYPE.len()..];
-            let name = match rest.first() {
-                Some(b'.') => &rest[1..],
-                Some(b'"' | b'\\') => &rest[rest.iter().take_while(is_punctuation).count()..],
-                _ => continue,
-            };
-
-            let name: Vec<u8> = name.iter().take_while(is_name).copied().collect();
-            if let Ok(name) = String::from_utf8(name)
-                && !name.is_empty()
-            {
-                names.insert(name);
+            let line = &text[line_start..];
+            let is_comment = line.starts_with(b"#") || line.starts_with(b"//");
+            if !is_comment {
+                names.extend(name_after_type(&text[start + DATA_SOURCE_TYPE.len()..]));
             }
         }
         Self(names)
@@ -187,6 +195,24 @@ impl DataSources {
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
+}
+
+/// The data source's name in the text that follows `terraform_remote_state`, unless that is prose.
+fn name_after_type(rest: &[u8]) -> Option<String> {
+    let is_name =
+        |byte: &&u8| byte.is_ascii_alphanumeric() || b"_-".contains(byte) || !byte.is_ascii();
+    let is_punctuation = |byte: &&u8| byte.is_ascii_whitespace() || br#"."\:{["#.contains(byte);
+
+    let from_name = match rest.first()? {
+        // A reference, as in `data.terraform_remote_state.net`.
+        b'.' => &rest[1..],
+        // A declaration in HCL or JSON. In a string of Terragrunt's, the quote is escaped.
+        b'"' | b'\\' => &rest[rest.iter().take_while(is_punctuation).count()..],
+        _ => return None,
+    };
+
+    let name = from_name.iter().take_while(is_name).copied().collect();
+    String::from_utf8(name).ok().filter(|name| !name.is_empty())
 }
 
 /// The data source's name in a label such as `child[0].network["a.b"]`.
