@@ -2,8 +2,8 @@
 //!
 //! A team keeps its key file and its configurations in Git, so the files on disk are not the whole
 //! truth: another branch may have another version of the key file, and a sparse checkout may omit a
-//! module. keyhost also works without Git, so any query can fail. It returns a `Result` if the caller
-//! must tell "no" from "unknown".
+//! module. keyhost also works without Git, so any query can fail. A query whose caller must tell
+//! "no" from "unknown" says how it reports a failure. For the others, it counts as "nothing found".
 //!
 //! The queries here see files as Git stores them. Only [`key_file`] runs filters.
 
@@ -33,7 +33,8 @@ pub(crate) const DEFAULT_BRANCHES: [&str; 6] = [
 ];
 
 /// The concatenated versions of some absolute paths on these remote branches, as last fetched. Every
-/// plan waits for this, so it starts only one process. Only the last file's worktree counts.
+/// plan waits for this, so it starts only one process. Files outside the last one's worktree are
+/// skipped. The caller splits the text into key files again.
 ///
 /// The text is empty without a worktree or without Git. `None` means that Git failed.
 pub(crate) fn on_remote_branches(files: &[PathBuf], branches: &[&str]) -> Option<String> {
@@ -59,7 +60,8 @@ pub(crate) fn on_remote_branches(files: &[PathBuf], branches: &[&str]) -> Option
     Some(String::from_utf8_lossy(&text).into_owned())
 }
 
-/// Whether a commit of the current branch has had a file. `None` if the clone's history is incomplete.
+/// Whether a commit of the current branch has had a file. `None` if that is unknown: there is no
+/// worktree, Git fails, or the clone's history is incomplete.
 pub(crate) fn was_committed(file: &Path) -> Option<bool> {
     let top = worktree(file)?;
     let list = "--literal-pathspecs rev-list --full-history --max-count=1 HEAD --";
@@ -73,19 +75,16 @@ pub(crate) fn was_committed(file: &Path) -> Option<bool> {
     is_shallow.starts_with(b"false").then_some(false)
 }
 
-/// Reads `path`, which is relative to `directory`, from the index. Stage 0 has no conflict.
-pub(crate) fn indexed(directory: &Path, path: &Path, stage: u8) -> Option<Vec<u8>> {
-    blob(directory, &format!(":{stage}"), path).ok()
-}
-
-/// Like [`indexed`] for stage 0, but `None` if a filter may make Git store other bytes than the file's.
+/// Reads `path`, which is relative to `directory`, from the index. `None` if it has a conflict, or
+/// if a filter may make Git store other bytes than the file's.
 pub(crate) fn indexed_unfiltered(directory: &Path, path: &Path) -> Option<Vec<u8>> {
     let query = ["check-attr", "-z", "filter", "--"].map(OsStr::new);
     let answer = try_output(directory, &[&query[..], &[path.as_os_str()]].concat())?;
     if !answer.ends_with(b"\0unspecified\0") && !answer.ends_with(b"\0unset\0") {
         return None;
     }
-    indexed(directory, path, 0)
+    // Stage 0 of the index has the files without a conflict.
+    blob(directory, ":0", path).ok()
 }
 
 /// Reads a file from the current commit, as Git stores it.
