@@ -1,5 +1,14 @@
-//! The configurations and keys that all processes of one command share, and the protocol and client
-//! that reach them. [`super::server`] handles the requests.
+//! Holds the configurations and keys that all processes of one command share.
+//!
+//! `tofu` starts a new process for every key that it requests. On its own, each would read the
+//! secrets, prompt and derive the key again. So each is a [`Client`] of one [`Agent`], and
+//! [`super::server`] handles their requests in these steps:
+//!
+//! 1. A [`Caller`] describes the requesting process: its directory, workspace and command.
+//! 2. That resolves to a [`Unit`], which is one state and the configuration that protects it.
+//! 3. The configuration is a [`Loaded`]: a `keyhost.hcl`, evaluated for one [`Variant`]. A variant
+//!    is the file's *identity* (its resolved path), a workspace and a location's variables.
+//! 4. Each `Loaded` has a [`Session`], which caches its keys.
 
 pub(super) mod difference;
 pub(super) mod invocation;
@@ -63,13 +72,14 @@ pub struct Agent {
     pub(crate) options: Options,
     pub(crate) resolver: Resolver,
     root: Arc<Session>,
+    /// The newest session of each variant.
     sessions: Mutex<BTreeMap<Variant, Arc<Session>>>,
     /// The path of the socket. It is set when a server starts.
     pub(crate) socket: OnceLock<PathBuf>,
     /// The command with which `tofu` calls this agent.
     pub(crate) callback_program: OnceLock<Vec<String>>,
-    /// The configuration of the module that the user's command names. The variables given to the
-    /// command are meant for this configuration.
+    /// The identity of the configuration that was unlocked last, which is that of the module that
+    /// the user's command names. The variables given to the command are meant for it.
     pub(crate) named: Mutex<Option<PathBuf>>,
     pub(crate) journal: Journal,
     pub(crate) watches: Watches,
@@ -81,6 +91,7 @@ pub struct Agent {
     pub(crate) without_workspaces: Mutex<BTreeSet<BackendType>>,
     /// The warnings about the choice of a key, in order.
     key_warnings: Mutex<Vec<Message>>,
+    /// The text of every warning that has been shown.
     warnings: Mutex<BTreeSet<String>>,
 }
 
@@ -161,12 +172,20 @@ impl Agent {
         self.resolver.resolve(&self.resolver.lookup, caller)
     }
 
+    /// The session of exactly this `loaded`, which is created on first use.
+    ///
+    /// A variant is loaded again when a file that it read, such as the team key file, has changed.
+    /// The new session then replaces the old one in `sessions`. The root and any running `tofu`
+    /// that writes keep their old sessions, so those are searched too.
     pub(crate) fn session(&self, loaded: &Arc<Loaded>) -> Arc<Session> {
         let mut sessions = lock(&self.sessions);
-        let known = sessions.get(&loaded.variant).into_iter();
-        let is_same = |session: &&Arc<Session>| Arc::ptr_eq(session.loaded(), loaded);
-        if let Some(session) = known.chain([&self.root]).find(is_same) {
-            return Arc::clone(session);
+        if let Some(newest) = sessions.get(&loaded.variant)
+            && Arc::ptr_eq(newest.loaded(), loaded)
+        {
+            return Arc::clone(newest);
+        }
+        if Arc::ptr_eq(self.root.loaded(), loaded) {
+            return Arc::clone(&self.root);
         }
         if let Some(session) = self.running.session(loaded) {
             return session;
@@ -217,6 +236,7 @@ impl Agent {
 
     /// Shows a warning about the choice of a key once, and keeps it for the end of the command.
     pub(crate) fn warn_about_key(&self, warning: &Message) {
+        // A plan asks for no approval, so its warnings are shown only at the end.
         if !self.options.defers_key_warnings {
             self.warn(warning);
         }
@@ -227,7 +247,8 @@ impl Agent {
         }
     }
 
-    /// Shows the warnings about the choice of a key again, because `tofu`'s output has buried them.
+    /// Shows the warnings about the choice of a key after the command, whose output has buried
+    /// them. A warning that was deferred appears here for the first time.
     #[doc(hidden)]
     pub fn repeat_key_warnings(&self) {
         let warnings = std::mem::take(&mut *lock(&self.key_warnings));
@@ -250,6 +271,8 @@ impl Agent {
         self.unlock_unit(&self.resolve(&self.caller(directory))?)
     }
 
+    /// Like [`Agent::unlock`]. Call it only for the unit that the user's command names, because
+    /// [`Self::check_given_secrets`] then assumes that supplied secrets are meant for that unit.
     pub(crate) fn unlock_unit(&self, unit: &Unit) -> Result<()> {
         let session = self.session(&unit.loaded);
         *lock(&self.named) = Some(session.identity().to_owned());
@@ -280,15 +303,17 @@ impl Agent {
         result
     }
 
-    /// Call this if the unit's key is unavailable. A new checkout starts in the default workspace,
-    /// and the commands that leave it request its key.
+    /// Suggests `TF_WORKSPACE` after the unit's key has turned out to be unavailable.
+    ///
+    /// A new checkout starts in the default workspace, whose key the user may not have. `tofu`
+    /// requests that key even for the commands that lead to another workspace.
     pub(crate) fn suggest_workspace(&self, unit: &Unit, command: &CommandLine) {
-        let is_on_the_way = match command.words()[..] {
+        let may_precede_switch = match command.words()[..] {
             ["workspace", _, name] => unit.workspace != name,
             ["init" | "workspace", ..] => true,
             _ => false,
         };
-        if is_on_the_way && unit.loaded.config.depends_on_workspace() {
+        if may_precede_switch && unit.loaded.config.depends_on_workspace() {
             let message = message!(
                 "tofu needs the key of the current workspace, \"{}\"",
                 sanitize(&unit.workspace),
@@ -327,7 +352,7 @@ impl Agent {
         for secret in given_secrets(session.providers(), address)? {
             let result = results
                 .entry(secret.variable.clone())
-                .or_insert_with(|| self.ambiguity(session, &secret));
+                .or_insert_with(|| self.ambiguous_secret_error(session, &secret));
             if let Some(error) = result {
                 return Err(error.clone().into());
             }
@@ -336,7 +361,7 @@ impl Agent {
     }
 
     /// The error for a supplied secret, if it may be meant for another configuration.
-    fn ambiguity(&self, session: &Session, secret: &KeySecret) -> Option<UnitError> {
+    fn ambiguous_secret_error(&self, session: &Session, secret: &KeySecret) -> Option<UnitError> {
         let source = |loaded: &Loaded| loaded.config.variable_source(&secret.variable);
         let own = source(session.loaded());
         let all = self.resolver.all();
@@ -346,6 +371,7 @@ impl Agent {
 
         let cause = match session.config().matches_source(secret) {
             Some(true) => return None,
+            // The source is often unavailable in CI, so the user's choice of module has to do.
             None if self.is_selected_by_user(session) => return None,
             None => "its own source cannot be read to confirm the value",
             Some(false) => "the value differs from that of its own source",
@@ -361,9 +387,12 @@ impl Agent {
     /// Whether the user started the command in or below this configuration's directory, or the
     /// command names a module that uses this configuration.
     fn is_selected_by_user(&self, session: &Session) -> bool {
-        let is_start = session.identity() == self.root().identity();
-        lock(&self.named).as_deref() == Some(session.identity())
-            || is_start && canonical("".as_ref()).starts_with(directory_of(session.identity()))
+        let identity = session.identity();
+        if lock(&self.named).as_deref() == Some(identity) {
+            return true;
+        }
+        identity == self.root().identity()
+            && canonical("".as_ref()).starts_with(directory_of(identity))
     }
 
     /// Like [`Self::stored_key`], but saves an error in the session for the last fallback to
@@ -384,6 +413,8 @@ impl Agent {
         }
     }
 
+    /// The key of existing data. If [`Self::stored_key_or_defer`] has just failed for the same
+    /// metadata, this returns that error once, instead of repeating the prompt or KMS request.
     pub(super) fn stored_key(
         &self,
         session: &Session,
@@ -397,19 +428,29 @@ impl Agent {
             providers.check_plan(address, stored)?;
         }
 
-        // With a recovery identity, use `shared_decryption_key` even if the agent is not serving,
-        // because `decryption_key` does not fall back from that identity to the key provider.
-        let is_shared = self.socket.get().is_some() || providers.has_recovery_identity();
-        match deferred {
-            Some((metadata, error)) if metadata == *stored => Err(error),
-            _ if is_shared => providers.shared_decryption_key(address, stored),
-            _ => providers.decryption_key(address, stored),
+        if let Some((metadata, error)) = deferred
+            && metadata == *stored
+        {
+            return Err(error);
+        }
+
+        // A server hands the key to another process. `shared_decryption_key` refuses a key from
+        // which that process could cheaply guess the passphrase. It is also the only one of the two
+        // that falls back from a recovery identity to the key provider.
+        let is_serving = self.socket.get().is_some();
+        if is_serving || providers.has_recovery_identity() {
+            providers.shared_decryption_key(address, stored)
+        } else {
+            providers.decryption_key(address, stored)
         }
     }
 
     /// See [`crate::agent::Server::configure`].
     pub(crate) fn configure(&self, command: &mut Command) {
         command.envs(self.socket.get().map(|path| (SOCKET_VARIABLE, path)));
+
+        // Terragrunt could otherwise read a dependency's outputs straight from the bucket. It would
+        // then accept an unencrypted `outputs` field, which anyone with write access can add.
         command.env("TG_NO_DEPENDENCY_FETCH_OUTPUT_FROM_STATE", "true");
 
         // Serializing fails only for a path that is not UTF-8. The error is ignored, because a
@@ -453,33 +494,15 @@ impl Agent {
     }
 }
 
+/// Every later session shares the `root` session's unlocked team keys, and its record of the keys
+/// that were handed out, because two configurations may use the same passphrase.
 fn new_session(
     options: &Options,
     resolver: &Resolver,
     loaded: &Arc<Loaded>,
     root: Option<&Session>,
 ) -> Session {
-    let Variant {
-        identity,
-        workspace,
-        variables,
-    } = &loaded.variant;
-
-    // The enclosing agent knows only the backend location that a module is initialized with, so it
-    // is not used if the `states` block adds variables for a particular location.
-    let is_shared = options.uses_enclosing_agent && *variables == StateVariables::default();
-    let enclosing = match Client::from_environment(identity) {
-        Some(client) if is_shared => {
-            let mut caller = Caller::new(&resolver.lookup.environment, loaded.config.directory());
-            caller.workspace = workspace.clone().or(caller.workspace);
-            Some(
-                client
-                    .calling_as(caller.without_module())
-                    .comparing_inputs(true),
-            )
-        }
-        _ => None,
-    };
+    let enclosing = enclosing_client(options, resolver, loaded);
 
     Session::new(Arc::clone(loaded), |config| {
         let mut providers = options.key_providers(config);
@@ -491,6 +514,26 @@ fn new_session(
             None => providers,
         }
     })
+}
+
+/// A client of the `keyhost exec` that this process runs under, if the keys should come from there.
+fn enclosing_client(options: &Options, resolver: &Resolver, loaded: &Loaded) -> Option<Client> {
+    let variant = &loaded.variant;
+    let client = Client::from_environment(&variant.identity)?;
+
+    // The enclosing agent knows only the backend location that a module is initialized with, so it
+    // is not used if the `states` block adds variables for a particular location.
+    if !options.uses_enclosing_agent || variant.variables != StateVariables::default() {
+        return None;
+    }
+
+    let mut caller = Caller::new(&resolver.lookup.environment, loaded.config.directory());
+    caller.workspace = variant.workspace.clone().or(caller.workspace);
+
+    // The request is for this configuration's keys, whatever module shares its directory. The
+    // enclosing agent declines it if this process's environment selects other keys.
+    let client = client.calling_as(caller.without_module());
+    Some(client.comparing_inputs(true))
 }
 
 /// Unlocks the age identities and team keys for `terraform_remote_state` data and, unless
@@ -514,7 +557,8 @@ fn unlock_identities(session: &Session, has_state_key: bool) {
     }
 }
 
-/// The properties that determine whether a backend supports workspaces.
+/// The properties that determine whether a backend supports workspaces. They are the key of
+/// [`Agent::without_workspaces`].
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct BackendType {
     pub(crate) program: OsString,

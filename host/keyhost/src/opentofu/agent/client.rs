@@ -1,4 +1,8 @@
-//! Sends requests to the agent.
+//! Sends requests to the agent, the part of `keyhost exec` that serves keys to its descendants.
+//!
+//! The agent is optional: a process that it does not serve derives its keys itself. So only an
+//! error that the agent reports, or a broken exchange, is an error here. [`Operation`] describes
+//! each request, and [`Caller`] what the agent learns about this process.
 
 use std::fmt;
 use std::io::{self, ErrorKind};
@@ -10,7 +14,7 @@ use std::sync::Arc;
 use keyhost_config::reference::Address;
 use keyhost_secrets::env_path;
 use keyhost_secrets::message::message;
-use keyhost_secrets::secret::KeyPair;
+use keyhost_secrets::secret::{KeyPair, Secret};
 use zeroize::Zeroizing;
 
 use super::protocol::{self, AgentRequest, Operation, Payload, Response, unexpected_response};
@@ -27,7 +31,8 @@ use crate::paths::identity;
 
 /// A client of the agent, for one configuration.
 ///
-/// A request returns `Ok(None)` if the agent has stopped or does not serve this configuration.
+/// A request returns `Ok(None)` if the agent has stopped or does not serve this configuration, if
+/// other users have access to the socket's directory, or if the configuration's path is not UTF-8.
 /// The caller then derives its keys itself.
 #[derive(Clone)]
 pub struct Client {
@@ -56,10 +61,11 @@ impl Client {
 
     /// A client of the agent at `socket`. It connects once per request.
     pub fn new(socket: PathBuf, config: &Path) -> Self {
+        let working_directory = Path::new("");
         Self {
             socket,
             config: identity(config),
-            caller: Caller::new(&Environment::current(), Path::new("")),
+            caller: Caller::new(&Environment::current(), working_directory),
         }
     }
 
@@ -70,7 +76,8 @@ impl Client {
         self
     }
 
-    /// Requests the keys of the state that the parent process, `tofu`, works on.
+    /// Requests the keys of the state that the parent process, `tofu`, works on. Call this first,
+    /// because it discards the effect of [`Client::workspace`] and [`Client::comparing_inputs`].
     #[doc(hidden)]
     #[must_use]
     pub fn started_by_tofu(self) -> Self {
@@ -107,16 +114,15 @@ impl Client {
     /// # Errors
     /// The agent's error, with its message and [`Blame`](crate::error::Blame).
     pub fn provide(&self, address: &Address, purpose: &Purpose) -> Result<Option<Output>> {
-        let Some(mut output) =
-            self.key(Operation::SharedKey(address.to_string(), PathBuf::new()))?
-        else {
+        // `tofu` requests a key several times, and gets the command's one shared key each time.
+        let ignored_path = PathBuf::new();
+        let operation = Operation::SharedKey(address.to_string(), ignored_path);
+        let Some(mut output) = self.request_encryption_key(operation)? else {
             return Ok(None);
         };
 
         if let Some(stored) = purpose.stored() {
-            let Some(old) =
-                self.decryption_key(Operation::StoredKey(address.to_string(), stored.clone()))?
-            else {
+            let Some(old) = self.stored_key(address, stored)? else {
                 return Ok(None);
             };
             output.keys.decryption_key = Some(old.key);
@@ -142,23 +148,29 @@ impl Client {
         }
     }
 
-    fn decryption_key(&self, operation: Operation) -> Result<Option<DecryptionKey>> {
-        Ok(self.key(operation)?.map(|output| DecryptionKey {
-            key: output.keys.encryption_key,
-            metadata_keys: output.metadata.into_keys().collect(),
-        }))
+    fn request_decryption_key(&self, operation: Operation) -> Result<Option<DecryptionKey>> {
+        let Some((key, metadata)) = self.request_key(operation)? else {
+            return Ok(None);
+        };
+        let metadata_keys = metadata.into_keys().collect();
+        Ok(Some(DecryptionKey { key, metadata_keys }))
     }
 
-    fn key(&self, operation: Operation) -> Result<Option<Output>> {
+    fn request_encryption_key(&self, operation: Operation) -> Result<Option<Output>> {
+        let Some((encryption_key, metadata)) = self.request_key(operation)? else {
+            return Ok(None);
+        };
+        let keys = KeyPair {
+            encryption_key,
+            decryption_key: None,
+        };
+        Ok(Some(Output { keys, metadata }))
+    }
+
+    fn request_key(&self, operation: Operation) -> Result<Option<(Secret, StoredMetadata)>> {
         match self.send(operation)? {
             None => Ok(None),
-            Some(Response::Key(key, metadata)) => {
-                let keys = KeyPair {
-                    encryption_key: key.decode()?,
-                    decryption_key: None,
-                };
-                Ok(Some(Output { keys, metadata }))
-            }
+            Some(Response::Key(key, metadata)) => Ok(Some((key.decode()?, metadata))),
             Some(_) => Err(unexpected_response()),
         }
     }
@@ -174,6 +186,8 @@ impl Client {
         operation: Operation,
         payload: &mut Payload,
     ) -> Result<Option<Response>> {
+        // After the agent stops, another user could listen at its path, unless the directory is
+        // private. A path that is not UTF-8 cannot be sent as JSON.
         let is_private = self.socket.parent().is_some_and(protocol::is_private);
         if !is_private || self.config.to_str().is_none() {
             return Ok(None);
@@ -184,10 +198,13 @@ impl Client {
             config: self.config.clone(),
             caller: self.caller.clone(),
             operation,
+            // Only the clients of earlier releases need their errors as plain text.
             reads_messages: true,
         };
         match self.exchange(&request, payload) {
             Ok((Response::Declined, _)) => Ok(None),
+            // The agent declines an `Operation::Tofu` this way if a file has changed. The sender
+            // then handles the call itself, so it still needs its `payload`.
             Ok((response @ Response::Outdated(_), _)) => Ok(Some(response)),
             Ok((response, result)) => {
                 let response = response.into_result()?;
@@ -215,8 +232,9 @@ impl RemoteKeys for Client {
         self.is_available()
     }
 
+    /// Unlike [`Client::provide`], this generates another key for each call.
     fn new_key(&self, address: &Address) -> Result<Option<Output>> {
-        self.key(Operation::NewKey(address.to_string()))
+        self.request_encryption_key(Operation::NewKey(address.to_string()))
     }
 
     fn stored_key(
@@ -224,7 +242,7 @@ impl RemoteKeys for Client {
         address: &Address,
         stored: &StoredMetadata,
     ) -> Result<Option<DecryptionKey>> {
-        self.decryption_key(Operation::StoredKey(address.to_string(), stored.clone()))
+        self.request_decryption_key(Operation::StoredKey(address.to_string(), stored.clone()))
     }
 
     fn skipped_recipients(&self, address: &Address) -> Result<Option<Vec<String>>> {
@@ -235,12 +253,13 @@ impl RemoteKeys for Client {
         }
     }
 
+    /// Like `stored_key`, but fails unless the key is strong enough to protect new data too.
     fn lasting_key(
         &self,
         address: &Address,
         stored: &StoredMetadata,
     ) -> Result<Option<DecryptionKey>> {
-        self.decryption_key(Operation::LastingKey(address.to_string(), stored.clone()))
+        self.request_decryption_key(Operation::LastingKey(address.to_string(), stored.clone()))
     }
 }
 
@@ -253,6 +272,7 @@ impl KeyProviders<'_> {
     }
 }
 
+/// Whether the agent ended before or during the request. A background process can outlive `exec`.
 fn has_stopped(error: &io::Error) -> bool {
     use ErrorKind::{BrokenPipe, ConnectionRefused, ConnectionReset, NotFound, UnexpectedEof};
     matches!(

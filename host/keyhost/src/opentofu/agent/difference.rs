@@ -1,10 +1,22 @@
-//! Compares the inputs that select keyhost's key with those of a client. The rules are in
-//! `docs/reference/key-decisions.md`.
+//! Finds the inputs in which keyhost and a client of its agent disagree about the key.
 //!
-//! A source that keyhost cannot read, such as a pipe, counts as another value. A difference that
-//! `exec` itself caused, by removing a variable or with `--env`, does not count. The rules about
-//! defaults, and about values that were given to keyhost alone, apply only to a variable that is
-//! not secret, and that the module declares too.
+//! keyhost and `tofu` get their variables and environment separately. If `var.env` selects the key
+//! file and defaults to `dev`, `tofu apply -var env=prod` would encrypt production's state with the
+//! development key. This file describes such findings. `server::key_check` decides which of them
+//! warn or refuse, by the tables in `docs/reference/key-decisions.md`.
+//!
+//! "Own" is keyhost's side, and "theirs" the client's. Each side's value has an [`Origin`]:
+//!
+//! - `Given`: meant for keyhost alone, as with `--var`, `KEYHOST_VAR_…` or a location's
+//!   `var_files`.
+//! - `Named`: `TF_VAR_…`, or `tofu`'s `-var`.
+//! - `File`: `terraform.tfvars`, `*.auto.tfvars`, or `tofu`'s `-var-file`.
+//! - `Default` and `ModuleDefault`: the default in `keyhost.hcl`, or in the module.
+//! - `Unknown`: a source that keyhost cannot read, such as a pipe. It counts as another value.
+//!
+//! [`Comparison::differences`] reports the inputs that disagree. It leaves out `Given` values, and
+//! what `exec` itself changed by hiding a variable or with `--env`. [`SharedVariable`] has the
+//! weaker findings, about `Given` values and about values of `tofu` that keyhost cannot see.
 
 use std::path::Path;
 use std::sync::Mutex;
@@ -51,7 +63,8 @@ pub(crate) struct Comparison<'a> {
 pub(crate) struct Tofu<'a> {
     pub(crate) module: &'a Path,
     pub(crate) command: &'a CommandLine,
-    /// Whether the user ran the command. Otherwise it stands for their usual one.
+    /// Whether the user ran the command. If not, keyhost itself works on the state, as in `rekey`,
+    /// and the command stands for the one that the user usually runs.
     pub(crate) is_typed: bool,
 }
 
@@ -87,11 +100,19 @@ impl<'a> Tofu<'a> {
     }
 }
 
-/// A variable that selects the key, is not secret, and belongs to the module too.
+/// A variable that selects the key, is not secret, and belongs to the module too. Its methods
+/// return a message in these cases, and otherwise `None`:
+///
+/// | keyhost's origin | `tofu`'s value | Method |
+/// |---|---|---|
+/// | `Given` | Differs | [`Self::given_value`] |
+/// | `Given` | Is not [known](Self::is_known) | [`Self::unchecked_value`] |
+/// | `Default` | Is not known | [`Self::unchecked_default`] |
 pub(crate) struct SharedVariable<'a> {
     tofu: Tofu<'a>,
     pub(crate) name: &'a str,
     own: &'a Origin,
+    /// Whether keyhost's value comes from the `var_files` that a `states` block declares.
     pub(crate) is_from_var_files: bool,
     location: Option<&'a str>,
     theirs: Origin,
@@ -99,11 +120,12 @@ pub(crate) struct SharedVariable<'a> {
 }
 
 impl SharedVariable<'_> {
-    /// Whether the command shows the value with which the user plans.
+    /// Whether `theirs` is the value with which the user plans. A command such as `taint` is rarely
+    /// given any variables, so the value that it ends up with shows nothing.
     pub(crate) fn is_known(&self) -> bool {
         let command = self.tofu.command;
         // An argument that keyhost could not read may override the value that agrees.
-        if matches!(self.own, Origin::Given(_)) && !self.differs && command.inexact().is_some() {
+        if self.is_given() && !self.differs && command.inexact().is_some() {
             return false;
         }
 
@@ -111,13 +133,19 @@ impl SharedVariable<'_> {
         match self.theirs {
             Origin::Named(_) => true,
             Origin::ModuleDefault(_) => carries_variables,
-            // The user's other commands may override `terraform.tfvars`.
+            // The user's other commands may override `terraform.tfvars`. A command that has
+            // `-var-file` does carry the user's choice of files.
             Origin::File(_) => carries_variables || command.has("var-file"),
             _ => false,
         }
     }
 
-    /// Whether a rewrite has a value from the environment, and the module's own files have another.
+    fn is_given(&self) -> bool {
+        matches!(self.own, Origin::Given(_))
+    }
+
+    /// Whether a command such as `rekey` has its value from the environment, and the module's own
+    /// files have another. The variable may still be exported from work on another environment.
     fn may_be_left_over(&self) -> bool {
         let is_exported = match self.own {
             Origin::Named(_) => true,
@@ -128,7 +156,8 @@ impl SharedVariable<'_> {
         !self.tofu.is_typed && is_exported && is_contradicted
     }
 
-    /// A value that was given to keyhost alone wins, although `tofu`'s differs.
+    /// Reports a value that was given to keyhost alone and wins, although `tofu`'s differs, or may
+    /// differ in an argument that keyhost could not read.
     pub(crate) fn given_value(&self) -> Option<Message> {
         let Self {
             tofu,
@@ -137,19 +166,24 @@ impl SharedVariable<'_> {
             theirs,
             ..
         } = self;
-        let may_be_used = matches!(theirs, Origin::File(_))
+        if !self.is_given() {
+            return None;
+        }
+
+        // Even if the value in `terraform.tfvars` is not known to be the user's, it may be.
+        let may_use_file = matches!(theirs, Origin::File(_))
             && tofu.command.stores_data()
             && !self.is_from_var_files;
-        let is_contradicted = self.differs && (self.is_known() || may_be_used);
-        if !matches!(own, Origin::Given(_)) || !is_contradicted {
-            return self.unread_value();
+        let is_contradicted = self.differs && (self.is_known() || may_use_file);
+        if !is_contradicted {
+            return self.unreadable_arguments();
         }
 
         let message = message!(
             "keyhost uses var.{name} from {own}, but tofu has another value from {theirs}"
         );
         if self.is_from_var_files {
-            return Some(self.about_location(message));
+            return Some(self.with_location_advice(message));
         }
         Some(message.help(format!(
             "drop keyhost's value, and {}; {RENAME}",
@@ -159,7 +193,7 @@ impl SharedVariable<'_> {
 
     /// Adds the advice for a value that contradicts the location's `var_files`. The location may be
     /// the mistake, and correcting the value would then run the command on the wrong state.
-    fn about_location(&self, message: Message) -> Message {
+    fn with_location_advice(&self, message: Message) -> Message {
         const BY_WORKSPACE: &str = "if workspaces differ, select the key by `terraform.workspace`";
 
         match self.location {
@@ -175,13 +209,14 @@ impl SharedVariable<'_> {
         }
     }
 
-    /// An argument that keyhost could not read may contradict a value that it alone was given.
-    fn unread_value(&self) -> Option<Message> {
+    /// Reports that a `Given` value cannot be compared, if the command stores data and keyhost may
+    /// have misread its arguments, as with shell syntax in `TF_CLI_ARGS`.
+    fn unreadable_arguments(&self) -> Option<Message> {
         let Self {
             tofu, name, own, ..
         } = self;
         let cause = tofu.command.inexact()?;
-        if !matches!(own, Origin::Given(_)) || !tofu.command.stores_data() {
+        if !tofu.command.stores_data() {
             return None;
         }
 
@@ -191,12 +226,13 @@ impl SharedVariable<'_> {
         ))
     }
 
-    /// keyhost cannot check a value that was given to it alone.
+    /// Reports that a command stores data with a value that was given to keyhost alone, and that
+    /// keyhost cannot check. A location's `var_files` are exempt, because they belong to the state.
     pub(crate) fn unchecked_value(&self) -> Option<Message> {
         let Self {
             tofu, name, own, ..
         } = self;
-        if !matches!(own, Origin::Given(_))
+        if !self.is_given()
             || self.is_from_var_files
             || self.is_known()
             || !tofu.command.stores_data()
@@ -205,7 +241,7 @@ impl SharedVariable<'_> {
         }
 
         if tofu.command.inexact().is_some() {
-            return self.unread_value();
+            return self.unreadable_arguments();
         }
         Some(message!(
             "keyhost uses var.{name} from {own}, and cannot see tofu's value",
@@ -214,12 +250,13 @@ impl SharedVariable<'_> {
         ))
     }
 
-    /// keyhost cannot check its default.
+    /// Like [`Self::unseen_default`], but only for a command that stores data.
     pub(crate) fn unchecked_default(&self) -> Option<Message> {
         self.unseen_default()
             .filter(|_| self.tofu.command.stores_data())
     }
 
+    /// Reports that keyhost uses its default, and cannot see whether `tofu` has the same value.
     fn unseen_default(&self) -> Option<Message> {
         let Self { tofu, name, .. } = self;
         if *self.own != Origin::Default || self.is_known() {
@@ -281,7 +318,9 @@ impl<'a> Comparison<'a> {
             .collect()
     }
 
-    /// The shared variables that may select the master key of an opaque block, each with that block.
+    /// The shared variables that may select the master key of an *opaque* block, each with that
+    /// block. Such a block, like an `external` program, may decrypt a state whichever master key it
+    /// names, so the state cannot confirm these variables.
     pub(crate) fn opaque_variables<'b>(
         &'b self,
         tofu: Tofu<'b>,
@@ -301,10 +340,11 @@ impl<'a> Comparison<'a> {
             .collect()
     }
 
-    /// Why keyhost's value is likely to be wrong: `tofu` is known to have another, or it is a default
-    /// or a leftover. A value that was given to keyhost alone has its own warning if `tofu`'s is known.
+    /// Why keyhost's value for one of the [`Self::opaque_variables`] is likely to be wrong: `tofu`
+    /// is known to have another, or it is a leftover or a default. If `tofu`'s value is known, a
+    /// `Given` value is left to [`SharedVariable::given_value`].
     pub(crate) fn suspicion(&self, variable: &SharedVariable<'_>) -> Option<Message> {
-        let difference = || self.variable(Some(variable.tofu), variable.name);
+        let difference = || self.variable_difference(Some(variable.tofu), variable.name);
         if variable.is_known() {
             difference()
         } else if variable.may_be_left_over() {
@@ -314,8 +354,9 @@ impl<'a> Comparison<'a> {
         }
     }
 
-    /// Describes each input of these providers that differs. No value is shown, because a
-    /// passphrase need not be marked as sensitive. For `tofu`, which can be asked, aliases are left out.
+    /// Describes each input of these providers that differs. `tofu` is `None` if the client is
+    /// another keyhost command. No value is shown, because a passphrase need not be marked as
+    /// sensitive.
     pub(crate) fn differences(
         &self,
         tofu: Option<Tofu<'_>>,
@@ -325,11 +366,13 @@ impl<'a> Comparison<'a> {
         let variables = selection
             .variables
             .iter()
-            .filter_map(|name| self.variable(tofu, name));
+            .filter_map(|name| self.variable_difference(tofu, name));
         let setting = selection
             .settings
             .iter()
-            .find_map(|(address, setting)| self.setting(address, setting));
+            .find_map(|(address, setting)| self.setting_difference(address, setting));
+        // `runner::alias` asks a `tofu` which key an AWS alias names. For any other client, the
+        // environment is the only evidence.
         let account = match tofu {
             Some(_) => None,
             None => selection
@@ -341,12 +384,12 @@ impl<'a> Comparison<'a> {
         variables.chain(setting).chain(account).collect()
     }
 
-    fn variable(&self, tofu: Option<Tofu<'_>>, name: &str) -> Option<Message> {
+    fn variable_difference(&self, tofu: Option<Tofu<'_>>, name: &str) -> Option<Message> {
         let own = self.providers.config.variable_origin(name)?;
         if matches!(own, Origin::Given(_)) {
             return None;
         }
-        let theirs = self.other_source(tofu, name)?;
+        let theirs = self.throttled_conflict(tofu, name)?;
 
         let is_unknown = matches!(theirs, Origin::Unknown(_));
         let verb = if is_unknown { "may have" } else { "has" };
@@ -354,6 +397,7 @@ impl<'a> Comparison<'a> {
             Some(tofu) if !is_unknown => tofu.advice(name),
             _ => SELECT_BY_STATE.to_owned(),
         };
+        // Two values of the same `TF_VAR_…` differ only if a program in between has changed it.
         let theirs = if theirs == *own {
             format!("the {theirs} that a wrapper or Terragrunt set")
         } else {
@@ -367,44 +411,57 @@ impl<'a> Comparison<'a> {
         ))
     }
 
+    /// Like [`Self::conflicting_origin`], and waits after a wrong guess of a hidden secret.
+    fn throttled_conflict(&self, tofu: Option<Tofu<'_>>, name: &str) -> Option<Origin> {
+        if !self.is_hidden(name) {
+            return self.conflicting_origin(tofu, name);
+        }
+
+        let _guessing = lock(&GUESSING);
+        let origin = self.conflicting_origin(tofu, name)?;
+        thread::sleep(GUESS_DELAY);
+        Some(origin)
+    }
+
+    fn is_hidden(&self, name: &str) -> bool {
+        self.hidden.iter().any(|hidden| hidden == name)
+    }
+
     /// Where the client gets a variable from, if its value may differ from keyhost's.
-    fn other_source(&self, tofu: Option<Tofu<'_>>, name: &str) -> Option<Origin> {
+    fn conflicting_origin(&self, tofu: Option<Tofu<'_>>, name: &str) -> Option<Origin> {
         let config = self.providers.config;
         let variable = format!("TF_VAR_{name}");
-        let is_hidden = self.hidden.iter().any(|hidden| hidden == name);
-        let guessing = is_hidden.then(|| lock(&GUESSING));
-        let inherited = self.own.value(&variable);
+        let own_value = self.own.value(&variable);
         let value = match self.their_value(&variable) {
-            None if is_hidden => inherited,
+            // The client lacks the variable only because `exec` removed it.
+            None if self.is_hidden(name) => own_value,
             value => value,
         };
 
-        let origin = match tofu {
-            Some(tofu) if let Some(doubt) = tofu.command.doubt() => {
-                Origin::Unknown(format!("its command line, where {doubt}"))
+        let Some(tofu) = tofu else {
+            if value == own_value {
+                return None;
             }
-            Some(tofu) => config.conflicting_origin(
-                name,
-                Some(tofu.module),
-                value,
-                &tofu.command.assignments(),
-            )?,
-            None if value == inherited => return None,
-            None => config.conflicting_origin(name, None, value, &[])?,
+            return config.conflicting_origin(name, None, value, &[]);
         };
-        if matches!(origin, Origin::Unknown(_))
-            && tofu.is_some_and(|tofu| !declares(tofu.module, name))
-        {
-            return None;
-        }
 
-        if guessing.is_some() {
-            thread::sleep(GUESS_DELAY);
+        // An argument that keyhost does not understand could set any variable.
+        let origin = if let Some(doubt) = tofu.command.doubt() {
+            Origin::Unknown(format!("its command line, where {doubt}"))
+        } else {
+            let options = tofu.command.assignments();
+            config.conflicting_origin(name, Some(tofu.module), value, &options)?
+        };
+
+        // An unreadable source cannot set a variable that the module does not declare.
+        if matches!(origin, Origin::Unknown(_)) && !declares(tofu.module, name) {
+            return None;
         }
         Some(origin)
     }
 
-    fn setting(&self, address: &Address, setting: &Setting) -> Option<Message> {
+    /// Compares a setting that a provider takes from the environment, such as its server's address.
+    fn setting_difference(&self, address: &Address, setting: &Setting) -> Option<Message> {
         let own = effective(setting, |name| self.own.value(name));
         let theirs = effective(setting, |name| self.their_value(name));
         let (name, _) = theirs.or(own)?;
@@ -419,9 +476,14 @@ impl<'a> Comparison<'a> {
         ))
     }
 
-    /// Names an environment variable through which an alias may name another key for the client.
+    /// Reports an environment variable that differs, and through which the AWS alias of the block
+    /// at `address` may name another key for the client. An alias belongs to one account and
+    /// region.
     pub(crate) fn account(&self, address: &Address) -> Option<Message> {
         let sets = |name| self.providers.config.has_value(address, name);
+
+        // The endings of the `AWS_…` variables that choose the SDK's files and endpoints, and,
+        // unless the block chooses them itself, its region and credentials.
         let mut endings = vec!["_FILE", "_URL", "_URL_KMS"];
         if !sets("region") {
             endings.push("_REGION");
@@ -429,9 +491,12 @@ impl<'a> Comparison<'a> {
         if !sets("profile") {
             endings.extend(["_ARN", "_KEY", "_KEY_ID", "_PROFILE", "_URI"]);
         }
+
         let has_role = sets(selection::AWS_WEB_IDENTITY);
         let selects = |name: &str| match name {
+            // With a web identity, only the role selects the account.
             _ if has_role => name == "AWS_ROLE_ARN",
+            // The SDK reads its profiles from `~/.aws`.
             "HOME" => true,
             _ => name.starts_with("AWS_") && endings.iter().any(|end| name.ends_with(end)),
         };
@@ -454,8 +519,8 @@ impl<'a> Comparison<'a> {
         ))
     }
 
-    /// The client's value of an environment variable. A leased value that `exec` set is meant for
-    /// the backend or the module, and not for the key.
+    /// The client's value of an environment variable. A *leased* value, which `exec --env` set, is
+    /// meant for the backend or the module and not for the key, so it counts as keyhost's value.
     fn their_value(&self, name: &str) -> Option<&str> {
         if self.theirs.is_leased(name) {
             self.own.value(name)

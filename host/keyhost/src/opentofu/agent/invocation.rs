@@ -1,4 +1,11 @@
-//! Classifies a command line by how it uses states and plans.
+//! Classifies the command that `keyhost exec` runs by how it uses states and plans.
+//!
+//! keyhost has to know in advance which keys to unlock: `tofu validate` needs none, `tofu output`
+//! only decrypts, and `tofu apply` also encrypts. That is the command's [`Mode`]. If in doubt, the
+//! mode allows more: an unknown subcommand may write, and an unknown program may start `tofu`.
+//!
+//! The other predicates are narrower, and each serves one check or optimization. A *unit* is one
+//! state with its configuration.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -43,8 +50,10 @@ pub struct Invocation {
     pub directory: PathBuf,
     /// Whether the command has the option `-out`, directly or through `TF_CLI_ARGS`.
     pub saves_plan: bool,
-    /// Whether the subcommand usually writes the state.
+    /// Whether the subcommand usually writes the state. This is only a guess, from which `prefetch`
+    /// predicts the state's next metadata.
     pub(super) changes_state: bool,
+    /// Whether the subcommand is `plan`, or Terragrunt's `run plan`.
     pub(super) is_plan: bool,
     pub(super) is_terragrunt: bool,
     command: CommandLine,
@@ -57,7 +66,8 @@ impl Invocation {
         let environment = Environment::current();
         let line = CommandLine::new(arguments.map(str::to_owned).collect(), &environment);
 
-        let is_tofu = command
+        // Unlike `Self::is_tofu`, this is also true for a subcommand that needs no key.
+        let has_tofu_program = command
             .first()
             .is_some_and(|first| program::is_tofu(first, &environment));
         let program = command
@@ -66,16 +76,17 @@ impl Invocation {
         let first = line.arguments().first().map(String::as_str);
         let mode = match (program, first) {
             (Some("terraform"), _) => Mode::Terraform,
-            _ if is_tofu => tofu_mode(&line),
+            _ if has_tofu_program => tofu_mode(&line),
             (Some("terragrunt"), Some("hcl" | "hclfmt" | "fmt" | "--version" | "--help")) => {
                 Mode::Stateless
             }
             _ => Mode::Wrapper,
         };
 
-        let directory = if is_tofu {
+        let directory = if has_tofu_program {
             line.values("chdir").pop()
         } else {
+            // Another program has its own syntax, but may pass this option on to `tofu`.
             line.arguments()
                 .iter()
                 .find_map(|word| Some(word.strip_prefix("-chdir=")?.to_owned()))
@@ -197,12 +208,14 @@ impl Invocation {
     /// The agent's check of hidden `TF_VAR_…` values, for a `tofu` that will request no new key.
     #[doc(hidden)]
     pub fn check_hidden(&self, agent: &Agent) -> Result<()> {
-        check_hidden(
-            agent,
-            &self.directory.join("."),
-            &self.command,
-            &Environment::default(),
-        )
+        // `tofu` inherits none of the hidden values, and no other variable matters to the check.
+        let tofu_environment = Environment::default();
+        check_hidden(agent, &self.module(), &self.command, &tofu_environment)
+    }
+
+    /// [`Invocation::directory`] as a path that can be opened, which an empty one cannot.
+    fn module(&self) -> PathBuf {
+        self.directory.join(".")
     }
 
     /// The module's variables that select the key, and for which keyhost has only its default.
@@ -210,7 +223,7 @@ impl Invocation {
     #[deprecated(note = "use `KeyProviders::advice_before_rekey`")]
     pub fn guessed_variables(&self, session: &Session) -> Vec<String> {
         let providers = session.providers();
-        let module = self.directory.join(".");
+        let module = self.module();
         let address = writer(providers, &TargetName::State);
 
         let mut names = plain_variables(providers, address.as_slice());
@@ -244,12 +257,15 @@ impl Invocation {
 
         match self.command.words()[..] {
             ["workspace", "list"] => true,
+            // If the command accesses the named workspace's state, as `delete` usually does, the
+            // unit is that workspace. Otherwise the unit is the current one.
             ["workspace", _, name] => self.unit(agent).is_ok_and(|unit| unit.workspace != name),
             _ => false,
         }
     }
 
-    /// Whether the command is `tofu` itself, working on the state of [`Invocation::directory`].
+    /// Whether the command is `tofu` itself, working on the state of [`Invocation::directory`]. It
+    /// is false for a [`Mode::Stateless`] subcommand such as `tofu validate`.
     pub fn is_tofu(&self) -> bool {
         matches!(self.mode, Mode::ReadWrite | Mode::ReadOnly)
     }
@@ -266,7 +282,8 @@ impl Invocation {
     }
 }
 
-/// The mode that serves every reading of the command.
+/// The mode that serves every version of `tofu`. OpenTofu 1.13 and earlier versions can *read* one
+/// command differently, such as an argument with white space around it.
 fn tofu_mode(line: &CommandLine) -> Mode {
     let mode = mode_of_reading(line);
     match line.other_reading() {

@@ -1,5 +1,16 @@
-//! The agent's wire format. A connection carries one request and one response. Each is a line of
-//! JSON, optionally followed by a binary payload.
+//! The messages between the agent and its clients, and the private socket that carries them.
+//!
+//! A connection carries one [`AgentRequest`] and one [`Response`]. Each is a line of JSON,
+//! optionally followed by a binary payload.
+//!
+//! `tofu` does not connect itself. Each key provider and method in the generated `TF_ENCRYPTION`
+//! starts keyhost with a [`Callback`] as its argument, and that process forwards the [`Call`] in
+//! it.
+//!
+//! A client may be another release of keyhost than the agent, so the serialized names must stay,
+//! and a new field of a request needs `serde(default)`. An earlier client must not get a response
+//! that it does not know. The exception is [`Operation::Tofu`], whose sender is the agent's own
+//! program.
 
 use std::collections::BTreeMap;
 use std::env;
@@ -28,8 +39,8 @@ use crate::opentofu::state_resolution::caller::Caller;
 use crate::opentofu::state_resolution::loader::Variant;
 use crate::paths::canonical;
 
-/// The protocol version. Requests from keyhost 0.1.0 have no version field and count as version 0,
-/// which is a subset of this version.
+/// The protocol version. An agent refuses a request with a higher one. Requests from keyhost 0.1.0
+/// have no version field and count as version 0, which is a subset of this version.
 pub(crate) const VERSION: u32 = 1;
 
 /// The maximum size of the JSON line, in bytes. The line can hold the metadata of a whole chain of
@@ -41,7 +52,7 @@ pub(crate) const MAXIMUM_SIZE: usize = 1 << 30;
 
 pub(crate) const SOCKET_NAME: &str = "run";
 
-const OPTION: &str = "--keyhost-call";
+const CALL_OPTION: &str = "--keyhost-call";
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct AgentRequest {
@@ -58,8 +69,12 @@ pub(crate) struct AgentRequest {
     pub(crate) reads_messages: bool,
 }
 
-/// An operation that a client requests. Each unnamed `String` field is the address of a key
-/// provider.
+/// An operation that a client requests. The `String` of a key operation, and of
+/// `SkippedRecipients`, is the address of a key provider.
+///
+/// A key operation gets [`Response::Key`]. `Tofu` gets [`Response::KeyPair`] for a key provider and
+/// [`Response::Plaintext`] for a method. The others get [`Response::Text`]. Any operation can
+/// instead be declined or fail.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Operation {
     /// Checks whether the agent serves this caller.
@@ -101,7 +116,9 @@ pub(crate) struct Call {
     /// change its readers to the configured ones.
     #[serde(default)]
     pub(crate) is_rekey: bool,
-    /// Whether `tofu` may overwrite the state itself with a method that keyhost has not tried.
+    /// Whether the agent must back up a local state first, because `tofu` is migrating it to a
+    /// method of the module. `tofu` truncates the file before it encrypts, and that method may
+    /// fail.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) needs_backup: bool,
     /// Set if keyhost itself started `tofu`.
@@ -110,12 +127,14 @@ pub(crate) struct Call {
 }
 
 impl Call {
-    /// Whether `tofu` makes this call, with the `stored` metadata, when it starts.
+    /// Whether this is the request for a new key that `tofu` makes when it starts. The agent checks
+    /// the key then, before any resource changes. The keys of `Probe` and `Check` protect no data.
     pub(crate) fn is_first(&self, stored: Option<&StoredMetadata>) -> bool {
         stored.is_none() && matches!(self.role, Role::Write { .. } | Role::Export(_))
     }
 
-    /// Whether `tofu` tries to write a state or plan to which it has only read access.
+    /// Whether `tofu` tries to write a state or plan to which it has only read access. A write to a
+    /// remote state fails too, but means that a data source names a state that does not exist.
     pub(crate) fn exceeds_access(&self) -> bool {
         matches!(self.role, Role::Encrypt) && !matches!(self.target, TargetName::Remote(_))
     }
@@ -189,6 +208,13 @@ enum SerializedTarget {
     Storage,
 }
 
+/// What one block of the generated `TF_ENCRYPTION` is for. `encryption::writer` combines them.
+///
+/// A writable target starts with an `aes_gcm` method whose key comes from `Write`. Its fallbacks
+/// get their keys from `Read`, and the last one is `Decrypt`. For example, to read a state that has
+/// an old key, `tofu` sends its metadata to the key providers, fails to decrypt with their keys,
+/// and then passes the ciphertext to `Decrypt`. A target that must not be written starts with
+/// `Encrypt` instead.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Role {
     /// The key provider of the method that encrypts. `aad` is that method's associated data.
@@ -201,7 +227,7 @@ pub(crate) enum Role {
         written_keys: Vec<String>,
     },
     /// A key provider that stores a copy of the encrypting provider's metadata under another
-    /// metadata key, such as `COMMON_KEY`.
+    /// metadata key, such as the one that a module's committed `encryption` block reads.
     Copy,
     /// The key provider of a method that only decrypts.
     Read { config: PathBuf, provider: String },
@@ -215,7 +241,8 @@ pub(crate) enum Role {
     /// A key provider whose key is never used. Its request gives the agent a chance to refuse a
     /// unit that must be encrypted.
     Probe,
-    /// Like `Probe`, when `tofu` encrypts with copies of this configuration's blocks.
+    /// Like `Probe`, when `tofu` encrypts with copies of a configuration's blocks, instead of keys
+    /// from the agent. The [`Variant`] identifies that configuration.
     Export(Variant),
     /// A key provider whose key is never used. Its request lets the agent check [`Call::expected`]
     /// for a command that needs no key.
@@ -331,6 +358,7 @@ pub(crate) fn read<T: DeserializeOwned>(stream: impl Read) -> io::Result<(T, Pay
         return Err(invalid(message!("the message is too long")));
     }
 
+    // The version is checked first, because the rest of a newer request may not parse.
     if let Ok(Versioned { version }) = serde_json::from_slice(&bytes[..length])
         && version > VERSION
     {
@@ -342,6 +370,7 @@ pub(crate) fn read<T: DeserializeOwned>(stream: impl Read) -> io::Result<(T, Pay
 
     // Discard the parser's error message, because it could quote a secret.
     let header = serde_json::from_slice(&bytes[..length]).map_err(|error| {
+        // A client takes this error to mean that the agent has stopped.
         if error.is_eof() {
             io::ErrorKind::UnexpectedEof.into()
         } else {
@@ -371,6 +400,7 @@ pub(crate) struct Expected {
 }
 
 impl Expected {
+    /// Names the first setting with which `tofu` did not run as keyhost intended.
     pub(crate) fn difference(&self, caller: &Caller) -> Option<&'static str> {
         let differs = |own: &OsString, other: &Path| canonical(own.as_ref()) != canonical(other);
         if differs(&self.directory, caller.directory()) {
@@ -381,8 +411,11 @@ impl Expected {
             Some("TF_WORKSPACE")
         } else if self.forbids_providers && caller.command.values("plugin-dir").len() > 1 {
             Some("-plugin-dir")
+        } else if caller.command.inherits_subject() {
+            // keyhost removes `TF_CLI_ARGS…`, so the shim has added a state file or a resource.
+            Some("TF_CLI_ARGS")
         } else {
-            caller.command.inherits_subject().then_some("TF_CLI_ARGS")
+            None
         }
     }
 }
@@ -452,13 +485,13 @@ impl Callback {
     pub fn from_arguments(arguments: impl IntoIterator<Item = OsString>) -> Result<Option<Self>> {
         arguments
             .into_iter()
-            .skip_while(|word| word != OPTION)
+            .skip_while(|word| word != CALL_OPTION)
             .nth(1)
             .map(|value| value.to_string_lossy().parse())
             .transpose()
     }
 
-    /// The call that the stand-in for `tofu` makes to reach `socket`.
+    /// The call that the stand-in for `tofu` makes to reach `socket`. Only its role is used.
     pub(crate) fn relay(socket: PathBuf) -> Self {
         let call = Call {
             lookup: false,
@@ -479,7 +512,7 @@ impl Callback {
     pub(crate) fn to_arguments(&self) -> Result<[String; 3]> {
         Ok([
             "external".to_owned(),
-            OPTION.to_owned(),
+            CALL_OPTION.to_owned(),
             serde_json::to_string(self).map_err(plain_failure)?,
         ])
     }

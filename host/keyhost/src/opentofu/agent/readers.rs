@@ -1,4 +1,16 @@
-//! Detects that a write would change who can read a state.
+//! Detects that a write would change a state's *readers*: those who can decrypt it.
+//!
+//! Every write encrypts for the readers in the checkout's configuration. From an outdated branch,
+//! it could lock out a new colleague or let a removed one back in. So the state's `stored` metadata
+//! is compared with that of the `new` key, for four purposes:
+//!
+//! - [`warn_about_readers`] warns about any change outside a team key. A team key needs no warning,
+//!   because it refuses a state that is newer than its key file.
+//! - [`refuse_reader_changes`] enforces the `age` setting of that name, for all readers.
+//! - [`check_rekey`] keeps a rekey from dropping a team member whom the key file does not list.
+//! - [`check_saved_plan`] takes other readers as a sign that a plan belongs to another location.
+//!
+//! A *generation* is one version of a team key's secret. Removing a member starts a new one.
 
 use std::path::Path;
 
@@ -34,7 +46,8 @@ pub(crate) fn access_changes(stored: &StoredMetadata, new: &StoredMetadata) -> V
     changes
 }
 
-/// How a `new` key would change the context of stored data.
+/// How a `new` key would change the *context* of stored data: the values that a KMS binds to a key,
+/// such as `encryption_context`. The KMS's policy can grant access by them.
 pub(crate) fn context_changes(stored: &StoredMetadata, new: &StoredMetadata) -> Vec<String> {
     let mut changes = Vec::new();
     let parse = |entry: &str| serde_json::from_str::<Value>(entry).unwrap_or_default();
@@ -77,6 +90,8 @@ pub(crate) fn warn_about_readers(
         help = "{help}"
     );
 
+    // There is advice only if the command may have selected the wrong key. Such a warning is
+    // repeated after `tofu`'s output.
     if advice.is_some() {
         agent.warn_about_key(&warning);
     } else {
@@ -102,6 +117,7 @@ pub(crate) fn check_readers(
     }
 
     let new = || Ok(agent.encryption_key(&session, &address)?.metadata);
+    // A rekey is how the user changes the readers on purpose, so the setting does not apply to it.
     if !call.is_rekey {
         return refuse_reader_changes(session.providers(), &address, caller, stored, new);
     }
@@ -113,7 +129,7 @@ pub(crate) fn check_readers(
 
 /// Refuses a rekey that drops a reader without changing the team key's generation. A member who was
 /// added on another branch has the team's secret, so a new data key would only hide that member's
-/// access.
+/// access. [`Readers::unlisted`] is empty if the generations differ.
 fn check_rekey(stored: &StoredMetadata, new: &StoredMetadata) -> Result<()> {
     match Readers::of(stored).unlisted(&Readers::of(new)).first() {
         Some(reader) => Err(TeamError::UnlistedReader(reader.clone()).into()),
@@ -152,8 +168,10 @@ impl KeyProviders<'_> {
             return Ok(());
         }
 
-        // The block of an earlier release does not say whether a request is for the plan. So the
-        // plan's stricter rule applies, unless the plan itself has the current generation.
+        // A committed block that an earlier release printed does not say whether a request is for
+        // the plan or the state. Only a state may have an earlier generation. If the plan file has
+        // the same generation as the new key, or neither has one, an earlier one must be the
+        // state's.
         let target = match saved_plan("".as_ref(), &command()) {
             Some(plan) if Readers::of_envelope(&plan).generation == Readers::of(new).generation => {
                 TargetName::State
@@ -182,6 +200,8 @@ pub(crate) fn may_refuse_reader_changes(providers: &KeyProviders<'_>, address: &
     !blocks_with_setting(providers, address).is_empty()
 }
 
+/// Fails if the setting is on and the command would change the readers. A change of the context
+/// alone is allowed. `new` runs only if needed.
 fn refuse_reader_changes(
     providers: &KeyProviders<'_>,
     address: &Address,
@@ -218,9 +238,11 @@ fn blocks_with_setting(providers: &KeyProviders<'_>, address: &Address) -> Vec<A
         .collect()
 }
 
-/// Refuses a saved plan if the `stored` metadata, which comes from the plan or its state, lists
-/// different readers from the `new` key. A configuration without a `plan` block is refused too,
-/// because the plan then has no key to compare.
+/// Refuses a saved plan that may belong to a backend location with another key.
+///
+/// `tofu apply` writes to the location where the plan was made, but keyhost chooses the `new` key
+/// for the one that is initialized now. So the plan and its state must both have that key's
+/// readers. `stored` is the metadata of `target`, or `None` if the request has none to compare.
 pub(crate) fn check_saved_plan(
     providers: &KeyProviders<'_>,
     target: &TargetName,
@@ -234,22 +256,39 @@ pub(crate) fn check_saved_plan(
 
     let mut stored = stored.map(Readers::of);
     let new = Readers::of(new);
-    // The plan's generation identifies the key file, so its state may still have an earlier one.
     if *target == TargetName::State
-        && let Some(generation) = stored
-            .as_mut()
-            .and_then(|readers| readers.generation.as_mut())
-        && let Some(team) = providers.blocks.team_of(&TargetName::Plan)
-        && let contents = &Team::load(providers, &team)?.file.contents
-        && contents.has(generation)
-        && new.generation == Some(contents.current().reference)
+        && let Some(stored) = &mut stored
     {
-        *generation = contents.current().reference;
+        accept_earlier_generation(providers, stored, &new)?;
     }
 
     if stored.is_some_and(|stored| stored.differs_from(&new)) {
         let cause = "the plan or its state has other readers";
         return Err(UnitError::SavedPlan(cause.to_owned()).into());
+    }
+    Ok(())
+}
+
+/// Counts a `state` with an earlier generation of the plan's team key as having the current one.
+///
+/// A state keeps its generation until it is next written. That is no sign of another location,
+/// because the plan must have the current generation, which identifies the key file.
+fn accept_earlier_generation(
+    providers: &KeyProviders<'_>,
+    state: &mut Readers,
+    new: &Readers,
+) -> Result<()> {
+    let Some(generation) = &mut state.generation else {
+        return Ok(());
+    };
+    let Some(address) = providers.blocks.team_of(&TargetName::Plan) else {
+        return Ok(());
+    };
+
+    let team = Team::load(providers, &address)?;
+    let key_file = &team.file.contents;
+    if key_file.has(generation) && new.generation == Some(key_file.current().reference) {
+        *generation = key_file.current().reference;
     }
     Ok(())
 }

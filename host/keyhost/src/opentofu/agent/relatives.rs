@@ -1,4 +1,13 @@
 //! Finds the other configurations whose keys may read a module's data.
+//!
+//! When a directory gets its own `keyhost.hcl`, its state still has the parent directory's key
+//! until it is next written. Such a configuration is a *relative*. So are the one that the command
+//! started with, and the module's own file as loaded earlier or for another workspace.
+//!
+//! Anyone who has a relative's key could forge the state. [`decide`] therefore *excludes* relatives
+//! for a module with a team key or `enforced = true`, unless the user passes `--migrate-from
+//! parent`. This file describes the relatives to `decide`, and maps its result back to their
+//! sessions.
 
 use std::sync::Arc;
 
@@ -6,7 +15,7 @@ use keyhost_config::target::{NamedMethod, TargetName};
 
 use super::Agent;
 use super::session::Session;
-use crate::keys::decision::{Circumstances, Key, Relative, decide};
+use crate::keys::decision::{Circumstances, Decision, Key, Relative, decide};
 use crate::keys::migration::Migration;
 use crate::opentofu::state_resolution::loader::Loaded;
 use crate::opentofu::state_resolution::lookup::Origin;
@@ -17,12 +26,16 @@ use crate::opentofu::state_resolution::resolver::Unit;
 pub(crate) struct Relatives {
     /// Each configuration with those of its methods that may read the data.
     pub(crate) admitted: Vec<(Arc<Session>, Vec<NamedMethod>)>,
-    /// Whether `--migrate-from parent` would admit the keys of another file or workspace.
+    /// Whether `--migrate-from parent` would admit the keys of another file or workspace, and so is
+    /// worth suggesting if decryption fails.
     pub(crate) excludes_parent: bool,
 }
 
-/// Decides which of the configurations `others` may read a target of `unit`. None may if the
-/// unit's own target is invalid.
+/// Decides which of the configurations `others` may read a target of `unit`, which is one state
+/// with its configuration. None may if the unit's own target is invalid.
+///
+/// Nor may any if `may_be_elsewhere`: the command applies a saved plan that could belong to another
+/// backend location. Only decryption with this location's own key proves that it does not.
 pub(crate) fn relatives_among(
     agent: &Agent,
     others: &[Arc<Loaded>],
@@ -38,6 +51,8 @@ pub(crate) fn relatives_among(
         .iter()
         .map(|other| Relative {
             providers: other.providers(),
+            // The workspace does not count. A dependency with a team key admits other teams' keys,
+            // but never its own file again, whose earlier load may accept a retired generation.
             is_own: other.identity() == own.identity
                 && other.loaded().variant.variables == own.variables,
         })
@@ -47,6 +62,8 @@ pub(crate) fn relatives_among(
         relatives: &relatives,
         is_dependency: unit.site.origin == Origin::Dependency,
         may_be_elsewhere,
+        // Under a wrapper, `tofu` may encrypt a target that this configuration has no block for.
+        // That target then uses the keys of the `state` block, if there is one.
         needs_key: session.config().has_target(&TargetName::State),
     };
     let Ok(decision) = decide(session.providers(), target, &circumstances, migration) else {
@@ -55,33 +72,47 @@ pub(crate) fn relatives_among(
 
     let mut admitted = Vec::new();
     for (position, other) in others.iter().enumerate() {
-        let methods: Vec<_> = decision
-            .readers
-            .iter()
-            .filter_map(|key| match key {
-                Key::Relative(index, named) if *index == position => Some(named.clone()),
-                _ => None,
-            })
-            .collect();
+        let methods = admitted_methods(&decision, position);
         if !methods.is_empty() {
             admitted.push((Arc::clone(other), methods));
         }
     }
 
-    let is_other_workspace = |other: &Session| {
-        other.config().depends_on_workspace()
-            && agent.environment().workspace(other.config().directory()) != unit.workspace
-    };
     let excludes_parent = decision
         .excluded
         .iter()
-        .map(|position| &others[*position])
-        .any(|other| {
-            other.has_targets() && (other.identity() != own.identity || is_other_workspace(other))
-        });
+        .any(|position| may_have_other_keys(agent, &others[*position], unit));
 
     Relatives {
         admitted,
         excludes_parent,
     }
+}
+
+/// The methods of the relative at `position` that may read the data.
+fn admitted_methods(decision: &Decision, position: usize) -> Vec<NamedMethod> {
+    decision
+        .readers
+        .iter()
+        .filter_map(|key| match key {
+            Key::Relative(index, named) if *index == position => Some(named.clone()),
+            _ => None,
+        })
+        .collect()
+}
+
+/// Whether a relative encrypts states or plans, and is another file or workspace than the unit's.
+fn may_have_other_keys(agent: &Agent, relative: &Session, unit: &Unit) -> bool {
+    if !relative.has_targets() {
+        return false;
+    }
+    if relative.identity() != unit.loaded.variant.identity {
+        return true;
+    }
+
+    // The starting configuration records no workspace. It was loaded for the one that is selected
+    // in its own directory.
+    let config = relative.config();
+    config.depends_on_workspace()
+        && agent.environment().workspace(config.directory()) != unit.workspace
 }

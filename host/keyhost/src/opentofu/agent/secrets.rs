@@ -1,4 +1,11 @@
 //! Hides the agent's inputs from the processes that it serves.
+//!
+//! `tofu`, its providers and its provisioners would otherwise inherit keyhost's passphrases. So
+//! `exec` removes every `KEYHOST_VAR_…`, and the `TF_VAR_…` of each sensitive variable. A process
+//! that lacks a value could then silently use a default, which is prevented in two ways:
+//!
+//! - [`check_hidden`] stops a `tofu` whose module uses a variable of the same name.
+//! - [`enclosing`] tells inner keyhost processes which values they lack.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -66,7 +73,9 @@ pub(super) fn secret_variables(agent: &Agent) -> Vec<String> {
 }
 
 /// Fails if a `tofu` in `module` would apply a default in place of a value that the agent hides.
-/// Only warns if the command could not be read, because it may set the variable.
+/// `theirs` is that `tofu`'s environment.
+///
+/// Only warns if the system does not show `tofu`'s arguments, because they may set the variable.
 pub(crate) fn check_hidden(
     agent: &Agent,
     module: &Path,
@@ -75,28 +84,29 @@ pub(crate) fn check_hidden(
 ) -> Result<()> {
     let loaded = agent.resolver.loader.loaded();
     let options = command.assignments();
-    let takes_default = |name: &String| {
+    let takes_default = |name: &str| {
         let variable = format!("TF_VAR_{name}");
-        let mut origins = loaded.iter().filter_map(|one| {
-            one.config
-                .tofu_origin(name, Some(module), theirs.value(&variable), &options)
-        });
+        // Any configuration that declares the variable can work out where `tofu` gets it from.
+        let tofu_origin = || {
+            loaded.iter().find_map(|one| {
+                one.config
+                    .tofu_origin(name, Some(module), theirs.value(&variable), &options)
+            })
+        };
+        // If the module has no value at all, `tofu` itself prompts or fails.
         agent.environment().get(&variable).is_some()
             && declares(module, name)
             && !lacks_value(module, name)
             && matches!(
-                origins.next(),
+                tofu_origin(),
                 Some((Origin::Default | Origin::ModuleDefault(_), _))
             )
     };
 
     let is_unread = command.inexact().is_some() && command.arguments().is_empty();
-    let is_applied = |kind: &str, _| !matches!(kind, "locals" | "terraform" | "variable");
-    let is_lost = |name: &String| {
-        (command.evaluates_module() || is_unread)
-            && takes_default(name)
-            && used_variables(module, is_applied).is_some_and(|used| used.contains(name))
-    };
+    let may_evaluate_module = || command.evaluates_module() || is_unread;
+    let is_lost =
+        |name: &String| may_evaluate_module() && takes_default(name) && is_applied(module, name);
 
     let Some(name) = agent.hidden_variables().into_iter().find(is_lost) else {
         return Ok(());
@@ -116,7 +126,19 @@ pub(crate) fn check_hidden(
     Err(UnitError::DifferentInputs(message).into())
 }
 
-/// Describes the inputs that this agent has and its clients lack.
+/// Whether a block such as a resource, provider or output uses the variable. A local value counts
+/// only if such a block uses it in turn.
+fn is_applied(module: &Path, variable: &str) -> bool {
+    let counts = |kind: &str, _is_secret| !matches!(kind, "locals" | "terraform" | "variable");
+    used_variables(module, counts).is_some_and(|used| used.contains(variable))
+}
+
+/// Describes the inputs that this agent has and its clients lack. A client that has to work without
+/// the agent then fails, instead of deriving a different key.
+///
+/// For example, with `TF_VAR_env=dev keyhost exec --var env=prod`, a client inherits only `dev`. So
+/// `env` is among the `variables` that must not take their default, and `TF_VAR_…` is an
+/// `outranked` source for it, which the client must ignore.
 pub(crate) fn enclosing(agent: &Agent) -> Enclosing {
     let resolver = &agent.resolver;
     let root = agent.root();
@@ -126,26 +148,39 @@ pub(crate) fn enclosing(agent: &Agent) -> Enclosing {
     let loaded = resolver.loader.loaded();
     let configs: Vec<_> = loaded.iter().map(|loaded| &loaded.config).collect();
     let is_inherited = |name: &str, rank: Rank| match rank {
+        // `TF_VAR_…`
         Rank::ModuleEnvironment => {
             agent.options.shares_environment || !is_sensitive(&configs, name)
         }
-        _ => rank == Rank::Environment && agent.options.shares_environment,
+        // `KEYHOST_VAR_…`
+        Rank::Environment => agent.options.shares_environment,
+        // `--var-file` and `--var`
+        _ => false,
     };
 
+    // Whatever an outer `exec` hides from this process, its clients lack too.
     let mut variables = outer.variables;
     let mut outranked = outer.outranked;
     for (name, mut sources) in given_values(inputs, root.config()) {
-        let winner = sources.pop();
-        let Some((rank, value)) = winner.filter(|(rank, _)| !is_inherited(&name, *rank)) else {
+        let Some((winning_rank, winning_value)) = sources.pop() else {
             continue;
         };
+        if is_inherited(&name, winning_rank) {
+            continue;
+        }
 
-        // Only the processes that `tofu` starts get the variables files.
-        let loser = sources.into_iter().rfind(|(other, _)| {
-            *other < rank && (*other == Rank::File || is_inherited(&name, *other))
-        });
-        if let Some((loser, _)) = loser.filter(|(_, other)| other.is_none() || *other != value) {
-            outranked.insert(name.clone(), loser);
+        // The variables files do not count as inherited, but the processes that `tofu` starts do
+        // get them, and could use a losing value from one.
+        let may_reach_client = |rank| rank == Rank::File || is_inherited(&name, rank);
+        let runner_up = sources
+            .into_iter()
+            .rfind(|(rank, _)| *rank < winning_rank && may_reach_client(*rank));
+
+        // A source that is known to have the winning value selects the same key, so it may be used.
+        if let Some((rank, value)) = runner_up
+            && (value.is_none() || value != winning_value)
+        {
+            outranked.insert(name.clone(), rank);
         }
         variables.insert(name);
     }
