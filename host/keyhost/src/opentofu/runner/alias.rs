@@ -1,11 +1,16 @@
-//! Asks `tofu` which key an alias of AWS KMS names. The AWS SDKs of the two programs can choose
-//! different accounts even in one environment.
+//! Finds out whether an AWS KMS alias names the same key for the user's `tofu` as for keyhost.
 //!
-//! `tofu` encrypts an empty plan with OpenTofu's own provider, and keyhost tries to decrypt that
-//! plan's key. The test has no result if `tofu` gets no key in time, only a profile names the
-//! region, the identity is leased, or the block names files or uses a secret variable. keyhost then
-//! falls back to comparing the two environments. Equal ones prove nothing, so the doubt remains
-//! unless the state confirms the key.
+//! An alias names another key in each account, and the AWS SDKs of the two programs can choose
+//! different accounts even in one environment. keyhost could then encrypt production's state with
+//! the development account's key.
+//!
+//! So keyhost runs a *probe*: `tofu` encrypts an empty plan with OpenTofu's own `aws_kms` provider,
+//! and keyhost tries to decrypt that plan's key. The probe has no result if the block or the
+//! environment cannot be passed on, or if `tofu` gets no key in time, as when only a profile names
+//! the region. `server::key_check` then falls back to weaker evidence.
+//!
+//! The *client* is the user's `tofu`, and `theirs` its environment. A *leased* variable is one that
+//! `exec --env` set for the backend or the module. It is not meant to select the key.
 
 use std::path::Path;
 use std::process::Stdio;
@@ -30,12 +35,12 @@ use crate::opentofu::state_resolution::backend::MAXIMUM_STATE_SIZE;
 use crate::opentofu::state_resolution::environment::Environment;
 use crate::opentofu::state_resolution::program;
 
-const TIMEOUT: Duration = Duration::from_secs(15);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(15);
 
 const ROLE_ARN: &str = "AWS_ROLE_ARN";
 
 /// The attributes whose paths start in the configuration's directory, where `tofu` does not run.
-const FILES: [&str; 3] = [
+const FILE_ATTRIBUTES: [&str; 3] = [
     "custom_ca_bundle",
     "shared_config_files",
     "shared_credentials_files",
@@ -48,14 +53,18 @@ pub(crate) fn is_same_key(
     module: &Path,
     address: &Address,
 ) -> Option<bool> {
-    if role_without_arn(comparison.providers, address).is_none() {
+    let takes_role_from_environment = role_without_arn(comparison.providers, address).is_some();
+    if !takes_role_from_environment {
         return probe(comparison, module, address);
     }
 
-    // Only the role selects this block's account, and the region is compared as a setting.
+    // The block has a web identity, so `AWS_ROLE_ARN` alone selects its account, and the caller
+    // compares the region. No probe is needed unless the client chooses another role for the key.
     let own = comparison.own.value(ROLE_ARN).unwrap_or_default();
     let theirs = comparison.theirs.value(ROLE_ARN).unwrap_or_default();
-    if theirs == own || theirs.is_empty() || comparison.theirs.is_leased(ROLE_ARN) {
+    let chooses_other_role =
+        theirs != own && !theirs.is_empty() && !comparison.theirs.is_leased(ROLE_ARN);
+    if !chooses_other_role {
         return Some(true);
     }
     probe(comparison, module, address).or_else(|| Some(account(own)? == account(theirs)?))
@@ -71,9 +80,11 @@ fn account(arn: &str) -> Option<&str> {
 fn probe(comparison: &Comparison<'_>, module: &Path, address: &Address) -> Option<bool> {
     let providers = comparison.providers;
     let theirs = comparison.theirs;
-    let encryption = encryption(providers, address)?;
-    let environment = environment(theirs)?;
+    let encryption = probe_encryption(providers, address)?;
+    let environment = probe_environment(theirs)?;
 
+    // `tofu` works in a temporary module without resources, so its plan is empty. It only starts in
+    // the real `module`, where a version manager looks for its settings.
     let scratch = Scratch::without_backend(module).ok()?;
     let plan = scratch.empty_directory().join("plan");
     let program = program::chosen(None, theirs);
@@ -82,7 +93,7 @@ fn probe(comparison: &Comparison<'_>, module: &Path, address: &Address) -> Optio
     start_quickly(command.args(["plan", "-out"]).arg(&plan));
     process::start(&mut command, Stdio::null())
         .ok()?
-        .finish_by(Instant::now() + TIMEOUT)?;
+        .finish_by(Instant::now() + PROBE_TIMEOUT)?;
 
     let Ok(Contents::Encrypted(plan)) = Contents::of(file::read(&plan, MAXIMUM_STATE_SIZE).ok()?)
     else {
@@ -95,13 +106,14 @@ fn probe(comparison: &Comparison<'_>, module: &Path, address: &Address) -> Optio
             cause: AccessDenied(_),
             ..
         }) if providers.config.has_value(address, "encryption_context") => None,
+        // The failure points to another key only if keyhost can use its own key at all.
         Err(_) => providers.new_key(address).is_ok().then_some(false),
     }
 }
 
 /// The client's environment, without input variables and other settings of `tofu` or keyhost.
-/// `None` if it has a leased identity, which is not meant for the key.
-fn environment(theirs: &Environment) -> Option<Environment> {
+/// `None` if it has leased AWS credentials, with which the probe would test the wrong account.
+fn probe_environment(theirs: &Environment) -> Option<Environment> {
     let mut kept = Vec::new();
     for (name, value) in theirs.iter() {
         let text = name.to_string_lossy();
@@ -119,15 +131,19 @@ fn environment(theirs: &Environment) -> Option<Environment> {
 
 /// The block as a `TF_ENCRYPTION`. `None` if it names a file, or may hold a secret, which a program
 /// that a client chose must not get.
-fn encryption(providers: &KeyProviders<'_>, address: &Address) -> Option<String> {
+fn probe_encryption(providers: &KeyProviders<'_>, address: &Address) -> Option<String> {
     let config = providers.config;
     let variables = config.variables_of(address, |_| true);
     if variables.iter().any(|name| is_secret(config, name))
-        || FILES.iter().any(|name| config.has_value(address, name))
+        || FILE_ATTRIBUTES
+            .iter()
+            .any(|name| config.has_value(address, name))
     {
         return None;
     }
 
+    // This omits secret attributes and nested objects. So a web identity is added separately, and
+    // only if it holds no token.
     let mut block = providers.blocks.plain_attributes(address).ok()?;
     if let Some(role) = role_without_arn(providers, address) {
         if !role["web_identity_token"].is_null() {
@@ -136,10 +152,11 @@ fn encryption(providers: &KeyProviders<'_>, address: &Address) -> Option<String>
         block.insert(AWS_WEB_IDENTITY.to_owned(), role);
     }
 
-    // OpenTofu 1.11 lacks the first, and inverts the second.
+    // OpenTofu 1.11 has no `encryption_context`, and inverts `skip_metadata_api_check`.
     let omitted = ["encryption_context", "skip_metadata_api_check"];
     block.retain(|name, value| !value.is_null() && !omitted.contains(&name.as_str()));
     let settings = json!({
+        // The plan's metadata must be where keyhost's own block looks for it.
         "encrypted_metadata_alias": config.metadata_key(address).ok()?,
         "skip_credentials_validation": true,
         "skip_requesting_account_id": true,

@@ -1,6 +1,14 @@
-//! Accesses the states in one backend location through `tofu`, which supports every backend.
+//! Opens one backend location, and prepares the `tofu` commands that access its states.
 //!
-//! This file opens a location, and prepares the commands for it.
+//! keyhost implements no backend, so commands such as `status` and `rekey` reach a state through
+//! `tofu`. A *location* is one set of backend settings, with one state per workspace. `tofu` runs
+//! in one of three places:
+//!
+//! - In a [*scratch module*](Scratch), which is temporary and has only the backend settings. This
+//!   is the usual case: it works in a fresh clone, and leaves the checkout unchanged.
+//! - *In place*, in the real module, if a migration uses a `method` that needs the module's files.
+//! - In a *mirror*, a temporary module that links to those files but keeps its own states. It holds
+//!   the temporary copies of a module that otherwise runs in place.
 
 mod backend;
 mod first_read;
@@ -56,9 +64,10 @@ pub struct Module<'a> {
     pub(super) scratch: Option<Scratch>,
     /// Empty unless `tofu` reads the real module's files.
     variables: Arc<Variables>,
-    /// Why the backend lacks the credentials and options that `tofu init` saved.
+    /// Why the backend lacks the credentials and options that the user's `tofu init` saved.
     unconfirmed: Option<Message>,
-    /// The workspaces that have turned out to have no state. `None` unless that could be a gap.
+    /// The workspaces that have turned out to have no state. `None` unless the location is expected
+    /// to have one; see [`workspaces`].
     empty: Mutex<Option<BTreeSet<String>>>,
     /// The default workspace's state, if `tofu init` has [read](first_read) it.
     first_read: Mutex<Option<Observed>>,
@@ -68,7 +77,7 @@ pub struct Module<'a> {
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Coverage {
     pub(crate) has_other_locations: bool,
-    /// Those of the same location.
+    /// Whether it covers other workspaces of the same location.
     pub(crate) has_other_workspaces: bool,
 }
 
@@ -77,6 +86,10 @@ impl<'a> Module<'a> {
         Self::with_init_keys(runner, location, launch, InitKeys::None)
     }
 
+    /// Opens a location. `keys` says whether `tofu init` may already read the default state.
+    ///
+    /// Two steps can start over with other settings, while the first `Module` still exists. Each
+    /// such retry gets a new scratch directory, so dropping the first does not unregister it.
     pub(crate) fn with_init_keys(
         runner: Runner<'a>,
         location: Location,
@@ -111,32 +124,38 @@ impl<'a> Module<'a> {
             module.variables = Arc::new(Variables::of(&module)?);
         }
 
+        // Only `.terraform` names this location, and it may be left over from another branch.
         if module.location.may_be_stale {
             module.confirm_saved_backend()?;
         }
-        if let Some(backend) = module.location.with_saved.take()
+
+        // A scratch module lacks the credentials that the user's `tofu init` saved. It gets them if
+        // `tofu` accepts them with keyhost's variables, which a new token, say, would prevent.
+        if let Some(saved_backend) = module.location.with_saved.take()
             && !module.runs_in_place()
         {
-            // A given value, such as a new token, makes the saved settings outdated.
-            let confirmed =
-                Variables::of(&module).and_then(|given| module.open_saved_backend(&given));
-            let Err(error) = confirmed else {
-                let mut location = module.location.clone();
-                location.site.backend = backend;
-                let runner = module.runner.clone();
-                return Self::with_init_keys(runner, location, module.launch.clone(), keys);
-            };
-            // The environment may have credentials that work.
-            module.unconfirmed = Some(message!(
-                "keyhost did not use the backend settings that `tofu init` saved in {}",
-                module_name(module.location.site.source()),
-                cause = error
-            ));
+            match Variables::of(&module).and_then(|given| module.try_saved_backend(&given)) {
+                Ok(()) => {
+                    let mut location = module.location.clone();
+                    location.site.backend = saved_backend;
+                    let runner = module.runner.clone();
+                    return Self::with_init_keys(runner, location, module.launch.clone(), keys);
+                }
+                // This is no error yet, because the environment may have credentials that work.
+                Err(error) => {
+                    module.unconfirmed = Some(message!(
+                        "keyhost did not use the backend settings that `tofu init` saved in {}",
+                        module_name(module.location.site.source()),
+                        cause = error
+                    ));
+                }
+            }
         }
 
         match module.initialize(keys) {
-            // A module is initialized for one location at a time. An earlier run may have migrated
-            // this one, which then needs only keyhost's own keys.
+            // The real module is initialized for one location at a time. An earlier run may have
+            // migrated this one, which a scratch module can then read with keyhost's own keys. If
+            // it cannot, `has_dropped_migration` makes `observe` return this error after all.
             Err(Error::Tofu(TofuError::NotInitialized))
                 if matches!(module.runner.migration, Migration::From(_)) =>
             {
@@ -176,6 +195,8 @@ impl<'a> Module<'a> {
         };
         module.register();
 
+        // A mirror overrides the module's `backend` block, which takes a `tofu init`. The other
+        // kind of scratch module has no such block.
         if let Some(mirror) = &module.scratch
             && mirror.is_mirror
         {
@@ -195,6 +216,8 @@ impl<'a> Module<'a> {
         lock(sites).insert(self.directory(), self.location.site.clone());
     }
 
+    /// Whether the module only shares a repository with keyhost's modules, and does not use
+    /// keyhost.
     pub(crate) fn is_neighbour(&self) -> bool {
         neighbour::is_neighbouring_site(&self.runner.agent().resolver.lookup, &self.location.site)
     }
@@ -226,8 +249,9 @@ impl<'a> Module<'a> {
         Ok(finished)
     }
 
-    /// What the agent refused the last command. Fails if that command was about to use another
-    /// state, in which case its result means nothing.
+    /// What the agent refused the last command. Fails if a wrapper of `tofu` overrode a setting,
+    /// such as the workspace. The command was then about to use another state, so its result means
+    /// nothing.
     fn take_refusals(&self, directory: &Path, workspace: &str) -> Result<Refusals> {
         let refusals = self
             .runner
@@ -238,13 +262,15 @@ impl<'a> Module<'a> {
             return Ok(refusals);
         };
 
+        // If the wrapper set `TF_DATA_DIR`, `init` has saved keyhost's temporary `-plugin-dir` in
+        // the user's data directory.
         if let Some(scratch) = &self.scratch {
             scratch.remove_plugin_path(&overridden.data_directory);
         }
-        Err(self.overridden(overridden.setting))
+        Err(self.wrapper_error(overridden.setting))
     }
 
-    fn overridden(&self, setting: &str) -> Error {
+    fn wrapper_error(&self, setting: &str) -> Error {
         let cause = message!(
             "{} is a wrapper that overrides {setting}",
             shown_text::path(self.launch.program.as_ref()),
@@ -314,6 +340,7 @@ impl<'a> Module<'a> {
         Ok(command)
     }
 
+    /// A command that works on a workspace's state. See [`Self::scoped_command`] for `arguments`.
     pub(crate) fn command(
         &self,
         workspace: &str,
@@ -323,8 +350,12 @@ impl<'a> Module<'a> {
         self.scoped_command(workspace, encryption.clone(), Scope::State, arguments)
     }
 
-    /// Prepares a `tofu` command for a workspace. `scope` does not apply if `tofu` reads the real
-    /// module's files, because they can refer to any target.
+    /// Prepares a `tofu` command for a workspace, with keys for the targets in `scope`. That limit
+    /// does not apply if `tofu` reads the real module's files, because they can refer to any
+    /// target.
+    ///
+    /// Any operand in `arguments` must follow an option, such as `-no-color`. The first option
+    /// marks the end of the subcommand, where `-var-file` is inserted.
     fn scoped_command(
         &self,
         workspace: &str,
@@ -337,7 +368,6 @@ impl<'a> Module<'a> {
         }
         let mut command = self.command_in(self.scratch.as_ref(), workspace, encryption)?;
 
-        // Options have to follow the subcommand, and precede the operands.
         let words = arguments.iter().take_while(|word| !word.starts_with('-'));
         let (subcommand, rest) = arguments.split_at(words.count());
         command
@@ -362,6 +392,8 @@ impl<'a> Module<'a> {
             Some(scratch) => (scratch.module(), scratch.data_directory()),
             None => (working.clone(), environment.data_directory(working)),
         };
+        // The program may be a version manager's shim that changes these settings. So each key
+        // request carries them, and the agent compares them with those that `tofu` really has.
         encryption.expected = Some(Box::new(Expected {
             directory: directory.into(),
             data_directory: data_directory.into(),

@@ -1,4 +1,9 @@
-//! Runs `tofu` and Terragrunt without a terminal.
+//! Runs `tofu` and Terragrunt without a terminal, and interprets their failures.
+//!
+//! These programs report most conditions only as text, so [`Finished`] searches their standard
+//! error for the phrases in [`messages`](super::messages). That text needs care for two reasons. It
+//! can quote a state that someone has forged, and it can quote secrets, which keyhost's errors must
+//! not repeat. [`Observed`] adds what keyhost's agent saw, which is better evidence.
 
 use std::fs::File;
 use std::io::{self, Read, Seek, Write};
@@ -52,18 +57,15 @@ pub(crate) fn run(command: &mut Command, stdout: Stdio) -> Result<Finished, Tofu
 /// Like [`run`], for a program whose standard output has only messages. They go to a file, like
 /// [`Running::stderr`]. A pipe would also stay open as long as a tunnel that a wrapper has started.
 pub(super) fn run_with_output_file(command: &mut Command) -> Result<Finished, TofuError> {
-    let mut file = tempfile::tempfile().map_err(TofuError::temporary)?;
+    let file = tempfile::tempfile().map_err(TofuError::temporary)?;
     let copy = file.try_clone().map_err(TofuError::temporary)?;
     let mut finished = run(command, copy.into())?;
 
-    file.rewind().map_err(TofuError::temporary)?;
-    file.take(MAXIMUM_MESSAGES)
-        .read_to_end(&mut finished.stdout)
-        .map_err(TofuError::temporary)?;
+    read_messages(&file, &mut finished.stdout).map_err(TofuError::temporary)?;
     Ok(finished)
 }
 
-/// Like [`run`], for a program that reads all of `input` before it prints anything.
+/// Like [`run`], with `input` as standard input. Standard output is discarded.
 pub(crate) fn run_with_input(command: &mut Command, input: &[u8]) -> Result<Finished, TofuError> {
     let mut running = spawn(command.stdin(Stdio::piped()), Stdio::null())?;
     if let Some(mut stdin) = running.child.stdin.take() {
@@ -106,8 +108,10 @@ fn not_started(program: &str, error: &io::Error) -> TofuError {
 }
 
 impl Running {
-    /// Waits for the program. At the deadline, sends it SIGINT and returns `None`. SIGKILL could
-    /// leave a state locked.
+    /// Waits for the program. At the deadline, sends it SIGINT and returns `None` without waiting
+    /// further. SIGKILL could leave a state locked.
+    ///
+    /// Standard output must not be a pipe, because nothing reads it during the wait.
     pub(crate) fn finish_by(mut self, deadline: Instant) -> Option<Finished> {
         while self.child.try_wait().ok()?.is_none() {
             if Instant::now() >= deadline {
@@ -135,16 +139,22 @@ impl Running {
     }
 }
 
+/// Appends the first [`MAXIMUM_MESSAGES`] bytes that a program wrote to `file`.
+fn read_messages(mut file: &File, buffer: &mut Vec<u8>) -> io::Result<()> {
+    file.rewind()?;
+    file.take(MAXIMUM_MESSAGES).read_to_end(buffer)?;
+    Ok(())
+}
+
 /// What a program wrote to `file`, or its exit status if it failed without a message.
 fn read_stderr(mut file: &File, status: ExitStatus) -> io::Result<String> {
     let mut stderr = Vec::new();
-    file.rewind()?;
-    file.take(MAXIMUM_MESSAGES).read_to_end(&mut stderr)?;
+    read_messages(file, &mut stderr)?;
     if status.success() || !stderr.is_empty() {
         return Ok(String::from_utf8_lossy(&stderr).into_owned());
     }
 
-    // On a full disk, the program's message is lost too.
+    // On a full disk, the program's message is lost too. A test write detects that case.
     Ok(match file.write_all(b"\n") {
         Ok(()) => status.to_string(),
         Err(error) => format!("{status}\nits message could not be saved in TMPDIR: {error}"),
@@ -163,8 +173,10 @@ impl Finished {
         self.stderr.contains(phrase)
     }
 
-    /// Whether the program failed with this phrase, regardless of line wrapping. The text
-    /// after [`QUOTED_VERSION`] does not count.
+    /// Whether the program failed with this phrase, regardless of line wrapping.
+    ///
+    /// The text after [`QUOTED_VERSION`] does not count. `tofu` quotes a state's unknown version
+    /// field there, so whoever wrote the state could put any phrase into it.
     pub(crate) fn failed_with(&self, phrase: &str) -> bool {
         if self.succeeded {
             return false;
@@ -192,7 +204,8 @@ impl Finished {
         self.signal == Some(Signal::INT.as_raw()) || self.failed_with(INTERRUPTED)
     }
 
-    /// Whether `tofu` failed because another process holds the lock.
+    /// Whether `tofu` failed because another process holds the lock. It reports other failures to
+    /// take the lock, such as a denied request, as lock errors too.
     pub(super) fn was_locked(&self) -> bool {
         let is_lock_error =
             self.failed_with(LOCK_ADVICE) || self.failed_with_any(&LOCKED_ON_OPENING);
@@ -233,6 +246,7 @@ impl Finished {
 
     /// The lines of the program's error, without source code and secrets.
     fn diagnostic(&self) -> Vec<String> {
+        // The advice after a lock error is about `tofu`'s own options, and the user ran keyhost.
         let end = self.stderr.find(LOCK_ADVICE).unwrap_or(self.stderr.len());
         let start = self.stderr[..end].find("\nError: ").unwrap_or(0);
 
@@ -243,7 +257,8 @@ impl Finished {
             .map(|line| self.secrets.sanitize(line))
             .collect();
 
-        // `tofu` wraps its lines, also at a space inside a secret.
+        // `tofu` wraps its lines, also at a space inside a secret. Such a secret can be found and
+        // redacted only in the joined text, which then becomes the only line.
         let whole = unwrapped(lines.iter().map(String::as_str));
         if self.secrets.occur_in(whole.as_bytes()) {
             return vec![self.secrets.sanitize(&whole)];
@@ -259,15 +274,19 @@ fn unwrapped<'a>(lines: impl Iterator<Item = &'a str>) -> String {
     words.join(" ")
 }
 
+/// A `tofu` that ran on one state, with what the agent saw of it. `Module::observe` creates it.
 pub(crate) struct Observed {
     pub(crate) process: Finished,
+    /// The state's metadata. Empty unless `tofu` found an encrypted state.
     pub(crate) stored: StoredMetadata,
     /// The method that decrypted the state, and whether that method also encrypts new states.
     pub(crate) method: Option<(String, bool)>,
     /// Why no method could decrypt the state.
     pub(crate) failure: Option<String>,
-    /// The advice for an unencrypted state that should stay so.
+    /// Set only for the unencrypted state of a module that does not use keyhost. It replaces the
+    /// usual advice to encrypt the state.
     pub(crate) instead_of_migration: Option<String>,
+    /// The requests that the agent refused, such as a write with read-only access.
     pub(crate) refusals: Refusals,
     /// Whether `tofu` could also decrypt with a migration's method, which the agent does not see.
     pub(crate) has_other_method: bool,
@@ -291,6 +310,7 @@ impl Observed {
         !self.stored.is_empty() || self.method.is_some() || self.failure.is_some()
     }
 
+    /// The error for a failed command. The agent's account is preferred to `tofu`'s text.
     pub(crate) fn error(self, summary: &'static str) -> TofuError {
         if let Some(advice) = self.instead_of_migration {
             return TofuError::failed(
@@ -301,12 +321,15 @@ impl Observed {
 
         let is_encrypted = self.reached_agent();
         match (self.failure, self.refusals.rekey) {
+            // Only `tofu` knows why the migration's method failed too.
             (Some(failure), _) if self.has_other_method => with_diagnostic(&failure, &self.process),
             (Some(failure), _) => TofuError::Undecryptable(failure),
-            // `tofu` backs up a local state while it takes the lock, and needs a key for that.
+            // `tofu` backs up a local state while it takes the lock, and needs a key for that. So
+            // it reports a key that the agent refused during a rekey as a lock error.
             (None, Some(refusal)) if self.process.blames_free_lock() => {
                 TofuError::failed(summary, refusal)
             }
+            // If `tofu`'s text mentions an unencrypted state here, the agent knows better.
             (None, _) if is_encrypted => self.process.quoted_error(summary),
             (None, _) => self.process.error(summary),
         }

@@ -1,4 +1,9 @@
-//! Asks Terragrunt about its stacks and units.
+//! Asks Terragrunt about its stacks and units, and how it would run `tofu` in them.
+//!
+//! Only Terragrunt knows a unit's backend, working directory and credentials. So keyhost runs it
+//! with a [*stand-in*](super::relay) for `tofu`, which relays each call to this process instead of
+//! running it. [`Terragrunt::render`] evaluates a unit, and [`Terragrunt::prepare`] records the
+//! call.
 //!
 //! keyhost then runs `tofu` itself. Running every command through Terragrunt would install
 //! providers, read the unit's dependencies each time, and select the unit's workspace in those
@@ -39,22 +44,26 @@ use crate::paths::{canonical, shown};
 const INIT_REQUIRED: &str = ".terragrunt-init-required";
 
 /// Terragrunt's environment variables, without their `TG_` or `TERRAGRUNT_` prefix, that keyhost
-/// removes. They would select other units, hide the `init` call, or change the backend.
+/// removes.
 const IGNORED_SETTINGS: [&str; 10] = [
+    // These would select other units.
     "ALL",
-    "BACKEND_BOOTSTRAP",
     "FILTER",
     "FILTER_AFFECTED",
     "FILTERS_FILE",
     "GRAPH",
-    "NO_AUTO_INIT",
     "NO_STACK_GENERATE",
-    "PROVIDER_CACHE",
     "WORKING_DIR",
+    // These would hide the `init` call.
+    "NO_AUTO_INIT",
+    "PROVIDER_CACHE",
+    // This would change the backend.
+    "BACKEND_BOOTSTRAP",
 ];
 
 const FIND: [&str; 4] = ["find", "--json", "--include", "--no-filters-file"];
 
+/// The maximum number of lines that an error quotes from Terragrunt.
 const MAXIMUM_LINES: usize = 4;
 
 /// The size limit for the Terragrunt files that keyhost reads.
@@ -73,6 +82,8 @@ pub(crate) struct Rendered {
     /// The unit's `source`, if that is a local directory.
     pub(crate) source: Option<PathBuf>,
     program: OsString,
+    /// The `config` of a `remote_state` block for S3. With it, `status` checks whether Terragrunt
+    /// would find unencrypted outputs in the bucket.
     bucket: Option<Value>,
 }
 
@@ -83,6 +94,7 @@ pub(crate) struct Listed {
     pub(crate) path: PathBuf,
     pub(crate) include: BTreeMap<String, PathBuf>,
     pub(crate) dependencies: Vec<PathBuf>,
+    /// The files that the unit's configuration reads.
     pub(crate) reading: Vec<PathBuf>,
 }
 
@@ -139,9 +151,11 @@ impl<'a> Terragrunt<'a> {
         }))
     }
 
-    /// Lists these units below `top` with their dependencies, but omits any whose path could be
-    /// taken for a filter expression. Other units may run commands, so they are evaluated only if
-    /// one of these depends on them.
+    /// Lists these units below `top` with their dependencies. Other units may run commands, so they
+    /// are evaluated only if one of these depends on them.
+    ///
+    /// A unit whose path could be taken for a filter expression is omitted. The caller treats its
+    /// dependencies as unknown.
     pub(crate) fn list<'p>(
         &self,
         top: &Path,
@@ -201,11 +215,14 @@ impl<'a> Terragrunt<'a> {
             fs::canonicalize(self.directory.join(path)).ok()
         });
 
+        // As in Terragrunt, the environment overrides the unit's `terraform_binary`.
         let program = match config["terraform_binary"].as_str() {
             Some(own) if !own.is_empty() && named.is_none() => OsString::from(own),
             _ => program,
         };
-        let program = if Path::new(&program).components().count() > 1 {
+        // A relative path starts in the unit, but `tofu` will run in other directories.
+        let is_path = Path::new(&program).components().count() > 1;
+        let program = if is_path {
             canonical(&self.directory).join(program).into()
         } else {
             program
@@ -226,6 +243,7 @@ impl<'a> Terragrunt<'a> {
             return Ok(false);
         }
 
+        // This text also matches the start of `terragrunt.hcl.json`.
         let directory = self.directory.display();
         let own = format!("{UNKNOWN_VARIABLE} {directory}/terragrunt.hcl");
         if render.failed_with(&own) && render.failed_with(NO_VALUES) {
@@ -250,6 +268,9 @@ impl<'a> Terragrunt<'a> {
     }
 
     /// Has Terragrunt prepare a unit. Returns its working directory, and how `tofu` runs there.
+    ///
+    /// If a plain `init` does not reach the final call, there is one retry, in the [`RelayMode`]
+    /// that suits the outcome. A unit that would need two of those modes fails.
     pub(crate) fn prepare(
         &self,
         rendered: &Rendered,
@@ -263,7 +284,8 @@ impl<'a> Terragrunt<'a> {
             Some(_) => None,
             None if finished.failed_with(NO_OUTPUTS) => Some(RelayMode::Plan),
             None if finished.failed_with(NOT_INITIALIZED) => Some(RelayMode::InitWithDependencies),
-            None => finished.succeeded.then_some(RelayMode::Exec),
+            None if finished.succeeded => Some(RelayMode::Exec),
+            None => None,
         };
         if let Some(mode) = retry {
             result = run(mode)?;
@@ -282,11 +304,12 @@ impl<'a> Terragrunt<'a> {
     }
 
     /// Runs Terragrunt with a stand-in for `tofu`, which relays each call to this process.
+    ///
+    /// Only `output` gets a real response, because Terragrunt needs the outputs of dependencies.
+    /// Every other call succeeds without output and does nothing, so that Terragrunt carries on.
     fn relayed(&self, mode: RelayMode, program: &OsStr, outputs: &Outputs) -> Result<Relayed> {
-        let relay = Relay::new(
-            &self.runner.encryption,
-            mode == RelayMode::InitWithDependencies,
-        )?;
+        let relays_only_final_call = mode == RelayMode::InitWithDependencies;
+        let relay = Relay::new(&self.runner.encryption, relays_only_final_call)?;
         let mut command = self.relayed_command(mode, program, &relay.program())?;
 
         let mut inits = BTreeMap::new();
@@ -294,6 +317,7 @@ impl<'a> Terragrunt<'a> {
         let mut prepared = None;
         let mut cause = None;
         let finished = relay.run(&mut command, |call| {
+            // The arguments of `init` hold the backend settings for later calls in its directory.
             if call.command.words().first() == Some(&"init") {
                 inits.insert(call.directory.clone(), call.command.clone());
                 let marker = call.directory.join(INIT_REQUIRED);
@@ -311,9 +335,12 @@ impl<'a> Terragrunt<'a> {
             if call.is_final {
                 prepared = Some((call.directory, launch));
             } else if call.command.words().first() == Some(&"output") {
-                return outputs
-                    .read(self.runner, &call, launch)
-                    .map_err(|error| failure(cause.insert(error)));
+                return outputs.read(self.runner, &call, launch).map_err(|error| {
+                    // Terragrunt gets only the text. The error itself is kept for the user.
+                    let response = failure(&error);
+                    cause = Some(error);
+                    response
+                });
             }
             Ok(Payload::default())
         });
@@ -361,6 +388,7 @@ impl<'a> Terragrunt<'a> {
         Ok(command)
     }
 
+    /// A Terragrunt command in this directory, under which any real `tofu` can only read states.
     fn command(&self, subcommand: &[&str]) -> Result<Command> {
         let runner = self.runner;
         let agent = runner.agent();
@@ -384,8 +412,11 @@ impl<'a> Terragrunt<'a> {
 
         let mut command = command::terragrunt(&environment, &self.directory);
         runner.connect_to_agent(&mut command, &encryption, &unit, &self.directory)?;
+        // Without `PWD`, Terragrunt would see its directory with the symbolic links resolved.
         command.env("PWD", &self.directory);
         start_quickly(&mut command);
+
+        // A `.terragrunt-filters` file could hide units.
         command
             .env("TG_NO_FILTERS_FILE", "true")
             .args(subcommand)
@@ -395,6 +426,7 @@ impl<'a> Terragrunt<'a> {
     }
 
     fn error(&self, finished: &Finished, summary: &'static str) -> Error {
+        // keyhost needs Terragrunt 1.0, but spends a process on that check only after a failure.
         if let Some(line) = outdated_version() {
             return TofuError::OldTerragrunt(line).into();
         }
@@ -479,14 +511,16 @@ fn shorten(diagnostic: &str) -> String {
 pub(crate) struct Outputs(Mutex<BTreeMap<String, Payload>>);
 
 impl Outputs {
-    /// Responds to a call of `tofu output -json`.
+    /// Responds to a call of `tofu output -json`, by reading the dependency's state.
     pub(super) fn read(&self, runner: &Runner<'_>, call: &Call, launch: Launch) -> Result<Payload> {
         let lookup = &runner.agent().resolver.lookup;
         let caller = Caller::new(&call.environment, &call.directory).running(call.command.clone());
         let mut site = Site::of(lookup, &caller)?;
 
         // keyhost's stand-in for `tofu` intercepted Terragrunt's `init` call, so no backend was
-        // saved. Evaluate the backend from that call's arguments instead.
+        // saved. Evaluate the backend from that call's arguments alone, without a declaration from
+        // a `states` block. Which declared `var_files` apply depends on the backend, so redo that
+        // too.
         if let Some(init) = &launch.init {
             let module = site::ModuleInputs {
                 source: site.source(),
@@ -507,7 +541,8 @@ impl Outputs {
         let key = format!("{place} {workspace} {:?}", backend.settings);
 
         // Cached outputs are not used for a partial backend, because the environment supplies its
-        // missing settings and can differ between units.
+        // missing settings and can differ between units. Caching its outputs does no harm, because
+        // a backend that has those settings has another `key`.
         if backend.missing.is_none()
             && let Some(outputs) = lock(&self.0).get(&key)
         {

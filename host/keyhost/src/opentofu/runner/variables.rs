@@ -1,4 +1,12 @@
 //! Passes keyhost's variables on to a `tofu` that reads the module's own files.
+//!
+//! keyhost runs such a `tofu` to confirm a saved backend, and to migrate from or to a `method` of
+//! the module. The backend and the method may use variables. With their defaults, `tofu` could open
+//! another state, or encrypt with another key, than in the user's own commands.
+//!
+//! So `tofu` gets the values that it would not find itself: see [`given_values`]. It gets a secret
+//! one only if it evaluates that variable, because these commands never plan the module's
+//! resources.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -8,7 +16,7 @@ use std::path::Path;
 use keyhost_config::backend::BackendBlock;
 use keyhost_config::inputs::Inputs;
 use keyhost_config::module_values::{VariableRoles, own_values, values};
-use keyhost_config::workspace;
+use keyhost_config::{Config, Context, workspace};
 use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text::{Redactions, sanitize};
 use serde_json::{Map, Value};
@@ -38,6 +46,7 @@ pub(super) struct Variables {
 impl Variables {
     /// Writes all values that are not secret, and the secret ones that `tofu` evaluates.
     pub(super) fn of(module: &Module<'_>) -> Result<Self> {
+        // The values belong to the backend location, and serve all of its workspaces.
         let unit = module.unit(workspace::DEFAULT)?;
         let inputs = module.launch.environment.inputs();
         let mut values = given_values(module)?;
@@ -49,10 +58,14 @@ impl Variables {
         let evaluated = evaluated_variables(&unit.site.working, &roles, &module.runner.migration);
         values.retain(|name, _| !is_secret(name) || evaluated.contains(name));
 
+        // Only here does the module's own method encrypt, so that a wrong default gives a wrong
+        // key.
         if module.runs_in_place() && matches!(module.runner.migration, Migration::To(_)) {
             check_defaults(module, &values)?;
         }
 
+        // `tofu` finds these values itself, in the module's files and in `TF_VAR_…`. They are read
+        // only to be redacted.
         let own = own_values(&unit.site.working, &inputs).unwrap_or_default();
         let inherited: Map<_, _> = inputs
             .module_environment
@@ -126,68 +139,89 @@ fn write(values: &Map<String, Value>) -> Result<Option<TempDir>> {
     Ok(Some(directory))
 }
 
-/// The values that `tofu` would not find itself, from the lowest precedence to the highest.
+/// The values that `tofu` would not find itself. A later source overrides an earlier one:
+///
+/// 1. `-var` and `-var-file` in `TF_CLI_ARGS…`, and in Terragrunt's arguments for `init`.
+/// 2. [keyhost's own inputs](keyhost_inputs).
+/// 3. The `var_files` that a `states` block declares for the location.
 fn given_values(module: &Module<'_>) -> Result<Map<String, Value>> {
     let site = &module.location.site;
     let unit = module.unit(workspace::DEFAULT)?;
     let config = &unit.loaded.config;
+    // A fork shares the files that were already read, because a pipe can be read only once.
     let context = &config.context().fork();
 
     let mut all = Map::new();
-    let mut add = |inputs: Inputs, is_for_keyhost: bool| -> Result<()> {
-        let mut names: BTreeSet<_> = inputs
-            .environment
-            .iter()
-            .chain(&inputs.values)
-            .map(|(name, _)| name.clone())
-            .collect();
-        for path in &inputs.files {
-            names.extend(context.variables_in(path)?);
-        }
-
-        // A variable with a `command` or `file` is unrelated to the module's of that name.
-        names.retain(|name| !is_for_keyhost || config.variable_source(name).is_none());
+    let mut add = |inputs: &Inputs, names: BTreeSet<String>| -> Result<()> {
         if !names.is_empty() {
-            all.extend(values(&site.working, context, &inputs, &names)?);
+            all.extend(values(&site.working, context, inputs, &names)?);
         }
         Ok(())
     };
 
-    // The command runs without `TF_CLI_ARGS…`, so it lacks the variables in them.
-    let inherited = ["plan", "apply", "init"]
+    // keyhost runs `tofu` without `TF_CLI_ARGS…`, so it lacks the variables that the user's usual
+    // commands get from there.
+    let usual_commands = ["plan", "apply", "init"]
         .map(|name| CommandLine::new(vec![name.to_owned()], &module.launch.environment));
-    for init in inherited.iter().chain(&module.launch.init) {
-        let module = site::ModuleInputs {
+    for command in usual_commands.iter().chain(&module.launch.init) {
+        let module_inputs = site::ModuleInputs {
             source: site.source(),
             working: &site.working,
             context,
             inputs: &Inputs::default(),
-            init,
+            init: command,
         };
-        add(module.backend_inputs(&Default::default()), false)?;
+        let options = module_inputs.backend_inputs(&Default::default());
+        add(&options, names_in(&options, context)?)?;
     }
 
-    let mut own = module.runner.agent().resolver.loader.inputs.clone();
-    own.module_environment.clear();
-    // `KEYHOST_VAR_…` is also the way to give keyhost another passphrase than `tofu`.
-    own.environment.retain(|(name, _)| {
-        config.has_variable(name)
-            && config.sensitive_variables().all(|other| other != name)
-            && !inherits(module, name)
-    });
-    add(own, true)?;
+    let own = keyhost_inputs(module, config);
+    let mut names = names_in(&own, context)?;
+    // A variable with a `command` or `file` is unrelated to the module's of that name.
+    names.retain(|name| config.variable_source(name).is_none());
+    add(&own, names)?;
 
     let declared = Inputs {
         files: site.variables.files.clone(),
         ..Inputs::default()
     };
-    add(declared, false)?;
+    add(&declared, names_in(&declared, context)?)?;
 
     Ok(all)
 }
 
-/// Reports the variables that select the new key, but were not given. The user's own commands
-/// may pass other values, and certainly do if other locations or an enclosing `exec` have one.
+/// keyhost's `--var` and `--var-file`, and those of its `KEYHOST_VAR_…` that suit `tofu` too.
+fn keyhost_inputs(module: &Module<'_>, config: &Config) -> Inputs {
+    let mut inputs = module.runner.agent().resolver.loader.inputs.clone();
+    // These are the `TF_VAR_…` values, which `tofu` reads itself.
+    inputs.module_environment.clear();
+
+    // `KEYHOST_VAR_…` is meant for the variables of `keyhost.hcl`. It is also the way to give
+    // keyhost another value than `tofu`, such as another passphrase. So it is not passed on for a
+    // sensitive variable, or if `tofu` has its own `TF_VAR_…`.
+    inputs.environment.retain(|(name, _)| {
+        config.has_variable(name)
+            && config.sensitive_variables().all(|other| other != name)
+            && !has_tf_var(module, name)
+    });
+    inputs
+}
+
+/// The variables that `inputs` set, other than through `TF_VAR_…`.
+fn names_in(inputs: &Inputs, context: &Context) -> Result<BTreeSet<String>> {
+    let assignments = inputs.environment.iter().chain(&inputs.values);
+    let mut names: BTreeSet<_> = assignments.map(|(name, _)| name.clone()).collect();
+    for path in &inputs.files {
+        names.extend(context.variables_in(path)?);
+    }
+    Ok(names)
+}
+
+/// Warns about each variable of the module's `encryption` block that was given no value, because
+/// the user's own commands may pass one.
+///
+/// Fails instead if the variable is known to need a value: the `var_files` of other locations set
+/// it, or an enclosing `exec` was given it and hides it from this process.
 fn check_defaults(module: &Module<'_>, values: &Map<String, Value>) -> Result<()> {
     let site = &module.location.site;
     let agent = module.runner.agent();
@@ -197,21 +231,22 @@ fn check_defaults(module: &Module<'_>, values: &Map<String, Value>) -> Result<()
         .enclosing
         .iter()
         .flat_map(|enclosing| &enclosing.variables);
-    let doubtful: BTreeSet<_> = site.variables.undeclared.iter().chain(enclosing).collect();
+    let needing_value: BTreeSet<_> = site.variables.undeclared.iter().chain(enclosing).collect();
 
     let used = match VariableRoles::read(&site.working, &module.launch.environment.inputs()) {
-        Err(_) if doubtful.is_empty() => return Ok(()),
+        // A module that keyhost cannot parse is left to `tofu`, unless a value may be missing.
+        Err(_) if needing_value.is_empty() => return Ok(()),
         roles => roles?.encryption,
     };
 
     for name in &used {
-        if values.contains_key(name) || inherits(module, name) {
+        if values.contains_key(name) || has_tf_var(module, name) {
             continue;
         }
 
-        let is_doubtful = doubtful.contains(name);
+        let needs_value = needing_value.contains(name);
         let name = sanitize(name);
-        if is_doubtful {
+        if needs_value {
             return Err(failure(message!(
                 "the module's `encryption` block uses the variable {name}, whose value for this state is unknown",
                 help = "declare this location with its `var_files` in the `states` block"
@@ -228,7 +263,7 @@ fn check_defaults(module: &Module<'_>, values: &Map<String, Value>) -> Result<()
     Ok(())
 }
 
-fn inherits(module: &Module<'_>, variable: &str) -> bool {
+fn has_tf_var(module: &Module<'_>, variable: &str) -> bool {
     let name = format!("TF_VAR_{variable}");
     module.launch.environment.get(&name).is_some()
 }

@@ -1,4 +1,11 @@
 //! Initializes a module's backend, and confirms that `tofu` uses the intended location.
+//!
+//! A `.terraform` left by another branch, or a wrapper of `tofu` that adds arguments, can lead to
+//! another state, which `rekey` would then encrypt with this module's key. So keyhost checks the
+//! *saved backend*: the settings that a `tofu init` has recorded in its data directory.
+//!
+//! The [parent module](super) describes where `tofu` runs: in a scratch module, a mirror or in
+//! place.
 
 use std::process::Stdio;
 
@@ -20,27 +27,34 @@ impl Module<'_> {
     /// Fails if the `backend` block has changed since `tofu init`. Only `tofu` can detect that, so
     /// this runs `tofu workspace list` in the module.
     pub(super) fn confirm_saved_backend(&self) -> Result<()> {
-        // The module's own values come first, because `tofu init` may not have had keyhost's.
-        let result = self.open_saved_backend(&self.variables);
-        if result.is_ok() || self.runs_in_place() {
-            return result;
+        // In place, `self.variables` already has keyhost's values, so nothing else can be tried.
+        if self.runs_in_place() {
+            return self.try_saved_backend(&self.variables);
         }
-        self.open_saved_backend(&Variables::of(self)?)
+
+        // Otherwise `self.variables` passes none, so the module's own values apply. They come
+        // first, because the user's `tofu init` may not have had keyhost's.
+        self.try_saved_backend(&self.variables)
+            .or_else(|_| self.try_saved_backend(&Variables::of(self)?))
     }
 
-    pub(super) fn open_saved_backend(&self, variables: &Variables) -> Result<()> {
+    /// Fails unless `tofu`, in the real module and with these variables, accepts the saved backend.
+    pub(super) fn try_saved_backend(&self, variables: &Variables) -> Result<()> {
         let site = &self.location.site;
         let workspace = workspace::DEFAULT;
         let mut command = self.command_in(None, workspace, self.read_only())?;
         command.args(LIST_WORKSPACES).args(variables.option());
 
         let list = process::run(&mut command, Stdio::null())?.redacting(&variables.secrets);
+        // This fails if a wrapper has redirected the command.
         self.take_refusals(&site.working, workspace)?;
 
         if list.failed_with(NOT_INITIALIZED) {
             let location = site.backend.describe(workspace, &self.launch.environment);
             return Err(UnitError::StaleBackend { location }.into());
         }
+
+        // `tofu` reports these two errors only after it has accepted the backend.
         if list.succeeded || list.failed_with(NO_WORKSPACES) || list.failed_with_any(&NO_PROVIDERS)
         {
             return Ok(());
@@ -50,6 +64,8 @@ impl Module<'_> {
             .into())
     }
 
+    /// Tells the user if keyhost did not use the saved credentials. Call it after a failure, which
+    /// that may explain.
     pub(super) fn warn_if_unconfirmed(&self) {
         if let Some(unconfirmed) = &self.unconfirmed {
             self.runner.agent().warn(unconfirmed);
@@ -61,6 +77,8 @@ impl Module<'_> {
             return self.initialize_in_place();
         };
 
+        // `init` downloads the default state anyway, so with keys it saves `status` a second
+        // download. If the keys are of no use or unavailable, a plain `init` follows.
         if keys == InitKeys::ReadOnly
             && let Some(init) = self.init_with_keys(scratch)
         {
@@ -80,10 +98,13 @@ impl Module<'_> {
     fn check_scratch_backend(&self, scratch: &Scratch, init: &Finished) -> Result<()> {
         match scratch.saved_backend() {
             None => {
+                // Missing credentials or another version of `tofu` may explain the failure.
                 self.warn_if_unconfirmed();
                 warn_about_other_version(self);
                 Err(init.error("tofu failed to configure the backend").into())
             }
+            // A mirror must have exactly its temporary backend, or a write could reach the real
+            // state.
             Some(saved) if scratch.is_mirror && !saved.covers(&self.location.site.backend) => {
                 let cause = message!(
                     "an override file of the module, or a wrapper of tofu, replaces the temporary backend",
@@ -97,13 +118,13 @@ impl Module<'_> {
 
     fn initialize_in_place(&self) -> Result<()> {
         let site = &self.location.site;
-        if site
-            .backend
-            .covers(&Backend::current(&self.launch.environment, &site.working))
-        {
+        let current = Backend::current(&self.launch.environment, &site.working);
+        // `covers` means that both have the same states.
+        if site.backend.covers(&current) {
             return Ok(());
         }
 
+        // keyhost initializes only a Terragrunt unit, by repeating Terragrunt's own `init`.
         let arguments = self.launch.init.as_ref().ok_or(TofuError::NotInitialized)?;
         let arguments: Vec<_> = arguments.arguments().iter().map(String::as_str).collect();
         let mut command = self.command(workspace::DEFAULT, &self.read_only(), &arguments)?;
@@ -115,11 +136,11 @@ impl Module<'_> {
         self.check_backend(&Backend::current(&self.launch.environment, &site.working))
     }
 
-    /// Fails unless `tofu init` saved this location. A wrapper may add settings, such as
-    /// credentials, because it adds them to the user's commands too.
+    /// Fails unless `tofu init` saved every setting of this location. Unlike `covers`, this lets a
+    /// wrapper add settings, because it adds them to the user's commands too.
     fn check_backend(&self, saved: &Backend) -> Result<()> {
         if !self.location.site.backend.is_part_of(saved) {
-            return Err(self.overridden("the backend, perhaps with TF_CLI_ARGS_init"));
+            return Err(self.wrapper_error("the backend, perhaps with TF_CLI_ARGS_init"));
         }
         Ok(())
     }

@@ -1,4 +1,11 @@
 //! Runs `tofu` on one state, and collects what the agent saw of it.
+//!
+//! `tofu` does not say which key decrypted a state, and its errors can quote text from a forged
+//! one. But it asks keyhost's agent to decrypt, and the agent records each request in its
+//! *journal*. An [`Observed`] combines the process's result with those records.
+//!
+//! A failed `tofu` is not an error here, because the state may just be missing or unencrypted. The
+//! caller must examine the `Observed`.
 
 use std::fs;
 use std::process::{Command, Stdio};
@@ -32,7 +39,7 @@ const MAXIMUM_LOCK_DELAY: Duration = Duration::from_secs(8);
 const SMALL_STATE: u64 = 1 << 20;
 
 impl Module<'_> {
-    /// Reads a state without writing it. Fails if it is damaged.
+    /// Reads a state without writing it. Like [`Self::observe`], and also fails if it is damaged.
     pub(crate) fn read(&self, workspace: &str, encryption: &Encryption) -> Result<Observed> {
         let read = self.observe(
             workspace,
@@ -40,7 +47,8 @@ impl Module<'_> {
             &["state", "list", "-no-color"],
             self.lock_timeout,
         )?;
-        // The holder of a lock may be in the middle of a write.
+        // A state that reached the agent could be parsed. A locked one may only look damaged,
+        // because the holder of the lock is in the middle of a write.
         if read.process.succeeded || read.reached_agent() || read.process.was_locked() {
             return Ok(read);
         }
@@ -78,6 +86,8 @@ impl Module<'_> {
             .into())
     }
 
+    /// Runs `tofu` with `arguments` on a workspace's state, and waits up to `lock_timeout` for its
+    /// lock. Fails if the result would mislead, but not merely because `tofu` failed.
     pub(crate) fn observe(
         &self,
         workspace: &str,
@@ -91,6 +101,10 @@ impl Module<'_> {
         }
 
         let mut observed = self.collect(process, workspace, encryption)?;
+
+        // The real module is not initialized for this location, so keyhost left out the migration's
+        // method, in case the state was already migrated. It was not, so the user has to
+        // initialize.
         let is_unreadable = observed.failure.is_some() || observed.has_unencrypted_state();
         if self.runner.has_dropped_migration && is_unreadable {
             return Err(TofuError::NotInitialized.into());
@@ -99,6 +113,8 @@ impl Module<'_> {
         if !observed.process.succeeded {
             self.check_failed_read(&observed)?;
         }
+        // A neighbour is a module in the repository that does not use keyhost. The usual advice to
+        // encrypt its state would make it unreadable there.
         if observed.has_unencrypted_state() && self.is_neighbour() {
             observed.instead_of_migration = Some(neighbour::advice(self.location.site.source()));
         }
@@ -114,6 +130,7 @@ impl Module<'_> {
     ) -> Result<Observed> {
         let mut observed = Observed {
             process: process.redacting(self.secrets()),
+            // `tofu` runs these two kinds of method itself, without calling the agent.
             has_other_method: matches!(
                 encryption.migration.method(),
                 Some(OtherMethod::OpenTofu | OtherMethod::Module(_))
@@ -126,6 +143,8 @@ impl Module<'_> {
         };
 
         let journal = &self.runner.agent().journal;
+        // `tofu` may read the state several times, and the latest event of each kind is kept. A key
+        // provider that finds no metadata of its own reports an empty set, which says nothing.
         for event in journal.take_events_of(&self.directory(), workspace) {
             if event.target != TargetName::State {
                 continue;
@@ -144,12 +163,14 @@ impl Module<'_> {
         Ok(observed)
     }
 
-    /// Keeps a failed read from counting as "no state", because a server may hide a state from a
-    /// client that lacks the saved credentials. A backend that lists other workspaces does not.
+    /// Keeps a failed read from counting as "no state" if keyhost could not use the credentials
+    /// that `tofu init` saved. An `http` backend, for example, may respond with 404 to a client
+    /// without any.
     fn check_failed_read(&self, read: &Observed) -> Result<()> {
         let Some(unconfirmed) = &self.unconfirmed else {
             return Ok(());
         };
+        // The backend has returned a state.
         if read.reached_agent() || read.has_unencrypted_state() {
             return Ok(());
         }
@@ -158,6 +179,7 @@ impl Module<'_> {
             return Ok(());
         }
 
+        // A backend that shows this client other workspaces is not hiding states from it.
         if self.lists_other_workspaces()? {
             return Ok(());
         }
@@ -192,13 +214,14 @@ impl Module<'_> {
         let journal = &self.runner.agent().journal;
         let mut wait = LockWait::new(self, workspace, lock_timeout);
         let mut delay = FIRST_LOCK_DELAY;
-        let mut is_repeated = false;
+        let mut has_retried_interrupt = false;
         loop {
+            // Discard the records of any earlier command or attempt.
             journal.take_events_of(&self.directory(), workspace);
             self.take_refusals(&self.directory(), workspace)?;
 
-            // Other commands may write the state, and a broken pipe could kill them midway if this
-            // process died first.
+            // Only these two commands print data that callers need. Others may write the state, and
+            // a broken pipe could kill them midway if this process died first.
             let stdout = match arguments {
                 ["output", ..] | ["state", "pull", ..] => Stdio::piped(),
                 _ => Stdio::null(),
@@ -208,8 +231,8 @@ impl Module<'_> {
             // Ctrl-C reaches the whole process group, but work on a state that has already begun
             // must finish, so an interrupted command is retried once. A separate process group is
             // not an option, because `tofu` could not prompt for a backend's credentials there.
-            if process.was_interrupted() && !is_repeated {
-                is_repeated = true;
+            if process.was_interrupted() && !has_retried_interrupt {
+                has_retried_interrupt = true;
                 continue;
             }
 
@@ -242,7 +265,8 @@ impl Module<'_> {
             .state_size
     }
 
-    /// Fails if the program has run in a workspace without calling the agent.
+    /// Fails if the agent has had no request for this workspace. Call it after running `tofu`, to
+    /// detect a program that ignores `TF_ENCRYPTION`.
     pub(crate) fn require_key_request(&self, workspace: &str) -> Result<()> {
         let key = (self.directory(), workspace.to_owned());
         if !lock(&self.runner.agent().journal.activity).contains_key(&key) {

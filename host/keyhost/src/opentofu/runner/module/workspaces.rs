@@ -1,4 +1,15 @@
 //! Lists a location's workspaces, and notices a declared location that has no state.
+//!
+//! A mistyped location in a `states` block looks like an empty one, so `rekey` would miss the real
+//! state. keyhost reports that as a [`Gap`]: evidence that it may have missed a state. A command
+//! takes three steps to find it:
+//!
+//! 1. [`Module::list_workspaces`] starts tracking, unless the list itself shows a state.
+//! 2. [`Module::note_empty`] records each workspace that turns out to have no state.
+//! 3. [`Module::take_empty_gap`] returns the gap once all workspaces are recorded.
+//!
+//! A *wildcard* is a `*` in a declared setting, as in `key=*/app.tfstate`. The user probably meant
+//! a pattern, but it is an ordinary character there, and stays in the location's name.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -43,9 +54,9 @@ impl Module<'_> {
     /// Like [`Module::workspaces`], but returns the gap of an incomplete list or an absent state.
     pub(crate) fn list_workspaces(&self) -> Result<(Vec<String>, Option<Gap>)> {
         let default = vec![workspace::DEFAULT.to_owned()];
-        let directory = self.location.site.backend.workspace_directory();
-        let listing = match directory.map(Path::try_exists) {
-            // The local backend's other workspaces are entries of that directory.
+        let local_directory = self.location.site.backend.workspace_directory();
+        let listing = match local_directory.map(Path::try_exists) {
+            // The local backend keeps its other workspaces in that directory, so there are none.
             Some(Ok(false)) => Some(WorkspaceList {
                 names: default.clone(),
                 is_denied: false,
@@ -53,13 +64,15 @@ impl Module<'_> {
             _ => self.ask_for_workspaces()?,
         };
         let Some(list) = listing else {
-            self.expect_state();
+            self.track_empty_workspaces();
             return Ok((default, self.location.gap.clone()));
         };
 
-        // A remote backend lists another workspace only if that has a state.
-        if directory.is_some() || list.names.len() == 1 && !list.is_denied {
-            self.expect_state();
+        // A remote backend lists another workspace only if that has a state, and a denied listing
+        // may hide one. A local workspace is only a directory, which proves nothing.
+        let has_only_default = list.names.len() == 1 && !list.is_denied;
+        if local_directory.is_some() || has_only_default {
+            self.track_empty_workspaces();
         }
 
         let mut names = list.names;
@@ -69,6 +82,7 @@ impl Module<'_> {
             }
         }
 
+        // If the bucket cannot be listed, the user has to declare the workspaces.
         let gap = if list.is_denied && self.location.workspaces.is_empty() {
             Some(Gap::new(
                 self.location.site.source(),
@@ -80,11 +94,12 @@ impl Module<'_> {
         Ok((names, gap))
     }
 
-    /// A declared location should have a state. A missing local state has a gap of its own, unless a
-    /// wildcard explains it.
-    fn expect_state(&self) {
+    /// Turns on [`Self::note_empty`] for a declared location, which should have a state. A missing
+    /// local state has a gap of its own, so it is tracked only if a wildcard explains it.
+    fn track_empty_workspaces(&self) {
         let location = &self.location;
-        if location.has_wildcard || location.is_declared && !location.site.backend.is_local() {
+        let is_declared_remote = location.is_declared && !location.site.backend.is_local();
+        if location.has_wildcard || is_declared_remote {
             *lock(&self.empty) = Some(BTreeSet::new());
         }
     }
@@ -109,8 +124,9 @@ impl Module<'_> {
         Some(Gap::new(self.location.site.source(), sign))
     }
 
-    /// Those of `workspaces` whose state would show that the location is declared correctly. A
-    /// setting with a `*`, such as `workspace_dir`, may apply to only some of them.
+    /// Those of `workspaces` whose state would show that the location is declared correctly, for
+    /// [`Self::take_empty_gap`]. With a wildcard, only the states that it affects can show that: a
+    /// `*` in `workspace_dir`, for example, does not affect the default workspace.
     pub(crate) fn telling_workspaces(&self, workspaces: &[String]) -> Vec<String> {
         workspaces
             .iter()
@@ -119,7 +135,8 @@ impl Module<'_> {
             .collect()
     }
 
-    /// The gap of a `*` that is in the location of none of the `listed` workspaces.
+    /// The gap of a wildcard that affects none of the `listed` workspaces, and so has matched
+    /// nothing.
     pub(crate) fn wildcard_gap(&self, listed: &[String]) -> Option<Gap> {
         if !self.location.has_wildcard || !self.telling_workspaces(listed).is_empty() {
             return None;
@@ -137,7 +154,8 @@ impl Module<'_> {
         Ok(listed.is_some_and(|list| list.names.len() > 1))
     }
 
-    /// Returns `None` if the backend does not support workspaces.
+    /// Runs `tofu workspace list`. Returns `None` if the backend does not support workspaces, which
+    /// the agent remembers, to save a process for each similar backend.
     fn ask_for_workspaces(&self) -> Result<Option<WorkspaceList>> {
         let known = &self.runner.agent().without_workspaces;
         let backend_type = self.backend_type();
@@ -146,6 +164,9 @@ impl Module<'_> {
         }
 
         let mut command = self.backend_command(&LIST_WORKSPACES)?;
+        // If the `s3` backend may not list its bucket, it reports only the default workspace, and
+        // shows the denial only in its debug log. That log goes into the scratch module's private
+        // directory, and is deleted with it.
         let log = match &self.scratch {
             Some(scratch) if self.location.site.backend.kind == "s3" => Some(scratch.log()),
             _ => None,
@@ -186,6 +207,7 @@ impl Module<'_> {
         let selected = self.launch.environment.workspace(&site.working);
 
         let mut names = self.location.workspaces.clone();
+        // The `s3` backend hides a denied listing, which would omit even the selected workspace.
         if site.backend.kind == "s3" && selected != workspace::DEFAULT {
             names.push(selected);
         }
