@@ -1,12 +1,18 @@
-//! Records in a plan which `var_files` selected its key.
+//! Records in a saved plan which `var_files` selected the key, to detect a plan of another
+//! location.
 //!
-//! `tofu` applies a saved plan to the backend that the plan names, but keyhost selects the key for the
-//! backend that the module is initialized with. The record is not authenticated, so it can only
-//! cause a refusal.
+//! A *location* is one set of backend settings. A module can have several, such as `dev` and
+//! `prod`, each with its own `var_files` that select its key. `tofu` applies a saved plan to the
+//! location that the plan names, but keyhost selects the key for the one that the module is
+//! initialized with. If the user plans for `prod`, initializes `dev` and then applies the plan, the
+//! state of `prod` would get the key of `dev`.
 //!
-//! Usually, decrypting the plan shows that it belongs to this location. The record decides where
-//! that proves nothing: with an opaque provider, with a recovery identity, or if all locations
-//! share the key for plans.
+//! So [`record`] adds the files' names to the plan's metadata, and [`mismatch`] compares them at
+//! the apply. The record is not authenticated, so it can only cause a refusal.
+//!
+//! `key_check::verdict` ignores a mismatch if decrypting the plan proves that the key is right. It
+//! proves nothing if all locations share the key for plans, if a recovery identity decrypts it, or
+//! if the provider is *opaque*: a program or service that may find the key from the ciphertext.
 
 use std::path::Path;
 
@@ -33,16 +39,23 @@ const MAXIMUM_SHOWN_LENGTH: usize = 200;
 
 /// What selects the key of a backend location.
 #[derive(PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Record {
-    /// The files that set a variable of the key, relative to the module.
+pub(super) struct LocationRecord {
+    /// The files that set a variable of the key, relative to the module. Their order counts, as a
+    /// later file overrides an earlier one.
     var_files: Vec<String>,
 }
 
-impl Record {
-    /// `None` unless the key of the module's states depends on their location.
+impl LocationRecord {
+    /// The record for the location of `site`, or `None` if the key is the same in all locations.
+    ///
+    /// It describes the key of the state, not of the plan, because applying the plan writes the
+    /// state.
     fn of_site(providers: &KeyProviders<'_>, lookup: &Lookup, site: &Site) -> Option<Self> {
         let address = writer(providers, &TargetName::State)?;
         let variables = selection::of(providers, &[address]).variables;
+
+        // The fork keeps these files out of the configuration's own check for changed files. A file
+        // that cannot be read counts as setting no variable.
         let context = providers.config.context().fork();
         let selects_key = |file: &Path| {
             let names = context.variables_in(file).unwrap_or_default();
@@ -63,7 +76,8 @@ impl Record {
             })
             .collect();
 
-        // This location may use a default that the files of another one replace.
+        // This location may use a default that the files of another one replace. An error in the
+        // declarations has already been reported by `Site::of`, which reads them too.
         let declared = lookup.declared(module).ok()?.locations;
         let mut all_files = declared.iter().flat_map(|location| &location.var_files);
         let depends_on_location =
@@ -73,7 +87,9 @@ impl Record {
 
     /// The record in the saved plan that the caller applies. Plans of earlier releases have none.
     pub(super) fn of_plan(caller: &Caller) -> Option<Self> {
-        let (stored, _) = unwrap(saved_plan(caller.directory(), &caller.command)?.metadata);
+        let plan = saved_plan(caller.directory(), &caller.command)?;
+        // `tofu` wraps an external provider's metadata in an entry of its own.
+        let (stored, _wrapping) = unwrap(plan.metadata);
         serde_json::from_str(stored.get(LOCATION_KEY)?).ok()
     }
 
@@ -94,7 +110,7 @@ pub(super) fn record(
     site: &Site,
     metadata: &mut StoredMetadata,
 ) {
-    if let Some(record) = Record::of_site(providers, lookup, site) {
+    if let Some(record) = LocationRecord::of_site(providers, lookup, site) {
         // A key provider's own entry must survive, even if its alias is this name.
         metadata
             .entry(LOCATION_KEY.to_owned())
@@ -102,7 +118,8 @@ pub(super) fn record(
     }
 }
 
-/// The error for a caller that applies a plan which was saved with other `var_files` than `site` has.
+/// Describes the mismatch if the caller applies a plan that was saved with other `var_files` than
+/// `site` has.
 pub(super) fn mismatch(
     providers: &KeyProviders<'_>,
     lookup: &Lookup,
@@ -113,8 +130,8 @@ pub(super) fn mismatch(
         return None;
     }
 
-    let own = Record::of_site(providers, lookup, site)?;
-    let planned = Record::of_plan(caller)?;
+    let own = LocationRecord::of_site(providers, lookup, site)?;
+    let planned = LocationRecord::of_plan(caller)?;
     (own != planned).then(|| {
         message!(
             "the plan belongs to another location than the module is initialized with",
@@ -129,11 +146,13 @@ pub(super) fn mismatch(
 }
 
 impl KeyProviders<'_> {
-    /// Adds the location to the `metadata` of a new key, if the `tofu` that started this process saves
-    /// a plan. `options` describe this configuration.
+    /// Adds the location to the `metadata` of a new key, if the `tofu` that started this process
+    /// saves a plan. This is for a module's own `encryption` block, when no agent serves it.
+    ///
+    /// `options` describe this configuration, and are requested only if a plan is saved.
     ///
     /// # Errors
-    /// If the `states` block is invalid.
+    /// If the module's location cannot be determined, as when the `states` block is invalid.
     #[doc(hidden)]
     pub fn record_location_for_tofu(
         &self,

@@ -1,5 +1,21 @@
-//! The first step of the key decision: collects the reasons why keyhost's key may be the wrong one.
-//! Nothing removes a doubt. [`super::verdict`] decides what each one means for the command.
+//! Collects the *doubts* about a key: the reasons why it may not be the one that a state should
+//! get.
+//!
+//! keyhost and `tofu` get their variables and environment separately. If `var.env` selects the key,
+//! `tofu apply -var env=prod` works on production while keyhost may still have the default, `dev`.
+//!
+//! This is the first step of the [key check](super), and it only collects. Nothing removes a doubt,
+//! and one variable can cause several. [`super::verdict`] decides what each means for the command.
+//!
+//! - An *opaque* block is an `external` program or a component with network access. Its service may
+//!   find the *master key*, which wraps the data key, from the ciphertext. Such a block can decrypt
+//!   production's state while it names the development key, so decrypting proves nothing.
+//! - A *location* is one set of backend settings. Its `var_files` give keyhost that state's
+//!   variables.
+//! - A *given* value is one that keyhost alone gets, as with `--var` or `var_files`.
+//! - A *rewrite* is a `rekey` or `keyhost state` that encrypts a state again.
+//! - A [`Tofu`] is *typed* if the user ran it. For keyhost's own commands, it instead stands for
+//!   the plain `tofu apply` that the user would run in the module.
 
 use std::path::{Path, PathBuf};
 
@@ -25,14 +41,15 @@ const OTHER_ENVIRONMENT: &str = "this command may give a state another environme
 
 /// The kinds of doubt, in the order in which they are reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Kind {
-    /// The saved plan records other `var_files` than the initialized location has.
+pub(super) enum DoubtKind {
+    /// The saved plan records other `var_files` than the initialized location has. The caller adds
+    /// this one, from `plan_location::mismatch`.
     OtherLocation,
-    /// `tofu` has other inputs.
+    /// `tofu` has another value for a variable or setting that selects the key, or another account.
     Difference,
     /// `TF_ENCRYPTION` replaces an attribute that selects the key.
     ReplacedAttribute,
-    /// A nearer file would select the key.
+    /// The command does not use a `keyhost.hcl` or key file that is nearer to the module.
     PassedOver,
     /// Like `PassedOver`, and that file lacks an opaque block of this key.
     PassedOverOpaque,
@@ -46,7 +63,8 @@ pub(super) enum Kind {
     UncheckedDefault,
     /// keyhost alone was given a value, and cannot see `tofu`'s.
     UncheckedValue,
-    /// Like `Override`, but the user's other commands may replace `tofu`'s value.
+    /// Like `Override`, but `tofu`'s value is not certain. For example, it is from
+    /// `terraform.tfvars`, which the user's other commands may override.
     PossibleOverride,
     /// `tofu` could not say which key an AWS alias names.
     UncheckedAlias,
@@ -68,7 +86,7 @@ pub(super) enum Kind {
 
 /// One reason why the key may be wrong.
 pub(super) struct Doubt {
-    pub(super) kind: Kind,
+    pub(super) kind: DoubtKind,
     /// What keyhost saw, with advice. A refusal can list several causes.
     pub(super) cause: Message,
     /// The message that reports this doubt alone.
@@ -77,13 +95,14 @@ pub(super) struct Doubt {
 
 /// The doubts about the key of one module.
 pub(super) struct Doubts {
+    /// Sorted by kind.
     list: Vec<Doubt>,
     module: PathBuf,
     is_strict: bool,
 }
 
 impl Doubts {
-    /// Starts with the doubts whether the right configuration encrypts `module`.
+    /// Starts with the doubts about whether `module` gets the right configuration at all.
     pub(super) fn new(providers: &KeyProviders<'_>, module: &Path) -> Self {
         let passed_over = PassedOver::find(providers, module);
         let mut doubts = Self {
@@ -92,7 +111,7 @@ impl Doubts {
             is_strict: passed_over.is_strict,
         };
 
-        doubts.add_warning(Kind::ReplacedAttribute, replaced_attribute(providers));
+        doubts.add_warning(DoubtKind::ReplacedAttribute, replaced_attribute(providers));
 
         let Some(warning) = passed_over.warning.clone() else {
             return doubts;
@@ -102,9 +121,9 @@ impl Doubts {
                 let warning = warning.cause(&format!(
                     "the state cannot confirm the key, because {block} may decrypt it with another master key"
                 )).help("if the two blocks differ only in a login, use one keyhost.hcl, and take the login from a variable");
-                doubts.add_warning(Kind::PassedOverOpaque, Some(warning));
+                doubts.add_warning(DoubtKind::PassedOverOpaque, Some(warning));
             }
-            None => doubts.add_warning(Kind::PassedOver, Some(warning)),
+            None => doubts.add_warning(DoubtKind::PassedOver, Some(warning)),
         }
         doubts
     }
@@ -132,21 +151,28 @@ impl Doubts {
         addresses: &[Address],
     ) {
         let mut differences = comparison.differences(Some(tofu), addresses);
+        // The user may set variables only for `plan`, with `TF_CLI_ARGS_plan`, and apply the
+        // result.
         if differences.is_empty() && !tofu.is_typed {
             let command = &comparison.usual_command("plan");
             differences = comparison.differences(Some(Tofu { command, ..tofu }), addresses);
         }
         self.add_differences(differences);
 
+        // These are the non-secret variables that the module declares too. `is_known` says whether
+        // the command shows `tofu`'s value, as `apply` does and `taint` does not. Each method of
+        // `variable` returns `None` unless its doubt applies.
         for variable in comparison.shared_variables(tofu, addresses) {
             if variable.is_known() {
-                self.add_cause(Kind::Override, variable.given_value());
+                self.add_cause(DoubtKind::Override, variable.given_value());
             } else if tofu.is_typed {
-                self.add_cause(Kind::PossibleOverride, variable.given_value());
-                self.add_cause(Kind::UncheckedDefault, variable.unchecked_default());
-                self.add_cause(Kind::UncheckedValue, variable.unchecked_value());
+                self.add_cause(DoubtKind::PossibleOverride, variable.given_value());
+                self.add_cause(DoubtKind::UncheckedDefault, variable.unchecked_default());
+                self.add_cause(DoubtKind::UncheckedValue, variable.unchecked_value());
             }
         }
+
+        // For a rewrite, `add_rewrite` examines the opaque blocks.
         if tofu.is_typed {
             for (variable, block) in comparison.opaque_variables(tofu, addresses) {
                 self.add_opaque(comparison, tofu, &variable, &block);
@@ -156,14 +182,14 @@ impl Doubts {
         let providers = comparison.providers;
         self.add_aliases(comparison, tofu, addresses);
         self.add_cause(
-            Kind::PlannedValue,
+            DoubtKind::PlannedValue,
             planned_value(providers, tofu, addresses),
         );
-        self.add_cause(Kind::Override, other_cwd(providers, &self.module));
+        self.add_cause(DoubtKind::Override, other_cwd(providers, &self.module));
     }
 
-    /// Call this before keyhost itself rewrites a state. The `variables` select its new key,
-    /// and are not from its `var_files`.
+    /// Call this before a rewrite, which gives the same values to every state that it covers. The
+    /// `variables` select the new key, and are not from this state's own `var_files`.
     pub(super) fn add_rewrite(
         &mut self,
         comparison: &Comparison<'_>,
@@ -185,22 +211,25 @@ impl Doubts {
 
         let mut opaque = comparison.opaque_variables(tofu, addresses);
         opaque.retain(|(variable, _)| variables.contains(&variable.name));
-        if opaque
+
+        // Any `var_files` that set one of these variables were declared for other workspaces, so
+        // the user has not chosen that value for this state.
+        let is_borrowed = opaque
             .iter()
-            .any(|(variable, _)| variable.is_from_var_files)
-        {
-            self.add_warning(Kind::BorrowedValue, Some(warning));
+            .any(|(variable, _)| variable.is_from_var_files);
+        if is_borrowed {
+            self.add_warning(DoubtKind::BorrowedValue, Some(warning));
             return;
         }
 
-        self.add_warning(Kind::SelectingVariable, Some(warning));
+        self.add_warning(DoubtKind::SelectingVariable, Some(warning));
         for (variable, block) in opaque {
             self.add_opaque(comparison, tofu, &variable, &block);
         }
     }
 
-    /// Call this if `tofu` encrypts with copies of keyhost's blocks. `is_own_copy` says whether they
-    /// were evaluated for this state.
+    /// Call this if the state moves to OpenTofu's own key providers, so that `tofu` encrypts with
+    /// copies of keyhost's blocks. `is_own_copy` says whether those were evaluated for this state.
     pub(super) fn add_export(
         &mut self,
         comparison: &Comparison<'_>,
@@ -216,8 +245,9 @@ impl Doubts {
         }
     }
 
-    /// Call this before a rewrite of several states. Without a recovery identity, a value that is
-    /// right for only one of them would fail to decrypt the others.
+    /// Call this before a rewrite of several states. A value that is right for only one of them
+    /// normally fails to decrypt the others. A recovery identity decrypts them all, and so hides
+    /// that mistake.
     pub(super) fn add_recovery(&mut self, providers: &KeyProviders<'_>, coverage: Coverage) {
         if !providers.has_recovery_identity() {
             return;
@@ -242,21 +272,23 @@ impl Doubts {
                 cause = "with --recovery-identity, keyhost cannot tell which key each state has",
                 help = "if the states need different values, recover each with its own: give `rekey` one DIRECTORY and `--workspace NAME`"
             );
-            self.add_warning(Kind::SharedRecovery, Some(warning));
+            self.add_warning(DoubtKind::SharedRecovery, Some(warning));
         }
     }
 
-    /// Call this for an unlocked write of a local state, if each request reads the files again.
+    /// Call this if `tofu` writes a local state with `-lock=false`, and no agent keeps its key.
+    /// Each request then reads the configuration again, and may get another key.
     pub(super) fn add_unkept_key(&mut self) {
         let warning = message!(
             "tofu may not save the state if you switch branches or change the key while it runs",
             cause = "with -lock=false, tofu decrypts a local state again before it writes, and ignores a failure",
             help = "remove -lock=false"
         );
-        self.add_warning(Kind::UnkeptKey, Some(warning));
+        self.add_warning(DoubtKind::UnkeptKey, Some(warning));
     }
 
-    /// This runs Git, so it is only for commands that would show the warning.
+    /// Compares the team key file with that of the remote's default branch. This runs Git, so it is
+    /// only for commands that would show the warning.
     pub(super) fn add_branch(&mut self, providers: &KeyProviders<'_>, addresses: &[Address]) {
         self.add_outdated(branch::outdated(providers, addresses, &self.module));
     }
@@ -267,13 +299,14 @@ impl Doubts {
         };
 
         let kind = if outdated.is_certain {
-            Kind::OutdatedBranch
+            DoubtKind::OutdatedBranch
         } else {
-            Kind::PossiblyOutdatedBranch
+            DoubtKind::PossiblyOutdatedBranch
         };
         self.add_warning(kind, Some(outdated.warning));
     }
 
+    /// Adds the doubt about a `variable` that may select the master key of the opaque `block`.
     fn add_opaque(
         &mut self,
         comparison: &Comparison<'_>,
@@ -291,8 +324,9 @@ impl Doubts {
                     "if every workspace and module that the command covers has the same value, add `--var {name}=VALUE`"
                 ));
             }
-            self.add(Kind::SuspectOpaqueValue, cause, warning);
+            self.add(DoubtKind::SuspectOpaqueValue, cause, warning);
         } else if !tofu.is_typed {
+            // The value looks deliberate, but a rewrite gives it to every state that it covers.
             let warning = message!(
                 "{OTHER_ENVIRONMENT}",
                 cause = format!(
@@ -300,37 +334,43 @@ impl Doubts {
                 ),
                 help = "{SELECT_BY_STATE}"
             );
-            self.add_warning(Kind::ExplicitOpaqueValue, Some(warning));
+            self.add_warning(DoubtKind::ExplicitOpaqueValue, Some(warning));
         }
     }
 
-    /// Asks `tofu` whether each KMS alias names the same key as it does for keyhost.
+    /// Asks `tofu` whether each AWS KMS alias names the same key as it does for keyhost. An alias
+    /// names another key in each account and region.
     fn add_aliases(&mut self, comparison: &Comparison<'_>, tofu: Tofu<'_>, addresses: &[Address]) {
         for address in selection::of(comparison.providers, addresses).aliases {
-            let variable = comparison.account(&address);
-            if !tofu.command.stores_data() && variable.is_none() {
+            // Asking costs a login and two KMS requests. A command that stores nothing needs it
+            // only if a variable such as `AWS_PROFILE` differs between the two environments.
+            let account_difference = comparison.account(&address);
+            if !tofu.command.stores_data() && account_difference.is_none() {
                 continue;
             }
 
             let help = format!("set `kms_key_id` in {address} to the ARN of the right key");
-            match (is_same_key(comparison, tofu.module, &address), variable) {
+            let is_same = is_same_key(comparison, tofu.module, &address);
+            match (is_same, account_difference) {
                 (Some(true), _) => {}
                 (Some(false), _) => self.add_differences([message!(
                     "tofu finds the alias in another AWS account or region than keyhost does",
                     help = "{help}, and start keyhost with credentials for it"
                 )]),
-                (None, Some(variable)) => self.add_differences([variable]),
+                // `tofu` could not answer, so only the environments can be compared.
+                (None, Some(difference)) => self.add_differences([difference]),
                 (None, None) => {
                     let cause = message!(
                         "tofu could not confirm the AWS account of the alias",
                         help = "{help}"
                     );
-                    self.add_cause(Kind::UncheckedAlias, Some(cause));
+                    self.add_cause(DoubtKind::UncheckedAlias, Some(cause));
                 }
             }
         }
     }
 
+    /// Each cause must have advice, because the warning continues its first line.
     fn add_differences(&mut self, causes: impl IntoIterator<Item = Message>) {
         for cause in causes {
             let help = cause.advice().first().cloned().unwrap_or_default();
@@ -338,24 +378,26 @@ impl Doubts {
                 self.summary().cause(&cause).without_help().help(
                     help + "; if that changes the state's key, add the old one as a fallback",
                 );
-            self.add(Kind::Difference, cause, warning);
+            self.add(DoubtKind::Difference, cause, warning);
         }
     }
 
-    fn add_cause(&mut self, kind: Kind, cause: Option<Message>) {
+    /// Adds a doubt that is reported under the common [summary](Self::summary).
+    fn add_cause(&mut self, kind: DoubtKind, cause: Option<Message>) {
         if let Some(cause) = cause {
             let warning = self.summary().cause(&cause);
             self.add(kind, cause, warning);
         }
     }
 
-    pub(super) fn add_warning(&mut self, kind: Kind, warning: Option<Message>) {
+    /// Adds a doubt that has a complete message of its own.
+    pub(super) fn add_warning(&mut self, kind: DoubtKind, warning: Option<Message>) {
         if let Some(warning) = warning {
             self.add(kind, warning.clone(), warning);
         }
     }
 
-    fn add(&mut self, kind: Kind, cause: Message, warning: Message) {
+    fn add(&mut self, kind: DoubtKind, cause: Message, warning: Message) {
         self.list.push(Doubt {
             kind,
             cause,
@@ -377,7 +419,8 @@ fn is_given_secret(config: &Config, name: &str) -> bool {
     is_secret(config, name) && !config.is_set_by_location(name)
 }
 
-/// What to say if the saved plan turns out to have other readers.
+/// The cause to report if the saved plan turns out to have other readers. `None` unless the command
+/// applies a plan, and a variable that is not from `var_files` selects the key.
 fn planned_value(
     providers: &KeyProviders<'_>,
     tofu: Tofu<'_>,
@@ -390,18 +433,19 @@ fn planned_value(
     let name = plain_variables(providers, addresses)
         .into_iter()
         .find(|name| !providers.config.is_set_by_location(name))?;
-    let first = match providers.config.variable_origin(name) {
+    let first_step = match providers.config.variable_origin(name) {
         Some(Origin::Given(_)) => "drop keyhost's value, and ",
         _ => "",
     };
     Some(message!(
         "the saved plan has other readers or another context than var.{name} selects now",
-        help = "{first}{}; if the readers have changed on purpose, create the plan again",
+        help = "{first_step}{}; if the readers have changed on purpose, create the plan again",
         tofu.advice(name)
     ))
 }
 
-/// keyhost's `path.cwd` wins too.
+/// Describes the difference if the configuration uses `path.cwd`, and `tofu` runs in another
+/// directory. As with a given value, keyhost uses its own.
 fn other_cwd(providers: &KeyProviders<'_>, module: &Path) -> Option<Message> {
     providers.config.has_other_cwd(module).then(|| {
         message!(
@@ -411,7 +455,8 @@ fn other_cwd(providers: &KeyProviders<'_>, module: &Path) -> Option<Message> {
     })
 }
 
-/// OpenTofu's `openbao` has no `namespace`, so its environment has to name the same one.
+/// Describes the difference if an exported `openbao` block would lose its `namespace`. OpenTofu's
+/// provider has no such attribute, so `tofu`'s environment has to name the same one.
 fn lost_namespace(comparison: &Comparison<'_>, addresses: &[Address]) -> Option<Message> {
     let providers = comparison.providers;
     let environment = comparison.theirs;

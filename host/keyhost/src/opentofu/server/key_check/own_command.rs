@@ -1,5 +1,20 @@
-//! The key decision for keyhost's own commands: `rekey`, `status` and `keyhost state`. They compare
-//! keyhost's inputs with those of a plain `tofu apply`, and already know what the state shows.
+//! The [key check](super) for keyhost's own commands: `rekey`, `status` and `keyhost state`.
+//!
+//! These commands can give a state the wrong key in two ways. keyhost's variables may differ from
+//! those of the user's `tofu` commands, which could then no longer read the state. Or one value may
+//! reach states that need different ones: `rekey --var env=prod` gives production's key to every
+//! workspace that it covers.
+//!
+//! Each entry point takes the same steps:
+//!
+//! 1. It builds a [`Comparison`] with a plain `tofu apply` in the module, as the user ran no
+//!    `tofu`.
+//! 2. It collects the [`Doubts`], which are the reasons why the key may be wrong.
+//! 3. A [`Case`] weighs them against the [`Proof`], which is what the existing state shows about
+//!    the key, and returns warnings or a refusal. These commands have already read the state.
+//!
+//! An *opaque* block is a program or service that may decrypt a state whichever key the block
+//! names. No state can show that its variables are right.
 
 use std::path::Path;
 
@@ -22,7 +37,8 @@ use crate::opentofu::state_resolution::environment::Environment;
 use crate::opentofu::state_resolution::program;
 use crate::opentofu::state_resolution::state_paths::StatePaths;
 
-/// The metadata of a state's old envelope and of its new one, if one method has both keys.
+/// The metadata of a state file before and after a rewrite. `None` unless the method that encrypts
+/// has also decrypted the old file.
 type Rotation<'a> = Option<(&'a StoredMetadata, &'a StoredMetadata)>;
 
 /// Whether a rekey writes.
@@ -32,8 +48,8 @@ pub(crate) enum Run {
     Preview,
 }
 
-/// Call this before `rekey` writes. There is no `proof` if the state moves to a method that does not
-/// use the configured key.
+/// Call this before `rekey` writes. There is no `proof` if the state moves to a method that does
+/// not use the configured key.
 pub(crate) fn check_rekey(
     module: &Module<'_>,
     providers: &KeyProviders<'_>,
@@ -54,13 +70,16 @@ pub(crate) fn check_rekey(
     if run == Run::Preview {
         doubts.add_inputs(&comparison, tofu, &addresses);
     }
+    // These doubts are about the new key, so they apply only if the state gets the configured one.
     if proof.is_some() {
         let variables = selecting_variables(module, providers, workspace);
         doubts.add_rewrite(&comparison, tofu, &addresses, &variables);
         doubts.add_recovery(providers, module.coverage);
     }
+    // The checkout may lack a change to the team, such as the removal of a member.
     doubts.add_branch(providers, &addresses);
 
+    // A key that the state does not get needs no proof, so it counts as confirmed.
     let proof = proof.unwrap_or(Proof::Confirms);
     let command = Command {
         is_export: module.runner.migration == Migration::To(OtherMethod::OpenTofu),
@@ -94,11 +113,14 @@ pub(crate) fn review_inputs<'a>(
         agent.warn_about_key(&warning);
     }
 
+    // If a rekey would change the key, any selecting variable may be the reason. Otherwise only one
+    // of an opaque block is in doubt, because it could change the key without keyhost noticing.
     let changes_key = proof != Proof::Absent && !proof.fits_key();
     let opaque = comparison.opaque_variables(tofu, &addresses);
+    let is_opaque = |name: &str| opaque.iter().any(|(variable, _)| variable.name == name);
     Ok(selecting_variables(module, providers, workspace)
         .into_iter()
-        .find(|name| changes_key || opaque.iter().any(|(variable, _)| variable.name == *name)))
+        .find(|name| changes_key || is_opaque(name)))
 }
 
 /// The environment of the `tofu` that keyhost runs for a module, with the name of that program.
@@ -108,18 +130,23 @@ fn tofu_environment(module: &Module<'_>) -> Environment {
     tofu.into_iter().chain(launch.environment.iter()).collect()
 }
 
-/// The variables that give a state the key of this command, rather than one of its own.
+/// The non-secret variables that select the key, and whose values were not chosen for this state.
+///
+/// A value counts as chosen only if it is from the `var_files` that were declared for the state's
+/// backend and workspace.
 fn selecting_variables<'a>(
     module: &Module<'_>,
     providers: &KeyProviders<'a>,
     workspace: &str,
 ) -> Vec<&'a str> {
     let listed = &module.location.workspaces;
-    if listed.is_empty() || listed.iter().any(|name| name == workspace) {
+    let has_own_var_files = listed.is_empty() || listed.iter().any(|name| name == workspace);
+    if has_own_var_files {
+        // This leaves out the variables that the `var_files` set.
         return selection::command_variables(providers).collect();
     }
 
-    // The `var_files` were declared for other workspaces.
+    // The `var_files` were declared for other workspaces, so their variables count too.
     let address = writer(providers, &TargetName::State);
     selection::plain_variables(providers, address.as_slice())
 }
@@ -143,8 +170,11 @@ impl KeyProviders<'_> {
         self.check_file(doubts, metadata)
     }
 
-    /// Like [`Self::check_rotation_in`], for a file that may be one of `states`. If the user has
-    /// named the configuration, only the variables of opaque blocks are compared with `tofu`'s.
+    /// Like [`Self::check_rotation_in`], for one of the files that `keyhost state` rewrites. A file
+    /// that belongs to none of the modules in `states` passes.
+    ///
+    /// `is_named` says whether the user has named the configuration, as with `--config`. Only the
+    /// variables of opaque blocks are then compared with `tofu`'s.
     #[doc(hidden)]
     pub fn check_state_file(
         &self,
@@ -161,6 +191,8 @@ impl KeyProviders<'_> {
             .filter(|name| !states.declares_value(file, self.config, name))
             .collect();
         let mut doubts = self.file_doubts(&Environment::current(), module, &variables, is_named);
+
+        // Any other file of the command may be the state of another backend or workspace.
         let coverage = Coverage {
             has_other_locations: states.has_several_files,
             has_other_workspaces: states.has_several_files,
@@ -169,6 +201,7 @@ impl KeyProviders<'_> {
         self.check_file(doubts, metadata)
     }
 
+    /// The doubts about encrypting one state file of `module`.
     fn file_doubts(
         &self,
         environment: &Environment,
@@ -186,19 +219,24 @@ impl KeyProviders<'_> {
             doubts.add_inputs(&comparison, tofu, &addresses);
         }
         doubts.add_rewrite(&comparison, tofu, &addresses, selecting_variables);
+        // The remote's default branch may have given the module a nearer key file or configuration.
         for address in &addresses {
             doubts.add_outdated(branch::nearer_file(self, address, module));
         }
         doubts
     }
 
+    /// Warns or refuses, according to the `doubts` and to what the old file shows about the key.
     fn check_file(&self, doubts: Doubts, metadata: Rotation<'_>) -> Result<()> {
         let prove = || match metadata {
             Some((old, new)) => {
+                // `tofu` wraps an external provider's metadata in an entry of its own.
                 let (old, _) = unwrap(old.clone());
                 let (new, _) = unwrap(new.clone());
                 Proof::for_write(self, &access_changes(&old, &new)).into()
             }
+            // The file gets its first key, or another one. Either way it exists, and this key does
+            // not decrypt it.
             None => Proof::Unreadable.into(),
         };
 

@@ -1,4 +1,17 @@
-//! The second step of the key decision: what a state or saved plan shows about keyhost's key.
+//! Finds out what an existing state or saved plan shows about the key that keyhost would write
+//! with.
+//!
+//! This is the second step of the [key check](super). The first has found a reason to doubt the
+//! key, such as a variable that differs from `tofu`'s. If the state already has this key, writing
+//! with it changes nothing, and [`super::verdict`] can let the command go on.
+//!
+//! Data *confirms* a key if the key decrypts it, and a write would keep its *readers* (who can
+//! decrypt it) and its KMS encryption context. Decrypting is weaker evidence in three cases:
+//!
+//! - The state is empty. `init` may have created it with the variables' defaults.
+//! - A recovery identity is in use, which may decrypt the states of every environment.
+//! - The block is *opaque*: a program or service that may find the master key from the ciphertext.
+//!   It can then decrypt production's state while the block names the development key.
 
 use std::collections::BTreeMap;
 use std::slice;
@@ -37,17 +50,18 @@ use crate::opentofu::state_resolution::site::Location;
 /// What existing data shows about the key that a command would write it with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Proof {
-    /// There is no such data.
+    /// There is no such data, or it is a plan that says nothing about this key.
     Absent,
-    /// The key decrypts the state, but it is empty, and may have been created with a default.
+    /// The key decrypts the state, but the state is empty.
     Empty,
-    /// The key does not decrypt the data.
+    /// The key does not decrypt the data, or the data could not be read.
     Unreadable,
     /// The key decrypts the data, but a write would change its readers or context.
     OtherReaders,
-    /// The data decrypts, but a recovery identity may decrypt that of every environment.
+    /// The data decrypts, but perhaps only through the recovery identity.
     Recovered,
-    /// The data decrypts, but the block may decrypt that of every environment, as an opaque one does.
+    /// The data decrypts, but might do so with another environment's values too, as it does with an
+    /// opaque block.
     MerelyDecrypts,
     /// The data has this key, and a write would keep its readers and context.
     Confirms,
@@ -64,14 +78,12 @@ impl Proof {
         Self::Confirms,
     ];
 
-    /// For data that the method which encrypts has decrypted, if the command does not write it.
+    /// The proof for data that the configured key has decrypted, if the command does not write it.
+    /// It depends on whether the state's block is opaque.
     pub(crate) fn for_read(providers: &KeyProviders<'_>) -> Self {
         let address = writer(providers, &TargetName::State);
-        if providers
-            .blocks
-            .opaque_behind(address.as_slice())
-            .is_empty()
-        {
+        let opaque_blocks = providers.blocks.opaque_behind(address.as_slice());
+        if opaque_blocks.is_empty() {
             Self::Confirms
         } else {
             Self::MerelyDecrypts
@@ -127,22 +139,25 @@ impl From<Proof> for Evidence {
 }
 
 /// The result of reading a state with the method that encrypts.
-enum Reading {
-    Decrypted(Contents, StoredMetadata),
+enum PulledState {
+    Decrypted(StateContents, StoredMetadata),
     Missing,
+    /// The state is unencrypted or has another key, or `tofu`'s output could not be parsed.
     Failed,
 }
 
 /// The parts of a state that an apply fills.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Contents {
+struct StateContents {
     resources: Vec<IgnoredAny>,
     outputs: BTreeMap<String, IgnoredAny>,
 }
 
-/// What the saved plan that `tofu` applies shows about the keys at `addresses`. An encrypted plan has
-/// the key that the variables selected when they were known.
+/// What the saved plan that `tofu` applies shows about the keys at `addresses`.
+///
+/// `tofu apply PLAN` does not show its variables. But they were known when the plan was saved, and
+/// selected the plan's key. If keyhost's present values decrypt the plan, they are the same ones.
 pub(super) fn of_plan(
     providers: &KeyProviders<'_>,
     tofu: Tofu<'_>,
@@ -151,11 +166,14 @@ pub(super) fn of_plan(
     let Some(address) = writer(providers, &TargetName::Plan) else {
         return Proof::Absent.into();
     };
-    let used = selection::of(providers, slice::from_ref(&address)).variables;
-    let has_same_variables = plain_variables(providers, addresses)
+
+    // The plan says nothing about a variable that its own key does not depend on. Those from
+    // `var_files` are tolerated here, and weaken the proof below.
+    let plan_variables = selection::of(providers, slice::from_ref(&address)).variables;
+    let covers_variables = plain_variables(providers, addresses)
         .iter()
-        .all(|name| used.contains(name) || providers.config.is_set_by_location(name));
-    if !has_same_variables {
+        .all(|name| plan_variables.contains(name) || providers.config.is_set_by_location(name));
+    if !covers_variables {
         return Proof::Absent.into();
     }
 
@@ -166,13 +184,16 @@ pub(super) fn of_plan(
         return Proof::Unreadable.into();
     };
 
+    // A plan for another backend decrypts too if the `var_files` select the state's key but not the
+    // plan's. It may also do so if the plan's block is opaque, and `for_write` tests only the
+    // state's.
     let ignores_location = selection::of(providers, addresses)
         .variables
-        .difference(&used)
+        .difference(&plan_variables)
         .any(|name| providers.config.is_set_by_location(name));
-    let is_opaque = !providers.blocks.opaque_behind(&[address]).is_empty();
+    let is_plan_opaque = !providers.blocks.opaque_behind(&[address]).is_empty();
     match Proof::for_write(providers, &changes) {
-        Proof::Confirms if ignores_location || is_opaque => Proof::MerelyDecrypts.into(),
+        Proof::Confirms if ignores_location || is_plan_opaque => Proof::MerelyDecrypts.into(),
         Proof::OtherReaders => {
             let cause = message!(
                 "the state would not get the saved plan's readers",
@@ -191,9 +212,9 @@ fn plan_changes(
     mut plan: Envelope,
 ) -> Result<Vec<String>> {
     let (stored, _) = unwrap(plan.metadata);
-    let own = &providers.config.target(&TargetName::Plan)?.methods[0].method;
+    let primary = &providers.config.target(&TargetName::Plan)?.methods[0].method;
     let find = |address: &Address| providers.shared_provider_key(address, &stored);
-    method::open(providers.config, own, &mut plan.encrypted_data, &find)?;
+    method::open(providers.config, primary, &mut plan.encrypted_data, &find)?;
 
     let new = providers.session_key(address)?;
     Ok(access_changes(&stored, &new.metadata))
@@ -216,26 +237,28 @@ pub(super) fn of_state(
 
     read_with_own_key(agent, unit, backend, environment)
         .and_then(|read| match read {
-            Reading::Decrypted(state, stored) => {
+            PulledState::Decrypted(state, stored) => {
                 of_decrypted_state(agent, unit, command, &state, &stored)
             }
-            Reading::Missing => Ok(Proof::Absent.because(lacks_key)),
-            Reading::Failed => Ok(Proof::Unreadable.because(lacks_key)),
+            PulledState::Missing => Ok(Proof::Absent.because(lacks_key)),
+            PulledState::Failed => Ok(Proof::Unreadable.because(lacks_key)),
         })
         .unwrap_or_else(|error| Proof::Unreadable.because(error.explain()))
 }
 
+/// What a state that the key has decrypted shows, given its contents and its `stored` metadata.
 fn of_decrypted_state(
     agent: &Agent,
     unit: &Unit,
     command: &CommandLine,
-    state: &Contents,
+    state: &StateContents,
     stored: &StoredMetadata,
 ) -> Result<Evidence> {
     let workspace = &unit.workspace;
     let session = agent.session(&unit.loaded);
     let providers = session.providers();
 
+    // Only a command that stores data can change the readers. A `plan` without `-out` does not.
     if let Some(address) = writer(providers, &TargetName::State)
         && command.stores_data()
     {
@@ -255,13 +278,15 @@ fn of_decrypted_state(
         }
     }
 
-    // `init` and `workspace new` can create an empty state, and rarely get the variables.
-    let adds_nothing = matches!(
+    // `init` and `workspace new` can create an empty state, and rarely get the variables. Its key
+    // may thus be the wrong one, which matters if the command fills the state or plans to.
+    let only_removes = matches!(
         command.words()[..],
         ["destroy" | "force-unlock", ..] | ["state", "rm", ..]
-    ) || !command.plans_or_writes();
+    );
+    let may_fill_state = command.plans_or_writes() && !only_removes;
     let is_empty = state.resources.is_empty() && state.outputs.is_empty();
-    if is_empty && !adds_nothing {
+    if is_empty && may_fill_state {
         return Ok(Proof::Empty.because(message!(
             "the state of the workspace {workspace} is empty, but already has keyhost's key",
             help = "before you select another key, delete that state, for example with `tofu workspace delete`"
@@ -270,13 +295,16 @@ fn of_decrypted_state(
     Ok(Proof::for_read(providers).into())
 }
 
-/// Reads the state with the `environment` of the calling `tofu`, which has the backend's credentials.
+/// Runs `tofu state pull` with the `environment` of the calling `tofu`, which has the backend's
+/// credentials.
 fn read_with_own_key(
     agent: &Agent,
     unit: &Unit,
     backend: &Backend,
     environment: &Environment,
-) -> Result<Reading> {
+) -> Result<PulledState> {
+    // That `tofu` gets its key through a socket. An agent that handles a single call in its own
+    // process has none, so it starts a server for the duration of the read.
     if agent.socket.get().is_none() {
         let server = Server::start(Agent::new(agent.options.clone())?)?;
         return read_with_own_key(server.agent(), unit, backend, environment);
@@ -304,23 +332,34 @@ fn read_with_own_key(
     site.next_backend = None;
     let module = Module::at(runner, Location::new(site), launch)?;
 
+    let lock_timeout = Duration::ZERO;
     let read = module.observe(
         &unit.workspace,
         &module.read_only(),
         &["state", "pull"],
-        Duration::ZERO,
+        lock_timeout,
     )?;
 
-    let output = &read.process.stdout;
-    let is_answered = read.process.succeeded || read.reached_agent();
-    match read.method {
-        Some((_, true)) => Ok(find_state(output)
-            .and_then(|state| serde_json::from_slice(&output[state]).ok())
-            .map_or(Reading::Failed, |contents| {
-                Reading::Decrypted(contents, read.stored)
-            })),
-        _ if read.has_no_state() => Ok(Reading::Missing),
-        _ if is_answered || read.has_unencrypted_state() => Ok(Reading::Failed),
-        _ => Err(read.error("tofu failed to read the state").into()),
+    // A fallback may have decrypted the state, which shows nothing about the key that encrypts.
+    if let Some((_, is_primary)) = read.method
+        && is_primary
+    {
+        let output = &read.process.stdout;
+        let contents =
+            find_state(output).and_then(|state| serde_json::from_slice(&output[state]).ok());
+        return Ok(match contents {
+            Some(contents) => PulledState::Decrypted(contents, read.stored),
+            None => PulledState::Failed,
+        });
     }
+    if read.has_no_state() {
+        return Ok(PulledState::Missing);
+    }
+
+    let reached_state =
+        read.process.succeeded || read.reached_agent() || read.has_unencrypted_state();
+    if reached_state {
+        return Ok(PulledState::Failed);
+    }
+    Err(read.error("tofu failed to read the state").into())
 }

@@ -1,14 +1,24 @@
-//! keyhost encrypts with the key that OpenTofu would select from the same block, or says otherwise.
+//! The [key check](super) for a `tofu` command.
 //!
-//! This is the key decision for a `tofu` command. It collects the [`Doubts`], lets [`proof`] say what
-//! the saved plan and the state show, and has a [`Case`] decide.
+//! keyhost evaluates a key provider's block with its own variables and environment. If `tofu` would
+//! select another key from the same block, as after `-var env=prod`, keyhost must warn or refuse.
+//!
+//! [`check_reading`] does the work. It collects the [`Doubts`], which are the reasons why the key
+//! may be wrong. A [`Case`] weighs them against what the state and the saved plan show ([`proof`]).
+//!
+//! A call of the generated `TF_ENCRYPTION` arrives through [`check_first_call`]. A module's own
+//! `encryption` block reaches [`check_inputs`] through the agent or, if there is none, through
+//! [`KeyProviders::check_inputs_for_tofu`].
+//!
+//! A [`Unit`] is one state, with its module and configuration. Its *location* is its backend
+//! settings.
 
 use std::slice;
 
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 
-use super::doubts::{Doubts, Kind};
+use super::doubts::{DoubtKind, Doubts};
 use super::proof::{self, Proof};
 use super::verdict::{Action, Case, Command};
 use crate::error::Result;
@@ -20,7 +30,7 @@ use crate::opentofu::agent::difference::{Comparison, Tofu, effective};
 use crate::opentofu::agent::protocol::{Call, Role};
 use crate::opentofu::agent::secrets::check_hidden;
 use crate::opentofu::agent::{Agent, Options};
-use crate::opentofu::server::plan_location::{self, Record};
+use crate::opentofu::server::plan_location::{self, LocationRecord};
 use crate::opentofu::server::writes::{creates_missing_state, writes, written_backend};
 use crate::opentofu::state_resolution::caller::Caller;
 use crate::opentofu::state_resolution::command_line::CommandLine;
@@ -44,6 +54,8 @@ pub(crate) fn check_first_call(
         plan = None;
     }
 
+    // `tofu` makes one such call for each kind of data, and one check covers all the keys. It runs
+    // at the call for the state, or at that for the plan if the state has no key.
     let exported = match (&call.role, &call.target) {
         (Role::Write { .. }, TargetName::State) => None,
         (Role::Write { .. }, _) if state.is_none() => None,
@@ -65,6 +77,7 @@ pub(crate) fn check_inputs(
     addresses: &[Address],
     exported: Option<&Variant>,
 ) -> Result<()> {
+    // OpenTofu's versions can parse one command line differently, and every reading must pass.
     for reading in caller.readings() {
         check_reading(agent, unit, &reading, addresses, exported)?;
     }
@@ -79,12 +92,15 @@ fn check_reading(
     addresses: &[Address],
     exported: Option<&Variant>,
 ) -> Result<()> {
+    // A client sends its environment with the requests that are meant to be compared.
     let Some(theirs) = &caller.environment else {
         return Ok(());
     };
-    let is_own = lock(&agent.resolver.scratch).contains_key(caller.directory());
+
+    // `rekey` and `status` run `tofu` in a scratch module, a temporary stand-in for the real one.
+    let is_run_by_keyhost = lock(&agent.resolver.scratch).contains_key(caller.directory());
     // keyhost's own `state push` only saves or restores a spare copy. The rewrite is checked.
-    if is_own && caller.command.words().starts_with(&["state", "push"]) {
+    if is_run_by_keyhost && caller.command.words().starts_with(&["state", "push"]) {
         return Ok(());
     }
 
@@ -93,6 +109,8 @@ fn check_reading(
     log_selection(agent, unit, providers, addresses);
     check_hidden(agent, &unit.site.working, &caller.command, theirs)?;
     warn_if_unlisted(agent, unit, &caller.command);
+
+    // A command that encrypts nothing cannot give a state the wrong key.
     let Some(backend) = written_backend(unit, caller) else {
         return Ok(());
     };
@@ -102,10 +120,13 @@ fn check_reading(
         action: action(unit, line),
         only_edits: line.only_edits_state(),
         creates_workspace: line.creates_workspace(),
-        creates_missing_state: !is_own && creates_missing_state(unit, line, &backend),
+        creates_missing_state: !is_run_by_keyhost && creates_missing_state(unit, line, &backend),
         is_export: exported.is_some(),
     };
     let prove = || proof::of_state(agent, unit, &backend, theirs, line);
+
+    // `request::check_call` keeps a leftover `TF_ENCRYPTION` from replacing the key of a write. A
+    // command such as `init` writes only if there is no state yet, so that case is refused here.
     if command.creates_missing_state
         && let Err(error) = overridden::check(providers)
         && prove().proof == Proof::Absent
@@ -117,8 +138,10 @@ fn check_reading(
         location: Some(backend.describe(&unit.workspace, theirs)),
         ..agent.comparison(providers, theirs)
     };
+    // keyhost's own command line has none of the user's options. What matters then is that the
+    // user's usual `tofu apply` selects the same key.
     let apply = comparison.usual_command("apply");
-    let tofu = if is_own {
+    let tofu = if is_run_by_keyhost {
         Tofu::usual(&unit.site.working, &apply)
     } else {
         Tofu::typed(&unit.site.working, line)
@@ -127,17 +150,16 @@ fn check_reading(
     let mut doubts = Doubts::new(providers, unit.site.source());
     doubts.add_inputs(&comparison, tofu, addresses);
     let mismatch = plan_location::mismatch(providers, &agent.resolver.lookup, &unit.site, caller);
-    doubts.add_warning(Kind::OtherLocation, mismatch);
-    if !is_own && command.action != Action::Opens {
-        doubts.add_branch(providers, addresses);
-    }
-    // Only the calls of a generated `TF_ENCRYPTION` that reach the agent are kept.
-    if !is_own
-        && backend.is_local()
-        && line.writes_without_lock()
-        && agent.running.of(caller).is_none()
-    {
-        doubts.add_unkept_key();
+    doubts.add_warning(DoubtKind::OtherLocation, mismatch);
+    if !is_run_by_keyhost {
+        // This runs Git, and a command that only opens the state would not show the warning.
+        if command.action != Action::Opens {
+            doubts.add_branch(providers, addresses);
+        }
+        // The agent keeps a `tofu`'s key only if the calls of a generated `TF_ENCRYPTION` reach it.
+        if backend.is_local() && line.writes_without_lock() && agent.running.of(caller).is_none() {
+            doubts.add_unkept_key();
+        }
     }
     if let Some(exported) = exported {
         doubts.add_export(&comparison, addresses, *exported == unit.loaded.variant);
@@ -162,6 +184,7 @@ fn action(unit: &Unit, command: &CommandLine) -> Action {
     }
 }
 
+/// Logs which inputs selected the key, for `--log debug`.
 fn log_selection(agent: &Agent, unit: &Unit, providers: &KeyProviders<'_>, addresses: &[Address]) {
     let log = &providers.blocks.components.log;
     if !log.shows_decisions() {
@@ -192,7 +215,8 @@ fn log_selection(agent: &Agent, unit: &Unit, providers: &KeyProviders<'_>, addre
     }
 }
 
-/// Warns about a write with a team key that the search for states will not find.
+/// Warns about a write with a team key to a Terragrunt unit that `rekey` will not find. A removed
+/// member could still read that state.
 fn warn_if_unlisted(agent: &Agent, unit: &Unit, command: &CommandLine) {
     if (writes(unit, command) || command.creates_workspace())
         && agent.session(&unit.loaded).has_team()
@@ -206,7 +230,8 @@ impl KeyProviders<'_> {
     /// Applies the agent's check of `TF_ENCRYPTION` to the `tofu` that started this process.
     ///
     /// # Errors
-    /// If that `tofu` writes, and the variable replaces a team key or a `strict` configuration's key.
+    /// If that `tofu` writes, and the variable replaces a team key or a `strict` configuration's
+    /// key.
     #[doc(hidden)]
     pub fn check_override_for_tofu(&self) -> Result<()> {
         let Err(error) = overridden::check(self) else {
@@ -234,17 +259,19 @@ impl KeyProviders<'_> {
         let addresses = slice::from_ref(address);
         let environment = Environment::current();
         let caller = Caller::started_by_tofu(&environment).with_environment(&environment);
+        // Most commands cause no doubt, and need no agent to find their location.
         let is_clear = caller
             .readings()
             .all(|reading| self.is_clear_without_location(&reading, &environment, addresses));
+        // Terragrunt runs `tofu` in a download directory. See `warn_if_unlisted`.
         let may_be_unlisted =
             caller.command.stores_data() && Download::containing(caller.directory()).is_some();
         if is_clear && !may_be_unlisted {
             return Ok(());
         }
 
-        // Only an agent knows the backend location and a Terragrunt unit's source, so it collects the
-        // doubts again.
+        // Only an agent knows the backend location and a Terragrunt unit's source, so it collects
+        // the doubts again.
         let agent = Agent::new(options()?.context(self.config.context().clone()))?;
         let unit = agent.resolve(&caller);
         if !is_clear {
@@ -258,6 +285,10 @@ impl KeyProviders<'_> {
     }
 
     /// Whether the caller's command is allowed without a warning, whatever backend it uses.
+    ///
+    /// This is a shortcut for [`check_reading`], and must assume the worst wherever that uses the
+    /// unit. A doubt that is added there must be added here too or, if it needs the unit, to
+    /// `needs_location`.
     fn is_clear_without_location(
         &self,
         caller: &Caller,
@@ -269,7 +300,8 @@ impl KeyProviders<'_> {
 
         let mut doubts = Doubts::new(self, tofu.module);
         doubts.add_inputs(&comparison, tofu, addresses);
-        // Whether the command writes can depend on its backend, so assume that it does.
+        // Whether the command writes, or creates an empty state, can depend on its backend. So
+        // assume that it does.
         let action = if caller.command.only_prints_state() {
             Action::Opens
         } else {
@@ -281,8 +313,11 @@ impl KeyProviders<'_> {
             ..action.into()
         };
         let case = Case::new(doubts, command).with_plan(|| proof::of_plan(self, tofu, addresses));
+
+        // These stand for `add_unkept_key`, `plan_location::mismatch` and the check of a leftover
+        // `TF_ENCRYPTION`, in that order.
         let needs_location = caller.command.writes_without_lock()
-            || Record::of_plan(caller).is_some()
+            || LocationRecord::of_plan(caller).is_some()
             || overridden::check(self).is_err();
         case.is_clear() && !needs_location
     }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use keyhost_config::target::TargetName;
 use tempfile::TempDir;
 
-use super::{Action, Case, Command, Doubts, Kind, Proof, Result, verdict};
+use super::{Action, Case, Command, DoubtKind, Doubts, Proof, Result, verdict};
 use crate::keys::key_provider::selection::writer;
 use crate::opentofu::agent::difference::{Comparison, Tofu};
 use crate::opentofu::state_resolution::command_line::CommandLine;
@@ -193,7 +193,7 @@ fn the_state_is_read_only_if_it_could_change_the_verdict() {
 
 #[test]
 fn opening_a_state_counts_as_a_write_only_if_that_creates_it() {
-    for kind in [Kind::PassedOver, Kind::ReplacedAttribute] {
+    for kind in [DoubtKind::PassedOver, DoubtKind::ReplacedAttribute] {
         for (creates_missing_state, state, expected) in [
             (true, Proof::Absent, true),
             (true, Proof::Unreadable, false),
