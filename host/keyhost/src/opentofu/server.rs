@@ -1,4 +1,11 @@
-//! Serves an agent on a Unix socket.
+//! Serves an [`Agent`] on a Unix socket.
+//!
+//! `tofu` starts a new keyhost process for each call of an external key provider or method. Those
+//! processes are *clients*: they pass the call to the agent, which holds the configurations and
+//! keys for the whole command, so that the user unlocks each key only once.
+//!
+//! This file accepts the connections. Each carries one request and one response, and gets its own
+//! thread. [`request`] decides what the response is, and [`callback`] is the client's side.
 
 pub(super) mod checks;
 pub(super) mod decrypt;
@@ -8,12 +15,13 @@ mod callback;
 mod plan_location;
 mod provide;
 mod request;
+mod served_config;
 mod terminal;
 mod writes;
 
 use std::ffi::OsString;
 use std::os::unix::net::{UnixListener, UnixStream};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
@@ -32,7 +40,14 @@ use crate::error::{Result, failure};
 use crate::keys::migration::Migration;
 use request::handle;
 
-/// Serves an [`Agent`] to this user's processes until it is dropped.
+/// The pause after a failed `accept`, in which running requests can free their file descriptors and
+/// threads.
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
+
+/// Serves an [`Agent`] until it is dropped.
+///
+/// Clients are not authenticated. Only this user's processes can connect, because no other user has
+/// access to the socket's directory.
 pub struct Server {
     agent: Arc<Agent>,
     directory: TempDir,
@@ -48,7 +63,8 @@ impl Server {
     pub fn start(agent: impl Into<Arc<Agent>>) -> Result<Self> {
         let failed =
             |error: io::Error| failure(message!("failed to start the agent", cause = error));
-        let (directory, listener) = listen(|_| Ok(())).map_err(failed)?;
+        let accept_any_directory = |_: &Path| Ok(());
+        let (directory, listener) = listen(accept_any_directory).map_err(failed)?;
         let server = Self {
             agent: agent.into(),
             directory,
@@ -59,6 +75,9 @@ impl Server {
             .socket
             .set(server.socket())
             .map_err(|_| failure("an agent can have only one server"))?;
+
+        // The agent must not load a configuration that is written from here on. A client could
+        // otherwise write one that reveals the agent's secret variables, and request its key.
         server.agent.resolver.loader.refuse_later_files();
 
         // Providers revoke their logins when dropped. The listening thread gets a weak reference,
@@ -81,8 +100,11 @@ impl Server {
         self.directory.path().join(SOCKET_NAME)
     }
 
-    /// Lets a command and its descendants find this server. It also makes Terragrunt read a
-    /// dependency's outputs through `tofu`, because nothing else authenticates them.
+    /// Lets a command and its descendants find this server.
+    ///
+    /// It also makes Terragrunt read a dependency's outputs through `tofu`, which authenticates
+    /// them. Terragrunt could otherwise take them straight from the bucket, where anyone with write
+    /// access can add unencrypted ones.
     pub fn configure(&self, command: &mut Command) {
         self.agent.configure(command);
     }
@@ -96,6 +118,7 @@ impl Drop for Server {
     }
 }
 
+/// Starts a thread for each connection, until the server is dropped.
 fn accept(listener: &UnixListener, agent: &Weak<Agent>, is_stopped: &AtomicBool) {
     for stream in listener.incoming() {
         if is_stopped.load(Ordering::SeqCst) {
@@ -108,32 +131,30 @@ fn accept(listener: &UnixListener, agent: &Weak<Agent>, is_stopped: &AtomicBool)
             stream.and_then(|stream| thread::Builder::new().spawn(move || serve(&shared, &stream)));
         if let Err(error) = started {
             agent.warn_once(&format!("the agent failed to accept a request: {error}"));
-            // Back off, so that running requests can free their file descriptors and threads.
-            thread::sleep(Duration::from_millis(50));
+            thread::sleep(ACCEPT_BACKOFF);
         }
     }
 }
 
+/// Reads one request, and writes its response.
 fn serve(agent: &Agent, stream: &UnixStream) {
+    // Clients of keyhost 0.2.0 understand an error only as plain text. A client whose request is
+    // unreadable gets that form too.
     let mut reads_messages = false;
-    let mut respond = || -> Result<(Response, Payload)> {
-        let invalid = |error: io::Error| {
-            failure(message!(
-                "invalid request to `keyhost exec`: ",
-                then = error
-            ))
-        };
-        let (request, mut payload) = protocol::read::<AgentRequest>(stream).map_err(invalid)?;
+    let result = read_request(stream).and_then(|(request, mut payload)| {
         reads_messages = request.reads_messages;
 
+        // The request may need a prompt, and a shell under `exec` may have taken the foreground
+        // since the last one. Prompting from the background would make the kernel stop the agent.
         if agent.options.releases_terminal {
             terminal::release_if_in_background()?;
         }
         Ok((handle(agent, request, &mut payload)?, payload))
-    };
+    });
 
     // Writing fails if the client has exited. It then needs no response, so ignore the error.
-    let _ = match respond() {
+    let _ = match result {
+        // `handle` has replaced the ciphertext in the payload with its plaintext.
         Ok((Response::Plaintext, payload)) => {
             protocol::write(stream, &Response::Plaintext, &payload)
         }
@@ -142,8 +163,21 @@ fn serve(agent: &Agent, stream: &UnixStream) {
     };
 }
 
+fn read_request(stream: &UnixStream) -> Result<(AgentRequest, Payload)> {
+    protocol::read(stream).map_err(|error| {
+        failure(message!(
+            "invalid request to `keyhost exec`: ",
+            then = error
+        ))
+    })
+}
+
+// This method needs a `Server`, which the lower layer `encryption` may not use.
 impl Encryption {
-    /// Prepares `tofu` with `arguments`, and unlocks the keys that it will need.
+    /// Prepares `tofu` with `arguments`, as a client of `server`.
+    ///
+    /// If `tofu` will request a key for new data, this unlocks that key first, because `tofu`
+    /// prints over prompts and kills a key provider after 60 seconds.
     ///
     /// # Errors
     /// As for [`Encryption::render`] and [`Agent::unlock`].
@@ -162,10 +196,12 @@ impl Encryption {
             .env(TF_ENCRYPTION, &*self.render(server.agent(), &invocation)?);
         server.configure(&mut command);
 
-        if invocation.is_tofu()
-            && self.access != Access::ReadOnly
-            && !matches!(self.migration, Migration::To(_))
-        {
+        // A subcommand such as `validate` works on no state. Read-only access creates no key, and a
+        // migration away from keyhost writes with the other method.
+        let works_on_state = invocation.is_tofu();
+        let gets_new_key =
+            self.access != Access::ReadOnly && !matches!(self.migration, Migration::To(_));
+        if works_on_state && gets_new_key {
             invocation.unlock(server.agent())?;
         }
         Ok(command)

@@ -1,4 +1,16 @@
 //! The process that `tofu` starts for an external key provider or method.
+//!
+//! The generated `TF_ENCRYPTION` makes `tofu` run keyhost with a [`Callback`] on its command line.
+//! This process speaks OpenTofu's protocol on its standard streams: it prints a header, reads one
+//! JSON request, and prints the answer. It gets that answer from the agent of `keyhost exec`, or
+//! works it out itself if no agent serves it.
+//!
+//! The call's [`Role`] says what kind of program `tofu` takes this process for:
+//!
+//! - `Decrypt` and `Encrypt` are the commands of an external *method*, and get a state or plan.
+//!   `Encrypt` exists to refuse a write, so it always ends in an error.
+//! - `Relay` is not a call from `tofu` at all. See [`Callback::respond`].
+//! - Every other role is an external *key provider*, which gets stored metadata and returns keys.
 
 use std::io::{Read, Write};
 use std::path::Path;
@@ -48,6 +60,8 @@ impl Callback {
         mut output: impl Write,
         new_agent: impl FnOnce(&Path) -> Result<Agent>,
     ) -> Result<()> {
+        // To find a unit's backend, keyhost has Terragrunt run this program in place of `tofu`.
+        // That call has its own socket, and OpenTofu's protocol does not apply to it.
         if let Role::Relay(socket) = &self.call.role {
             return print(&mut output, &relay::send(socket)?);
         }
@@ -74,9 +88,9 @@ impl Callback {
         print(output, external_key_provider::HEADER.as_bytes())?;
         let stored = match read_request(input) {
             Ok(purpose) => purpose.stored().cloned(),
-            // For `Copy` and `Record`, stored metadata is only an extra candidate for
-            // decryption, and another program may have stored its own data under the same
-            // metadata key. So unreadable metadata is ignored.
+            // These two providers recover no key. They only pass the metadata on, as an extra
+            // candidate for decryption, and another program may have stored its own data under the
+            // same metadata key. So unreadable metadata is ignored.
             Err(_) if matches!(self.call.role, Role::Copy | Role::Record) => None,
             Err(error) => return Err(failure(error)),
         };
@@ -84,6 +98,9 @@ impl Callback {
     }
 
     /// Has the server handle the call, or else a new agent in this process.
+    ///
+    /// If the response is [`Response::Plaintext`], the ciphertext in `payload` has been replaced
+    /// with the plaintext. A server that does not handle the call leaves `payload` unchanged.
     fn forward(
         &self,
         stored: Option<StoredMetadata>,
@@ -91,13 +108,16 @@ impl Callback {
         new_agent: impl FnOnce(&Path) -> Result<Agent>,
     ) -> Result<Response> {
         let operation = Operation::Tofu(self.call.clone(), stored.clone());
-        // A `tofu` that encrypts nothing needs the check of hidden variables too.
-        let is_checked = self.call.is_first(stored.as_ref())
+
+        // The agent compares `tofu`'s environment with its own when `tofu` starts and asks for the
+        // key to write with. A `tofu` that encrypts nothing may only probe or read instead. The
+        // agent must still check that it misses no `TF_VAR_…` that `exec` hides as a secret.
+        let sends_environment = self.call.is_first(stored.as_ref())
             || matches!(self.call.role, Role::Probe | Role::Read { .. });
         let response = match Client::from_environment(&self.config) {
             Some(client) => client
                 .started_by_tofu()
-                .comparing_inputs(is_checked)
+                .comparing_inputs(sends_environment)
                 .send_with(operation, payload)?,
             None => None,
         };
@@ -105,15 +125,19 @@ impl Callback {
         let call_directly =
             || call_directly(&new_agent(&self.config)?, &self.call, stored, payload);
         match response {
+            // The agent declined because `file` changed after `keyhost exec` started. This process
+            // reads the current files, and names that change as a cause if it fails.
             Some(Response::Outdated(file)) => {
                 call_directly().map_err(|error| explain_outdated(&error, file.as_ref()))
             }
             Some(response) => Ok(response),
+            // There is no server, or it has stopped or declined.
             None => call_directly(),
         }
     }
 }
 
+/// Prints a key provider's keys, or the plaintext in `payload` for [`Role::Decrypt`].
 fn print_response(output: &mut impl Write, response: Response, payload: &[u8]) -> Result<()> {
     match response {
         Response::KeyPair {
@@ -145,6 +169,7 @@ fn print(output: &mut impl Write, bytes: &[u8]) -> Result<()> {
         .map_err(|error| failure(format!("failed to respond to tofu: {error}")))
 }
 
+/// Reads the state or plan that `tofu` sends to an external method.
 fn read_payload(input: impl Read) -> Result<Payload> {
     #[derive(Deserialize)]
     struct Input<'a> {

@@ -1,4 +1,21 @@
-//! Checks that run at `tofu`'s first key requests, before `tofu` has changed anything.
+//! Checks that stop a `tofu` command at a key request, before it has changed anything.
+//!
+//! A later failure could keep `tofu` from saving the state of resources that it has already
+//! created. The checks are independent of each other, and a call from `tofu` meets them in this
+//! order:
+//!
+//! 1. [`check_waiting`]: the state was rekeyed while `tofu` waited for its lock.
+//! 2. [`check_plaintext`]: `TF_ENCRYPTION` allows unencrypted data that this module does not.
+//! 3. [`check_dependency`]: an outsider could forge the outputs of a Terragrunt dependency.
+//! 4. [`check_backend`]: the backend gets the state unencrypted.
+//! 5. [`check_own_block`]: the module's own `encryption` block could no longer read the state.
+//!
+//! `request` runs the first three, and `provide` the other two, only for the key that encrypts.
+//!
+//! A [`Unit`] is one state, with its module and its `keyhost.hcl`. A *target* is a kind of data
+//! that is encrypted: the state, the plan or a remote state. A *team key* also authenticates,
+//! because only a member can write a state that it decrypts. Accepting unencrypted data would undo
+//! that, so a team key turns several of the warnings below into errors.
 
 use std::sync::Arc;
 
@@ -9,7 +26,7 @@ use keyhost_config::target::TargetName;
 use keyhost_secrets::message::{Explain, message};
 
 use super::key_check::proof::Proof;
-use super::writes::writes;
+use super::writes::{backend_after_command, writes};
 use crate::error::{Result, UnitError};
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::selection::writer;
@@ -23,23 +40,11 @@ use crate::opentofu::state_resolution::resolver::{Unit, module_suffix};
 use crate::opentofu::state_resolution::survey::Survey;
 use crate::paths::shown;
 
-/// Refuses to read the state of an unidentified Terragrunt dependency if the configuration
-/// chosen for it has no team key, but another loaded configuration has one. The dependency
-/// might use that team key, so its state must not be read with a key that an outsider could
-/// forge.
-pub(super) fn check_dependency(agent: &Agent, unit: &Unit) -> Result<()> {
-    let has_team = |loaded: &Arc<Loaded>| agent.session(loaded).has_team();
-    if unit.site.origin == Origin::Dependency
-        && !has_team(&unit.loaded)
-        && agent.resolver.all().iter().any(has_team)
-    {
-        return Err(UnitError::UnknownDependency.into());
-    }
-    Ok(())
-}
+/// The name in [`TargetName::Remote`] that stands for the `default` of `remote_state_data_sources`.
+const REMOTE_DEFAULT: &str = "";
 
-/// Refuses a state that may have been rekeyed while `tofu` waited for its lock, because `tofu` would
-/// write it with the key from before. `stored` is the state's metadata.
+/// Refuses a state that may have been rekeyed while `tofu` waited for its lock, because `tofu`
+/// would write it with the key from before. `stored` is the state's metadata.
 pub(super) fn check_waiting(
     agent: &Agent,
     unit: &Unit,
@@ -54,12 +59,17 @@ pub(super) fn check_waiting(
     if !reads_state || !writes(unit, command) || command.writes_without_lock() {
         return Ok(());
     }
+
+    // `is_stale` covers data files, such as a list of recipients, and `has_changed` the
+    // configuration and variables files.
     let config = &unit.loaded.config;
     if !config.is_stale() && !config.context().has_changed() {
         return Ok(());
     }
 
-    // If the key for writing does not decrypt the state, `tofu` calls again with another role.
+    // The change is harmless if the state still has the key that `tofu` writes with. For the key
+    // providers of that key (`Write` and its `Copy`), it is enough that the metadata confirms it.
+    // If the key then fails to decrypt the state, `tofu` calls a fallback, which is refused below.
     let session = agent.session(&unit.loaded);
     if matches!(call.role, Role::Write { .. } | Role::Copy)
         && let Some(stored) = stored
@@ -83,28 +93,12 @@ pub(super) fn check_waiting(
     Err(UnitError::DifferentInputs(message).into())
 }
 
-pub(super) fn check_backend(agent: &Agent, unit: &Unit) -> Result<()> {
-    let backend = unit
-        .site
-        .next_backend
-        .as_ref()
-        .unwrap_or(&unit.site.backend);
-    if !backend.receives_plaintext() || !unit.loaded.config.has_target(&TargetName::State) {
-        return Ok(());
-    }
-
-    let error = UnitError::PlaintextBackend {
-        kind: backend.kind.clone(),
-    };
-    if unit.loaded.config.target(&TargetName::State)?.enforced {
-        return Err(error.into());
-    }
-    agent.warn(&error.explain());
-    Ok(())
-}
-
 /// Refuses a unit, or warns, if `TF_ENCRYPTION` allows unencrypted data that the unit's own
-/// configuration does not. The two can differ because all units share one `TF_ENCRYPTION`.
+/// configuration does not.
+///
+/// The two can differ under a wrapper such as Terragrunt. All of its units share one
+/// `TF_ENCRYPTION`, which was generated from the *root* configuration, where `keyhost exec`
+/// started.
 pub(super) fn check_plaintext(
     agent: &Agent,
     unit: &Unit,
@@ -116,7 +110,8 @@ pub(super) fn check_plaintext(
     check_remote_states(agent, &session, unit, call)
 }
 
-/// The part of [`check_plaintext`] for the unit's state and plan.
+/// The part of [`check_plaintext`] for the unit's state and plan. `allowed` is what `TF_ENCRYPTION`
+/// allows, and each `decision` is what the unit's own configuration wants.
 fn check_own_data(
     agent: &Agent,
     session: &Session,
@@ -133,11 +128,13 @@ fn check_own_data(
         }
 
         let decision = session.providers().decide(&name)?;
-        let error = |verb: &str| unencrypted(agent, unit, format!("{verb} the {name}"));
+        let error = |verb: &str| unencrypted_error(agent, unit, format!("{verb} the {name}"));
+        // `enforced` rules out unencrypted data even during a migration.
         if decision.enforced {
             return Err(error("enforces encryption of").into());
         }
 
+        // Data that the unit encrypts must never be written unencrypted.
         let is_written = || match name {
             TargetName::State => allowed.writes_states,
             _ => saves_unencrypted_plan(unit, caller, allowed),
@@ -146,6 +143,7 @@ fn check_own_data(
             return Err(error("encrypts").into());
         }
 
+        // `tofu` would only read unencrypted data, which `--migrate-from unencrypted` asks for.
         if !decision.accepts_plaintext() && !allowed.is_migration {
             if session.has_team() {
                 return Err(error("has a team key for").into());
@@ -159,8 +157,9 @@ fn check_own_data(
 /// The part of [`check_plaintext`] for the unit's `terraform_remote_state` data sources.
 fn check_remote_states(agent: &Agent, session: &Session, unit: &Unit, call: &Call) -> Result<()> {
     for name in unencrypted_sources(agent, unit, call) {
-        // An exception for one data source is never meant for another configuration's modules.
-        let is_exception = !name.is_empty()
+        // The root configuration may allow one data source, by name, to be unencrypted. Such an
+        // exception is never meant for another configuration's modules, so it is always refused.
+        let is_root_exception = name != REMOTE_DEFAULT
             && agent
                 .root()
                 .config()
@@ -169,8 +168,10 @@ fn check_remote_states(agent: &Agent, session: &Session, unit: &Unit, call: &Cal
 
         let decision = session.providers().decide(&TargetName::Remote(name))?;
         if !decision.accepts_plaintext() {
-            let error = unencrypted(agent, unit, "requires encrypted remote states".to_owned());
-            if is_exception || session.has_team() || decision.team.is_some() {
+            let error =
+                unencrypted_error(agent, unit, "requires encrypted remote states".to_owned());
+            let has_team_key = || session.has_team() || decision.team.is_some();
+            if is_root_exception || has_team_key() {
                 return Err(error.into());
             }
             agent.warn(&error.explain());
@@ -179,7 +180,8 @@ fn check_remote_states(agent: &Agent, session: &Session, unit: &Unit, call: &Cal
     Ok(())
 }
 
-fn unencrypted(agent: &Agent, unit: &Unit, rule: String) -> UnitError {
+/// `rule` says what the unit's configuration does, as in "encrypts the state".
+fn unencrypted_error(agent: &Agent, unit: &Unit, rule: String) -> UnitError {
     UnitError::Unencrypted {
         config: unit.loaded.path.clone(),
         rule,
@@ -187,40 +189,98 @@ fn unencrypted(agent: &Agent, unit: &Unit, rule: String) -> UnitError {
     }
 }
 
-/// The module's remote states that `TF_ENCRYPTION` would read unencrypted, by the names of
-/// their targets.
+/// The module's remote states that `TF_ENCRYPTION` would read unencrypted, by the names of their
+/// targets. The result can include [`REMOTE_DEFAULT`].
 fn unencrypted_sources(agent: &Agent, unit: &Unit, call: &Call) -> Vec<String> {
     let allowed = &call.plaintext;
+    if allowed.is_migration {
+        return Vec::new();
+    }
+
+    // The data sources for which `TF_ENCRYPTION` has a target that accepts unencrypted states.
     let mut names: Vec<_> = allowed
         .sources
         .iter()
         .filter(|(_, accepts)| **accepts)
         .map(|(name, _)| name.clone())
         .collect();
-    if allowed.is_migration || names.is_empty() && allowed.remote_states == RemoteDefault::Encrypted
-    {
+    if names.is_empty() && allowed.remote_states == RemoteDefault::Encrypted {
         return Vec::new();
     }
 
     let module = Survey::of_module(&unit.site.working, agent.environment());
-    let uses_default = match allowed.remote_states {
+    let is_default_unencrypted = match allowed.remote_states {
         RemoteDefault::Encrypted => false,
         RemoteDefault::Unencrypted => true,
+        // Only a `default` in the module's own `encryption` block can then require encryption.
         RemoteDefault::Absent => !module.has_remote_default,
     };
 
-    let has_all_sources = call.role.lists_sources(&call.target);
-    if uses_default && has_all_sources {
+    // A data source that only the unit's configuration names gets the default too. Only one of
+    // `tofu`'s calls lists the names in `TF_ENCRYPTION`, so only that one can tell which they are.
+    if is_default_unencrypted && call.role.lists_sources(&call.target) {
         names.extend(unit.loaded.config.targets().filter_map(|name| match name {
             TargetName::Remote(name) if !allowed.sources.contains_key(&name) => Some(name),
             _ => None,
         }));
     }
+
     names.retain(|name| module.sources.contains(name));
-    if uses_default && module.reads_remote_state {
-        names.push(String::new());
+    if is_default_unencrypted && module.reads_remote_state {
+        names.push(REMOTE_DEFAULT.to_owned());
     }
     names
+}
+
+/// Whether `tofu` would save a plan unencrypted. If the arguments of `tofu` are unknown, this
+/// assumes that it saves a plan.
+fn saves_unencrypted_plan(unit: &Unit, caller: &Caller, allowed: &Plaintext) -> bool {
+    let is_encrypted_by_module = || {
+        Outline::read(&unit.site.working, &Inputs::default())
+            .plan
+            .first()
+            .is_some_and(|method| !method.starts_with("method.unencrypted."))
+    };
+
+    let may_save_plan = caller.command.has("out") || caller.command.words().is_empty();
+    may_save_plan
+        && match allowed.new_plans {
+            NewPlans::AsRequested => false,
+            NewPlans::Unencrypted => true,
+            NewPlans::Absent => !is_encrypted_by_module(),
+        }
+}
+
+/// Refuses to read the state of an unidentified Terragrunt dependency if the configuration
+/// chosen for it has no team key, but another loaded configuration has one. The dependency
+/// might use that team key, so its state must not be read with a key that an outsider could
+/// forge.
+pub(super) fn check_dependency(agent: &Agent, unit: &Unit) -> Result<()> {
+    let has_team = |loaded: &Arc<Loaded>| agent.session(loaded).has_team();
+    if unit.site.origin == Origin::Dependency
+        && !has_team(&unit.loaded)
+        && agent.resolver.all().iter().any(has_team)
+    {
+        return Err(UnitError::UnknownDependency.into());
+    }
+    Ok(())
+}
+
+/// Warns if the backend would get the state unencrypted, or refuses if encryption is `enforced`.
+pub(super) fn check_backend(agent: &Agent, unit: &Unit) -> Result<()> {
+    let backend = backend_after_command(unit);
+    if !backend.receives_plaintext() || !unit.loaded.config.has_target(&TargetName::State) {
+        return Ok(());
+    }
+
+    let error = UnitError::PlaintextBackend {
+        kind: backend.kind.clone(),
+    };
+    if unit.loaded.config.target(&TargetName::State)?.enforced {
+        return Err(error.into());
+    }
+    agent.warn(&error.explain());
+    Ok(())
 }
 
 /// Fails if the module's own `encryption` block can decrypt the state now, but could not after a
@@ -231,15 +291,19 @@ pub(crate) fn check_own_block(
     provider: &Address,
     written_keys: Option<&[String]>,
 ) -> Result<()> {
+    // Empty inputs leave out `TF_ENCRYPTION`, so this is what a `tofu` without `keyhost exec` sees.
     let outline = Outline::read(&unit.site.working, &Inputs::default());
     let Some(own) = outline.state_provider else {
         return Ok(());
     };
+    // The method that encrypts comes before its fallbacks.
     let Some(method) = outline.state.first() else {
         return Ok(());
     };
 
     let cause = match own.keyhost_address {
+        // The block runs `keyhost external ADDRESS`. It can read the new state only if that is the
+        // provider that encrypts, and if it finds the metadata under its own metadata key.
         Some(address) if address != provider.to_string() => {
             format!("it uses {address}, and the configuration encrypts with {provider}")
         }
@@ -264,22 +328,4 @@ pub(crate) fn check_own_block(
         cause: keyhost_secrets::shown_text::sanitize(&cause),
     }
     .into())
-}
-
-/// Whether `tofu` would save a plan unencrypted. If the arguments of `tofu` are unknown, this
-/// assumes that it saves a plan.
-fn saves_unencrypted_plan(unit: &Unit, caller: &Caller, allowed: &Plaintext) -> bool {
-    let is_encrypted_by_module = || {
-        Outline::read(&unit.site.working, &Inputs::default())
-            .plan
-            .first()
-            .is_some_and(|method| !method.starts_with("method.unencrypted."))
-    };
-
-    (caller.command.has("out") || caller.command.words().is_empty())
-        && match allowed.new_plans {
-            NewPlans::AsRequested => false,
-            NewPlans::Unencrypted => true,
-            NewPlans::Absent => !is_encrypted_by_module(),
-        }
 }

@@ -1,4 +1,19 @@
 //! Responds to the external key providers of the generated `TF_ENCRYPTION`.
+//!
+//! `tofu` calls a key provider without metadata to get a key for writing, which it does when it
+//! starts. It calls again, with the *stored* metadata of a state or plan, each time it decrypts
+//! one. The call's [`Role`] says what the provider is for:
+//!
+//! - `Write` belongs to the method that encrypts, and is the only one whose encryption key is real.
+//! - `Copy` stores the metadata of `Write` under another metadata key, so that the state stays
+//!   readable after a method is renamed, and for the module's own `encryption` block.
+//! - `Read` belongs to a method that only decrypts, such as a fallback.
+//! - `Record` only shows the stored metadata to the agent. The *last fallback*, an external method
+//!   in [`super::decrypt`], needs it, because `tofu` gives a method nothing but the ciphertext.
+//! - `Probe`, `Export` and `Check` exist only so that their call gets checked.
+//!
+//! The agent normally *serves* all calls on its socket. Otherwise, each call creates an agent in
+//! its own process, which knows nothing of the other calls.
 
 use keyhost_config::method::Method;
 use keyhost_config::reference::Address;
@@ -12,7 +27,7 @@ use keyhost_secrets::threads::side_by_side;
 use super::checks::{check_backend, check_own_block};
 use super::decrypt::other_key;
 use super::plan_location;
-use super::request::Resolved;
+use super::request::ResolvedCall;
 use crate::error::unit::USE_SHIM;
 use crate::error::{Error, Result, failure, plain_failure};
 use crate::keys::decision::Key;
@@ -29,12 +44,13 @@ use crate::opentofu::state_resolution::caller::Caller;
 /// because `tofu` reads remote states in parallel.
 const MAXIMUM_STORED: usize = 64;
 
+/// Checks a key provider's call, records its `stored` metadata, and returns its keys.
 pub(super) fn provide(
     agent: &Agent,
-    resolved: &Resolved<'_>,
+    resolved: &ResolvedCall<'_>,
     stored: Option<StoredMetadata>,
 ) -> Result<Response> {
-    let Resolved {
+    let ResolvedCall {
         call, caller, unit, ..
     } = resolved;
     let session = &*agent.session(&unit.loaded);
@@ -55,6 +71,9 @@ pub(super) fn provide(
     record_metadata(agent, caller, call, stored.as_ref());
     if let Some(stored) = &stored {
         check_readers(agent, unit, caller, call, stored)?;
+        // During a migration to a method of the module, `tofu` truncates a local state before it
+        // encrypts with that method, which keyhost has not tried. `tofu` itself makes no backup if
+        // the contents are unchanged.
         if call.needs_backup && !stored.is_empty() {
             unit.site.backend.back_up_local_state(&unit.workspace)?;
         }
@@ -66,7 +85,7 @@ pub(super) fn provide(
 /// A call of one external key provider.
 struct KeyRequest<'a> {
     agent: &'a Agent,
-    resolved: &'a Resolved<'a>,
+    resolved: &'a ResolvedCall<'a>,
     session: &'a Session,
     /// The metadata of the data that `tofu` is about to decrypt.
     stored: Option<&'a StoredMetadata>,
@@ -83,12 +102,14 @@ impl KeyRequest<'_> {
             is_serving,
             ..
         } = *self;
-        let Resolved { call, unit, .. } = self.resolved;
+        let ResolvedCall { call, unit, .. } = self.resolved;
 
         let address = encrypting_provider(session, &call.target, Some(aad))?;
         check_backend(agent, unit)?;
         agent.check_given_secrets(session, &address)?;
 
+        // `written_keys` has this provider's metadata key, and then those of its copies. It is
+        // empty if the command writes no state, or migrates it.
         if let Some((own, _)) = written_keys.split_at_checked(1) {
             // If the agent is not serving on a socket, `Role::Copy` providers return no
             // metadata, so the state gets only this provider's own entry.
@@ -126,16 +147,21 @@ impl KeyRequest<'_> {
                 let metadata = agent.encryption_key(session, &address)?.metadata;
                 Ok(key_pair(&unused, None, metadata))
             }
+            // `TF_ENCRYPTION` names the providers of the configuration that it was generated from.
+            // A module with another configuration is left to the last fallback.
             Role::Read { config, provider } if config == session.identity() => {
                 self.read(provider, &unused)
             }
             // Return a dummy decryption key, because `tofu` skips an external method that has none.
             Role::Record => Ok(key_pair(&unused, Some(&unused), StoredMetadata::new())),
+            // The call has no key to give: `Probe`, `Export` and `Check`, or a `Copy` or `Read`
+            // whose condition above does not hold.
             _ => Ok(key_pair(&unused, None, StoredMetadata::new())),
         }
     }
 
-    /// Responds to [`Role::Write`].
+    /// Responds to [`Role::Write`] with the key for new data and, if `tofu` is decrypting, the key
+    /// of the stored data.
     fn write(&self, decryption: Decryption) -> Result<Response> {
         let Self {
             agent,
@@ -143,13 +169,14 @@ impl KeyRequest<'_> {
             stored,
             ..
         } = *self;
-        let Resolved {
+        let ResolvedCall {
             call, caller, unit, ..
         } = self.resolved;
 
-        // A shell under `exec` can run `tofu` many times. Forget earlier wrong passphrases,
-        // so that each new run can prompt again.
-        if stored.is_none() && call.target == TargetName::State && !call.is_rekey {
+        // A shell under `exec` can run `tofu` many times, and each run starts with this request.
+        // Forget earlier wrong passphrases, so that the new run can prompt again.
+        let is_start_of_run = stored.is_none() && call.target == TargetName::State;
+        if is_start_of_run && !call.is_rekey {
             allow_prompts(session);
         }
 
@@ -160,10 +187,12 @@ impl KeyRequest<'_> {
             None => (new(), Ok(None)),
         };
         let new = new.inspect_err(|_| agent.suggest_workspace(unit, &caller.command));
+        // If both keys fail, the error is that of the stored data.
         let old = old?;
         let mut new = new?;
 
         self.check_new_key(&address, &new.metadata)?;
+        // `Decryption::Never` marks a rewrite, which is meant to change the readers.
         if let Some(stored) = stored
             && call.target == TargetName::State
             && !matches!(decryption, Decryption::Never)
@@ -190,19 +219,23 @@ impl KeyRequest<'_> {
 
     /// The checks of [`Role::Write`] that follow once the `new` key exists.
     fn check_new_key(&self, address: &Address, new: &StoredMetadata) -> Result<()> {
-        let Resolved {
+        let ResolvedCall {
             call, caller, unit, ..
         } = self.resolved;
         let session = self.session;
         let target = &call.target;
 
-        let has_other_readers = session.keys_for(target)?.readers.len() > 1
+        // A state that another key can read may be about to move to this one. If this is a team key
+        // that only another configuration has unlocked, the module could not read the result.
+        let may_change_key = session.keys_for(target)?.readers.len() > 1
             || call.plaintext.is_migration
             || call.keys == Keys::WithParents;
-        if *target == TargetName::State && has_other_readers {
+        if *target == TargetName::State && may_change_key {
             require_own_access(session.providers(), address)?;
         }
 
+        // `tofu` applies a saved plan to the backend that the plan names. That may not be the one
+        // that the module is initialized with, and whose `var_files` selected this key.
         if unit.may_use_other_location(caller) {
             check_saved_plan(session.providers(), target, self.stored, new)?;
         }
@@ -213,11 +246,15 @@ impl KeyRequest<'_> {
     fn read(&self, provider: &str, unused: &Secret) -> Result<Response> {
         let session = self.session;
         let address = provider.parse().map_err(plain_failure)?;
+
+        // This provider serves only as a member of a team key. A caller could send the member's
+        // metadata from the key file, and the returned key would reveal the team's secret.
         if session.providers().is_only_member(&address) {
             return Ok(Response::Declined);
         }
 
         // The configuration may have lost this fallback since `TF_ENCRYPTION` was generated.
+        // Without a decryption key, `tofu` goes on to the next one.
         let is_reader = session
             .keys_for(&self.resolved.call.target)?
             .own_providers()
@@ -232,6 +269,8 @@ impl KeyRequest<'_> {
         Ok(key_pair(unused, key.as_ref(), StoredMetadata::new()))
     }
 
+    /// The key of the stored data. `None` makes `tofu` try its next fallback, and an error stops
+    /// it.
     fn decryption_key(&self, address: &Address, decryption: Decryption) -> Result<Option<Secret>> {
         let Self {
             agent,
@@ -246,9 +285,12 @@ impl KeyRequest<'_> {
 
         match decryption {
             Decryption::Never => Ok(None),
+            // The agent keeps an error for the last fallback, which reports it if no key works.
             Decryption::Optional if self.is_serving => {
                 Ok(agent.stored_key_or_defer(session, target, address, stored))
             }
+            // The last fallback would run in another process, without this metadata. So the keys of
+            // the other configurations have to be tried here.
             Decryption::Optional => agent
                 .stored_key(session, target, address, stored)
                 .or_else(|error| other_key(agent, resolved, stored).ok_or(error))
@@ -272,6 +314,8 @@ fn key_pair(
     }
 }
 
+/// Keeps `stored` in the journal, newest first, as a candidate for the last fallback. Even without
+/// metadata, this creates the caller's entry, which shows that the agent has served its directory.
 pub(super) fn record_metadata(
     agent: &Agent,
     caller: &Caller,

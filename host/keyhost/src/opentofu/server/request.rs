@@ -1,5 +1,21 @@
-//! The path of a request, from top to bottom: whether the agent serves it, which checks it has to
+//! The path of a request through the agent: whether the agent serves it, which checks it has to
 //! pass, and what responds to it.
+//!
+//! There are two kinds of request:
+//!
+//! - A *call* ([`Operation::Tofu`]) comes from a key provider or method of the generated
+//!   `TF_ENCRYPTION`, and its [`Role`] says from which. [`serve_call`] finds the call's *unit*: the
+//!   state that `tofu` works on, with its module and configuration. [`respond_to_tofu`] then checks
+//!   the call, and provides a key or decrypts.
+//! - Any other operation comes from a keyhost process that the user's setup started, such as an
+//!   inner command, a credentials helper or a module's own `encryption` block. See [`perform`].
+//!
+//! The agent can also *decline* a request. That is not an error: the client then loads the
+//! configuration itself, without the agent's variables and keys. For a call, it uses
+//! [`call_directly`].
+//!
+//! The *journal* records what each `tofu` requested and what failed. The command that started
+//! `tofu` reads it afterwards, instead of relying on `tofu`'s output.
 
 use std::path::{Path, PathBuf};
 use std::slice;
@@ -10,7 +26,6 @@ use keyhost_config::inputs::Inputs;
 use keyhost_config::outline::Outline;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
-use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::crypto::random;
 use keyhost_secrets::message::{Explain, message};
 use keyhost_secrets::secret::Secret;
@@ -21,6 +36,7 @@ use super::decrypt::decrypt;
 use super::key_check::tofu_command::{check_first_call, check_inputs};
 use super::plan_location;
 use super::provide::provide;
+use super::served_config::{has_own_variable, served_config};
 use super::writes::writes;
 use crate::error::{Error, Result, UnitError, failure, plain_failure};
 use crate::keys::credentials::action::CredentialsAction;
@@ -34,14 +50,12 @@ use crate::opentofu::agent::protocol::{
     AgentRequest, Call, HexKey, Operation, Payload, Response, Role,
 };
 use crate::opentofu::agent::running::Run;
-use crate::opentofu::agent::secrets::{check_hidden, enclosing};
+use crate::opentofu::agent::secrets::check_hidden;
 use crate::opentofu::agent::{Agent, Client, Session};
 use crate::opentofu::state_resolution::caller::Caller;
-use crate::opentofu::state_resolution::command_check::check_command;
 use crate::opentofu::state_resolution::loader::Loaded;
 use crate::opentofu::state_resolution::lookup::Lookup;
 use crate::opentofu::state_resolution::resolver::Unit;
-use crate::opentofu::state_resolution::site::StateVariables;
 use crate::paths::{identity, shown};
 
 /// The error for a call that [exceeds its access](Call::exceeds_access).
@@ -52,7 +66,7 @@ const READ_ONLY: &str = "keyhost started this command with read-only access to t
 const RESTART: &str = "exit the shell, or end the command, and start `keyhost exec` again";
 
 /// A call from `tofu`, and the unit that it concerns.
-pub(super) struct Resolved<'a> {
+pub(super) struct ResolvedCall<'a> {
     pub(super) call: &'a Call,
     pub(super) caller: &'a Caller,
     pub(super) lookup: &'a Lookup,
@@ -60,11 +74,16 @@ pub(super) struct Resolved<'a> {
 }
 
 /// Responds to a request, and keeps the errors of `tofu`'s calls for the end of the command.
+///
+/// If the response is [`Response::Plaintext`], the ciphertext in `payload` has been replaced with
+/// the plaintext.
 pub(super) fn handle(
     agent: &Agent,
     request: AgentRequest,
     payload: &mut Payload,
 ) -> Result<Response> {
+    // A write with read-only access is not an error to report. Some backends try to create a
+    // missing state when they open it, and `respond_to_tofu` records that separately.
     let caller = match &request.operation {
         Operation::Tofu(call, _) if !call.exceeds_access() => request.caller.clone(),
         _ => return respond(agent, request, payload),
@@ -74,7 +93,7 @@ pub(super) fn handle(
         let message = error.explain().or_help(error.help());
         agent.journal.record(&caller, |activity| {
             activity.was_refused |= matches!(error, Error::Unit(_));
-            // `tofu show` tries one file as a plan, and then as a state.
+            // `tofu show` tries one file as a plan, and then as a state. Keep only the last error.
             if caller.command.words().first() == Some(&"show") {
                 activity.errors.clear();
             }
@@ -84,6 +103,8 @@ pub(super) fn handle(
             });
         });
 
+        // `exec` prints the whole message after `tofu` ends, so `tofu` gets only its summary. But a
+        // tool that reads the output of `-json` needs the advice there.
         if agent.options.defers_errors && !caller.command.has("json") {
             failure(format!(
                 "see keyhost's message below: {}",
@@ -106,6 +127,7 @@ fn respond(agent: &Agent, request: AgentRequest, payload: &mut Payload) -> Resul
         return Ok(response);
     }
 
+    // A `tofu` that writes keeps the configuration of its first call, even if the files change.
     if let Operation::Tofu(call, stored) = &request.operation
         && let Some(run) = agent.running.of(&request.caller)
     {
@@ -113,10 +135,11 @@ fn respond(agent: &Agent, request: AgentRequest, payload: &mut Payload) -> Resul
     }
 
     let loaded = served_config(agent, &request);
-    if !matches!(
-        (&loaded, &request.operation),
-        (Ok(Some(_)), Operation::Presence)
-    ) {
+    // `exec` uses `was_used` to notice a command that bypassed keyhost. A client that only finds
+    // the agent present has not requested a key or token yet.
+    let only_finds_agent =
+        matches!(loaded, Ok(Some(_))) && matches!(request.operation, Operation::Presence);
+    if !only_finds_agent {
         agent.was_used.store(true, Ordering::Relaxed);
     }
     let Some(loaded) = loaded? else {
@@ -189,16 +212,19 @@ fn serve_call(
         .lookup
         .starting_with(&loaded.path, call.lookup);
     let unit = match agent.resolver.resolve(&lookup, caller) {
-        Ok(unit) if !is_overridden(agent, &unit.loaded, caller) => unit,
-        Err(error @ Error::Unit(_)) => return Err(error),
+        Ok(unit) if !has_own_variable(agent, &unit.loaded, caller) => unit,
         Ok(_) => return Ok(Response::Declined),
-        // keyhost runs this `tofu` itself, and needs the agent to see all of its requests.
+        // keyhost refuses this unit, with an error that says how to fix the problem.
+        Err(error @ Error::Unit(_)) => return Err(error),
+        // keyhost runs this `tofu` itself, and needs the agent to see all of its requests. If
+        // `rekey` has checked a configuration that no longer loads, it must learn of that change.
         Err(error) if call.expected.is_some() => {
             agent
                 .watches
                 .check_configuration(&agent.journal, caller, None)?;
             return Err(error);
         }
+        // The client tries for itself, and reports the error if it fails too.
         Err(_) => {
             let configs = agent.resolver.configs_for(&lookup, caller);
             let changed = configs
@@ -210,9 +236,12 @@ fn serve_call(
             });
         }
     };
+
+    // `rekey` allows only the configuration that it has checked.
     agent
         .watches
         .check_configuration(&agent.journal, caller, Some(&unit.loaded))?;
+    // The configuration is served, so `report_change` may warn about its next change.
     lock(&agent.outdated).remove(&unit.loaded.variant.identity);
 
     let session = agent.session(&unit.loaded);
@@ -224,6 +253,7 @@ fn serve_call(
     serve_run(agent, &run, caller, call, stored, payload)
 }
 
+/// Responds to a call with the unit and keys of `run`, and records a failure in the journal.
 fn serve_run(
     agent: &Agent,
     run: &Run,
@@ -232,7 +262,7 @@ fn serve_run(
     stored: Option<StoredMetadata>,
     payload: &mut Payload,
 ) -> Result<Response> {
-    let resolved = Resolved {
+    let resolved = ResolvedCall {
         call,
         caller,
         lookup: &run.lookup,
@@ -255,6 +285,7 @@ fn serve_run(
     response
 }
 
+/// The key for everything that `tofu` writes, for a module's own `encryption` block.
 fn shared_key(
     agent: &Agent,
     session: &Session,
@@ -262,6 +293,8 @@ fn shared_key(
     caller: &Caller,
     address: &Address,
 ) -> Result<Response> {
+    // Such a block sends `tofu`'s environment only with its first request for the state. For a
+    // caller other than `tofu`, `served_config` has compared the inputs.
     if caller.is_tofu && caller.environment.is_some() {
         let site = agent.resolver.site(&agent.resolver.lookup, caller)?;
         let unit = Unit {
@@ -284,6 +317,7 @@ fn shared_key(
     ))
 }
 
+/// A new key for a single file.
 fn new_key(agent: &Agent, session: &Session, address: &Address) -> Result<Response> {
     agent.check_given_secrets(session, address)?;
 
@@ -301,7 +335,9 @@ fn new_key(agent: &Agent, session: &Session, address: &Address) -> Result<Respon
     ))
 }
 
-/// Refuses a caller that differs from [`Call::expected`], and responds to [`Role::Check`].
+/// Refuses a `tofu` that keyhost started, if a wrapper such as a version manager's shim has changed
+/// its [expected](Call::expected) directory or workspace. Returns a response only for
+/// [`Role::Check`], whose sole purpose is this comparison.
 fn check_expected(agent: &Agent, call: &Call, caller: &Caller) -> Result<Option<Response>> {
     if let Some(expected) = &call.expected
         && let Some(setting) = expected.difference(caller)
@@ -318,129 +354,12 @@ fn check_expected(agent: &Agent, call: &Call, caller: &Caller) -> Result<Option<
     if !matches!(call.role, Role::Check) {
         return Ok(None);
     }
+    // `tofu` requires a key from every provider, but never uses this one.
     Ok(Some(Response::KeyPair {
         encryption: HexKey::new(&Secret::new(random::bytes(32).map_err(failure)?)),
         decryption: None,
         metadata: StoredMetadata::new(),
     }))
-}
-
-/// Returns the configuration that a request names, or `None` if the caller has to load it
-/// itself. A configuration that fails to load also gives `None`, so that the caller reports the
-/// error.
-fn served_config(agent: &Agent, request: &AgentRequest) -> Result<Option<Arc<Loaded>>> {
-    let AgentRequest {
-        config,
-        caller,
-        operation,
-        ..
-    } = request;
-    let resolver = &agent.resolver;
-
-    let is_root = *config == agent.root().identity();
-    if is_root && matches!(operation, Operation::Tofu(..)) {
-        return Ok(Some(Arc::clone(&resolver.loader.root)));
-    }
-
-    let is_helper = matches!(operation, Operation::Credentials { .. });
-    if !(is_root || config.is_file() && (is_helper || is_in_repository(agent, config))) {
-        return Ok(None);
-    }
-
-    let site = if caller.has_module() {
-        let Ok(site) = resolver.site(&resolver.lookup, caller) else {
-            return Ok(None);
-        };
-        Some(site)
-    } else {
-        None
-    };
-
-    let loaded = match &site {
-        Some(site) => resolver
-            .loader
-            .load(config, site.workspace(caller), &site.variables),
-        None => resolver
-            .loader
-            .load(config, caller.workspace(), &StateVariables::default()),
-    };
-    let Ok(loaded) = loaded else {
-        return Ok(None);
-    };
-
-    if is_overridden(agent, &loaded, caller)
-        || !is_helper && selects_other_keys(agent, &loaded, caller)
-        || !(is_root || needs_agent_inputs(agent, &loaded, is_helper))
-    {
-        return Ok(None);
-    }
-    if let Some(site) = &site {
-        check_command(&resolver.lookup, &loaded.config, site, caller)?;
-    }
-    Ok(Some(loaded))
-}
-
-fn is_in_repository(agent: &Agent, config: &Path) -> bool {
-    let lookup = &agent.resolver.lookup;
-    lookup.is_enabled
-        && config.ends_with(keyhost_config::lookup::FILE_NAME)
-        && config.starts_with(lookup.top())
-}
-
-/// Whether the caller has its own value for a variable of the configuration.
-fn is_overridden(agent: &Agent, loaded: &Loaded, caller: &Caller) -> bool {
-    let is_inherited = |name: &str, value: &str| {
-        let own = &agent.resolver.loader.inputs.environment;
-        agent.options.shares_environment
-            && own
-                .iter()
-                .any(|(own_name, own_value)| own_name == name && own_value == value)
-    };
-
-    caller
-        .variables
-        .iter()
-        .any(|(name, value)| loaded.config.has_variable(name) && !is_inherited(name, value))
-}
-
-/// Whether the caller is a keyhost command whose own environment selects other keys.
-fn selects_other_keys(agent: &Agent, loaded: &Arc<Loaded>, caller: &Caller) -> bool {
-    let Some(environment) = &caller.environment else {
-        return false;
-    };
-    if caller.is_tofu {
-        return false;
-    }
-
-    let session = agent.session(loaded);
-    let comparison = agent.comparison(session.providers(), environment);
-    let used: Vec<_> = loaded
-        .config
-        .addresses(PluginKind::KeyProvider)
-        .filter(|address| !session.providers().is_only_member(address))
-        .cloned()
-        .collect();
-    let differs = !comparison.differences(None, &used).is_empty();
-
-    if differs && needs_agent_inputs(agent, loaded, false) {
-        let warning = message!(
-            "an inner keyhost command selects another key, so it does not get the variables of this `exec`",
-            help = "give it those variables too"
-        );
-        agent.warn(&warning);
-    }
-    differs
-}
-
-/// Whether a configuration needs a variable that the agent has and its clients did not inherit.
-/// For a credentials helper, a variable counts even if the client could read it from the
-/// variable's `command` or `file`.
-fn needs_agent_inputs(agent: &Agent, loaded: &Loaded, is_helper: bool) -> bool {
-    let config = &loaded.config;
-    let names = enclosing(agent).variables;
-    names.iter().any(|name| {
-        config.has_variable(name) && (is_helper || config.variable_source(name).is_none())
-    })
 }
 
 /// Returns the changed file that keeps the agent from serving a configuration, if there is one,
@@ -478,18 +397,16 @@ pub(super) fn call_directly(
     stored: Option<StoredMetadata>,
     payload: &mut Payload,
 ) -> Result<Response> {
-    let is_overridden = agent
-        .resolver
-        .loader
-        .enclosing
-        .as_ref()
-        .is_some_and(|enclosing| enclosing.is_overridden);
-    if is_overridden && matches!(call.role, Role::Write { .. }) {
+    // `exec` may have taken a setting from a `TF_ENCRYPTION` that it inherited. Only its agent has
+    // that value, so this process could write with another key.
+    let enclosing_exec = agent.resolver.loader.enclosing.as_ref();
+    let lacks_setting = enclosing_exec.is_some_and(|exec| exec.is_overridden);
+    if lacks_setting && matches!(call.role, Role::Write { .. }) {
         return Err(UnitError::LostEncryption.into());
     }
 
     let caller = Caller::started_by_tofu(agent.environment()).with_environment(agent.environment());
-    let resolved = Resolved {
+    let resolved = ResolvedCall {
         call,
         caller: &caller,
         lookup: &agent.resolver.lookup,
@@ -498,45 +415,21 @@ pub(super) fn call_directly(
     respond_to_tofu(agent, &resolved, stored, payload)
 }
 
+/// Checks a call, and responds according to its role.
 fn respond_to_tofu(
     agent: &Agent,
-    resolved: &Resolved<'_>,
+    resolved: &ResolvedCall<'_>,
     stored: Option<StoredMetadata>,
     payload: &mut Payload,
 ) -> Result<Response> {
-    let Resolved { call, unit, .. } = resolved;
+    let ResolvedCall { call, unit, .. } = resolved;
     for warning in unit.loaded.config.warnings() {
         agent.warn_once(warning);
     }
+    check_call(agent, resolved, stored.as_ref())?;
 
-    let may_write = matches!(
-        call.role,
-        Role::Write { .. } | Role::Export(_) | Role::Probe
-    );
-    let command = &resolved.caller.command;
-    if may_write && (writes(unit, command) || command.creates_workspace()) {
-        overridden::check(agent.session(&unit.loaded).providers())?;
-    }
-
-    let has_own_block = || {
-        let outline = Outline::read(&unit.site.working, &Inputs::default());
-        // The module's own `encryption` block encrypts the state only if `TF_ENCRYPTION` has no
-        // `state` target, which would replace the block's target.
-        outline.state_provider.is_some() && !agent.root().config().has_target(&TargetName::State)
-    };
-    if !(matches!(call.role, Role::Probe) && has_own_block()) {
-        check_plaintext(agent, unit, resolved.caller, call)?;
-    }
-    check_dependency(agent, unit)?;
-    if call.is_first(stored.as_ref()) {
-        check_first_call(agent, unit, resolved.caller, call)?;
-        agent.journal.record_start(resolved.caller);
-    } else if matches!(call.role, Role::Probe | Role::Read { .. })
-        && let Some(theirs) = &resolved.caller.environment
-    {
-        check_hidden(agent, &unit.site.working, &resolved.caller.command, theirs)?;
-    }
-
+    // `tofu` encrypts with its own `aes_gcm` method. `Role::Encrypt` is put where it must not
+    // write: on a state or plan with read-only access, and on every remote state.
     match call.role {
         Role::Encrypt if call.exceeds_access() => {
             agent
@@ -549,25 +442,84 @@ fn respond_to_tofu(
             cause = "tofu would create it, with a key that the state's own module cannot use",
             help = "apply that module first, or correct the data source's `workspace` and `config`"
         ))),
-        Role::Decrypt => {
-            let plaintext = decrypt(agent, resolved, payload)?;
-            agent
-                .watches
-                .check_state(&agent.journal, resolved.caller, &plaintext)?;
-            *payload = plaintext.into_bytes();
-
-            if call.target == TargetName::State {
-                let size = Some(payload.len() as u64);
-                agent
-                    .journal
-                    .record(resolved.caller, |activity| activity.state_size = size);
-            }
-            Ok(Response::Plaintext)
-        }
+        Role::Decrypt => decrypt_payload(agent, resolved, payload),
         _ => provide(agent, resolved, stored),
     }
 }
 
+/// The checks that a call must pass before it gets a key or a plaintext.
+fn check_call(
+    agent: &Agent,
+    resolved: &ResolvedCall<'_>,
+    stored: Option<&StoredMetadata>,
+) -> Result<()> {
+    let ResolvedCall {
+        call, caller, unit, ..
+    } = resolved;
+    let command = &caller.command;
+
+    // A `tofu` that can write makes one of these calls when it starts. It must not write with a key
+    // that a leftover `TF_ENCRYPTION` has put in place of the configured one.
+    let precedes_writes = matches!(
+        call.role,
+        Role::Write { .. } | Role::Export(_) | Role::Probe
+    );
+    if precedes_writes && (writes(unit, command) || command.creates_workspace()) {
+        overridden::check(agent.session(&unit.loaded).providers())?;
+    }
+
+    // A probe reports that `TF_ENCRYPTION` leaves the state unencrypted. That does no harm if the
+    // module encrypts it without `TF_ENCRYPTION`.
+    let is_harmless_probe = matches!(call.role, Role::Probe) && encrypts_own_state(agent, unit);
+    if !is_harmless_probe {
+        check_plaintext(agent, unit, caller, call)?;
+    }
+    check_dependency(agent, unit)?;
+
+    if call.is_first(stored) {
+        check_first_call(agent, unit, caller, call)?;
+        agent.journal.record_start(caller);
+    } else if matches!(call.role, Role::Probe | Role::Read { .. })
+        && let Some(theirs) = &caller.environment
+    {
+        // A `tofu` that encrypts nothing makes no such first call. It still needs this part of that
+        // check: it must not use a default in place of a `TF_VAR_…` that `exec` hides as a secret.
+        check_hidden(agent, &unit.site.working, command, theirs)?;
+    }
+    Ok(())
+}
+
+/// Whether the module's own `encryption` block encrypts the state. It does not if `TF_ENCRYPTION`
+/// has a `state` target, which replaces the block's.
+fn encrypts_own_state(agent: &Agent, unit: &Unit) -> bool {
+    let outline = Outline::read(&unit.site.working, &Inputs::default());
+    outline.state_provider.is_some() && !agent.root().config().has_target(&TargetName::State)
+}
+
+/// Replaces the ciphertext in `payload` with its plaintext.
+fn decrypt_payload(
+    agent: &Agent,
+    resolved: &ResolvedCall<'_>,
+    payload: &mut Payload,
+) -> Result<Response> {
+    let ResolvedCall { call, caller, .. } = resolved;
+    let plaintext = decrypt(agent, resolved, payload)?;
+    // `rekey` has the agent withhold a state that has gained fields since it was checked.
+    agent
+        .watches
+        .check_state(&agent.journal, caller, &plaintext)?;
+    *payload = plaintext.into_bytes();
+
+    if call.target == TargetName::State {
+        let size = Some(payload.len() as u64);
+        agent
+            .journal
+            .record(caller, |activity| activity.state_size = size);
+    }
+    Ok(Response::Plaintext)
+}
+
+/// Gets, stores or forgets a token for a credentials helper.
 fn credentials(
     agent: &Agent,
     session: &Session,

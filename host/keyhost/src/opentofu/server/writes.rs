@@ -1,4 +1,14 @@
-//! What a `tofu` command writes, and where.
+//! Predicts what a `tofu` command writes, and to which backend.
+//!
+//! A wrong key does harm only when something is encrypted with it, so the agent's checks depend on
+//! that. The subcommand alone does not tell, because there are three ways to write:
+//!
+//! - A command such as `apply` or `plan -out` stores data. See [`writes`].
+//! - `tofu init` copies a local state to a new backend. That counts for [`writes`] too.
+//! - Most backends create an empty state when a command merely opens a missing one. See
+//!   [`creates_missing_state`].
+//!
+//! A [`Unit`] is one state: a module with its backend settings and a workspace.
 
 use crate::opentofu::state_resolution::backend::Backend;
 use crate::opentofu::state_resolution::caller::Caller;
@@ -7,6 +17,7 @@ use crate::opentofu::state_resolution::resolver::Unit;
 
 /// Whether the command puts data into a state or plan.
 pub(super) fn writes(unit: &Unit, command: &CommandLine) -> bool {
+    // OpenTofu's versions can parse one command line differently, and all readings must agree.
     let is_dry_run = command
         .readings()
         .iter()
@@ -14,25 +25,38 @@ pub(super) fn writes(unit: &Unit, command: &CommandLine) -> bool {
     (command.stores_data() && !is_dry_run) || copies_local_state(unit, command)
 }
 
-/// The backend whose state a command may encrypt, or plans to. `None` if it encrypts nothing.
+/// The backend whose state can show whether the command has the right key. `None` if the command
+/// neither encrypts nor plans to, and so needs no such check.
+///
+/// For an `init` that copies a state, this is the old backend, which still has that state.
 pub(super) fn written_backend(unit: &Unit, caller: &Caller) -> Option<Backend> {
     let site = &unit.site;
     let command = &caller.command;
-    let next = site.next_backend.as_ref().unwrap_or(&site.backend);
 
-    let writes = match command.words()[..] {
+    let may_import_state = match command.words()[..] {
         ["init", ..] => {
             let saved = Backend::saved(&site.working, &caller.data_directory());
-            copies_local_state(unit, command) || site.next_backend.is_none() && saved.is_none()
+            // The module has never been initialized, and keyhost cannot tell which backend it will
+            // get. So a write cannot be ruled out.
+            let is_backend_unknown = site.next_backend.is_none() && saved.is_none();
+            copies_local_state(unit, command) || is_backend_unknown
         }
+        // `workspace new -state=FILE` fills the new workspace from that file.
         ["workspace", ..] => command.has("state"),
         _ => false,
     };
-    if writes || command.plans_or_writes() {
+    if may_import_state || command.plans_or_writes() {
         return Some(state_file_backend(unit, command).unwrap_or_else(|| site.backend.clone()));
     }
 
-    creates_on_opening(next, &unit.workspace).then(|| next.clone())
+    let opened = backend_after_command(unit);
+    creates_on_opening(opened, &unit.workspace).then(|| opened.clone())
+}
+
+/// The backend that a running `tofu init` configures, or else the module's current one.
+pub(super) fn backend_after_command(unit: &Unit) -> &Backend {
+    let site = &unit.site;
+    site.next_backend.as_ref().unwrap_or(&site.backend)
 }
 
 /// Whether the command writes an empty state to `backend`, if the unit has none there. For the
@@ -58,11 +82,11 @@ fn creates_on_opening(backend: &Backend, workspace: &str) -> bool {
 
 /// Whether the command is a `tofu init` that offers to copy the local state to a new backend.
 fn copies_local_state(unit: &Unit, command: &CommandLine) -> bool {
-    let site = &unit.site;
-    let next = site.next_backend.as_ref().unwrap_or(&site.backend);
+    let current = &unit.site.backend;
+    let keeps_location = || backend_after_command(unit).covers(current);
     command.words().first() == Some(&"init")
-        && !next.covers(&site.backend)
-        && site.backend.has_local_state(&unit.workspace)
+        && !keeps_location()
+        && current.has_local_state(&unit.workspace)
 }
 
 /// The backend that `-state` or `-state-out` selects in place of a local one.
@@ -75,7 +99,8 @@ fn state_file_backend(unit: &Unit, command: &CommandLine) -> Option<Backend> {
         return None;
     }
 
-    // Only the default workspace has a `path`. In another one, no state is found.
+    // A local backend can name a file only for the default workspace, with `path`. For any other,
+    // the file is given as `workspace_dir`. No state is found there, so none confirms the key.
     let is_default = unit.workspace == keyhost_config::workspace::DEFAULT;
     let name = if is_default { "path" } else { "workspace_dir" };
     let settings = [(name.to_owned(), file.into())];

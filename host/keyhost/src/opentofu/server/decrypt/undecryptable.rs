@@ -1,0 +1,414 @@
+//! Explains why no key decrypts a state or plan, and what the user can do about it.
+//!
+//! The errors of the methods rarely show the real mistake: a moved module, a leftover
+//! `TF_ENCRYPTION` and a wrong passphrase all look like a wrong key. This file looks for further
+//! evidence, and chooses the advice. It changes only the message, so it may trust unauthenticated
+//! metadata.
+//!
+//! A cause can bring its own advice, such as to log in again. Each rule treats that in one of three
+//! ways: `or_help` gives way to it, `help` adds to it, and `without_help` discards it, because the
+//! rule knows better.
+//!
+//! A team key's secret has *generations*. A state's metadata names the one that encrypted it, and a
+//! key file (`*.team`) lists those that it has, so a generation shows which team a state belongs
+//! to.
+
+use std::path::{Path, PathBuf};
+
+use keyhost_config::inputs::Inputs;
+use keyhost_config::lookup::relative_to;
+use keyhost_config::outline::{Outline, OwnMethod};
+use keyhost_config::target::TargetName;
+use keyhost_config::template::quote;
+use keyhost_secrets::message::{Message, message, shell_word};
+use keyhost_secrets::shown_text::{self, sanitize};
+
+use super::{RESTORE_STATE_BLOCK, kind_of_data};
+use crate::error::{Error, failure};
+use crate::keys::key_provider::metadata::{MetadataError, StoredMetadata, listed};
+use crate::keys::overridden;
+use crate::keys::team::copies::KeptCopy;
+use crate::keys::team::error::TeamError;
+use crate::keys::team::file::KeyFile;
+use crate::keys::team::metadata::GenerationRef;
+use crate::opentofu::agent::journal::EventKind;
+use crate::opentofu::agent::protocol::Keys;
+use crate::opentofu::agent::{Agent, Session};
+use crate::opentofu::server::request::ResolvedCall;
+use crate::opentofu::state_resolution::neighbour;
+use crate::opentofu::state_resolution::resolver::module_suffix;
+use crate::paths::{canonical, shown};
+
+/// An attempt to decrypt in which every key failed.
+pub(super) struct Undecryptable<'a> {
+    pub(super) resolved: &'a ResolvedCall<'a>,
+    pub(super) session: &'a Session,
+    /// The metadata that may belong to the data.
+    pub(super) candidates: &'a [StoredMetadata],
+    /// Each error, after a prefix that names the method. Empty if nothing could be tried, for lack
+    /// of metadata or of a method.
+    pub(super) causes: Vec<(String, Error)>,
+    /// Whether a parent configuration has a key that was not tried.
+    pub(super) excludes_parent: bool,
+}
+
+impl Undecryptable<'_> {
+    /// Records the failure in the journal, and returns its error.
+    pub(super) fn report(&self, agent: &Agent) -> Error {
+        let ResolvedCall {
+            call, caller, unit, ..
+        } = self.resolved;
+        let config = shown_text::path(self.session.path());
+        let summary = message!("{config} cannot decrypt {}", kind_of_data(&call.target));
+        let message = self.describe(summary.at(&module_suffix(unit)));
+
+        agent
+            .journal
+            .record(caller, |activity| activity.failure = Some(message.clone()));
+        agent
+            .journal
+            .emit(caller, &call.target, EventKind::Failed(message.to_string()));
+        failure(message)
+    }
+
+    /// Adds the causes and the advice to `summary`.
+    fn describe(&self, summary: Message) -> Message {
+        let mut message = summary.causes(
+            self.causes
+                .iter()
+                .map(|(prefix, error)| message!("{prefix}", then = error)),
+        );
+        if self.causes.is_empty() {
+            message =
+                message.cause("it has no metadata under the names that this configuration uses");
+        }
+
+        let help = self
+            .causes
+            .iter()
+            .find_map(|(_, error)| error.provider_help());
+        let message = message.or_help(help);
+
+        let call = self.resolved.call;
+        match &call.target {
+            _ if call.keys == Keys::Recovery => {
+                message.or_help(Some("use the private key of one of its recovery keys"))
+            }
+            // `tofu` never shows keyhost the metadata of its built-in key providers.
+            TargetName::Remote(_) if self.causes.is_empty() => message
+                .help("if the other module has moved from OpenTofu's own encryption to keyhost, run `keyhost rekey --migrate-from opentofu DIRECTORY` on it")
+                .help("if it does not use keyhost, put its key provider, its method and a `remote_state_data_source` block in the reading module's `encryption` block"),
+            // The empty name stands for the `default` of `remote_state_data_sources`.
+            TargetName::Remote(name) if name.is_empty() => self.for_unnamed_source(message),
+            TargetName::Remote(_) => self.for_named_source(message),
+            TargetName::Plan => self.for_plan(message),
+            _ => self.for_state(message),
+        }
+    }
+
+    /// Whether every cause says that the data has another key, and none that a key is unavailable.
+    /// This holds without causes too.
+    fn has_other_key(&self) -> bool {
+        self.causes.iter().all(|(_, error)| {
+            matches!(
+                error,
+                Error::Method(_)
+                    | Error::Metadata {
+                        cause: MetadataError::Missing { .. },
+                        ..
+                    }
+                    | Error::Team(
+                        TeamError::UnknownGeneration { .. } | TeamError::NewerGeneration { .. }
+                    )
+            )
+        })
+    }
+
+    /// Whether a cause explains the failure without another key, as a retired generation, a
+    /// variable without a value or an expired login does.
+    fn has_known_cause(&self) -> bool {
+        self.causes.iter().any(|(_, error)| match error {
+            Error::Team(
+                TeamError::UnknownGeneration { .. } | TeamError::NewerGeneration { .. },
+            ) => false,
+            Error::Team(_) | Error::Config(_) => true,
+            other => other.needs_login(),
+        })
+    }
+
+    /// Whether the data has no metadata of any configured key provider. This holds without causes
+    /// too.
+    fn lacks_own_metadata(&self) -> bool {
+        self.causes.iter().all(|(_, error)| {
+            matches!(
+                error,
+                Error::Metadata {
+                    cause: MetadataError::Missing { .. },
+                    ..
+                }
+            )
+        })
+    }
+
+    /// For a `terraform_remote_state` that has no method of its own.
+    fn for_unnamed_source(&self, message: Message) -> Message {
+        let is_named = |name| matches!(name, TargetName::Remote(label) if !label.is_empty());
+        let has_team_key = self
+            .candidates
+            .iter()
+            .any(|stored| GenerationRef::of(stored).is_some());
+        let help = if self.session.config().targets().any(is_named) {
+            "no `remote_state_data_source` applied; give the block the data source's exact name, such as `NAME[0]` or `MODULE.NAME`, and if it has that name, start `keyhost exec` in the module's directory"
+        } else if has_team_key {
+            "if the other module has another key, declare it here, set its `encrypted_metadata_alias` to the other provider's address, and give the data source its method in `remote_state_data_sources`; otherwise update your checkout"
+        } else {
+            "check the passphrase or key; if the other module has another key, declare it here, set its `encrypted_metadata_alias` to the other provider's address, and give the data source its method in `remote_state_data_sources`"
+        };
+
+        if self.has_other_key() {
+            message.without_help().help(help)
+        } else {
+            message.or_help(Some(help))
+        }
+    }
+
+    /// For a `terraform_remote_state` whose `remote_state_data_source` block applied.
+    fn for_named_source(&self, message: Message) -> Message {
+        // The block's one method found no metadata under its own name. Its error lists the names
+        // that the data has, and the advice refers to both.
+        if let [(_, Error::Metadata { .. })] = self.causes[..]
+            && self.has_other_key()
+        {
+            return message.without_help().help("in that method's key provider, set `encrypted_metadata_alias` to the name that was found");
+        }
+        message.or_help(Some(
+            "check the passphrase or key of the method in its `remote_state_data_source` block",
+        ))
+    }
+
+    fn for_plan(&self, message: Message) -> Message {
+        let message = message.or_help(Some("create the plan again"));
+        if !self.session.config().depends_on_workspace() || self.has_known_cause() {
+            return message;
+        }
+
+        // The plan may be for another workspace. That advice goes before any other.
+        let workspace = sanitize(&self.resolved.unit.workspace);
+        let first = message
+            .clone()
+            .without_help()
+            .cause(&format!(
+                "keyhost tried the key of the workspace {workspace}"
+            ))
+            .help("if the plan is for another workspace, set TF_WORKSPACE to that one");
+        message.advice().iter().fold(first, Message::help)
+    }
+
+    /// The first specific explanation that applies replaces all other advice. Only a state without
+    /// one gets the general advice.
+    fn for_state(&self, message: Message) -> Message {
+        let ResolvedCall { lookup, unit, .. } = self.resolved;
+
+        // A leftover `TF_ENCRYPTION` has replaced the key, so the configured one was not tried.
+        if overridden::check(self.session.providers()).is_err() {
+            return message.without_help().help(overridden::UNSET);
+        }
+        // The module shares the repository, but does not use keyhost. It must not be advised to
+        // migrate, because its state would then be unreadable in its own directory.
+        if self.lacks_own_metadata() && neighbour::is_neighbouring_site(lookup, &unit.site) {
+            return message
+                .without_help()
+                .help(neighbour::advice(unit.site.source()));
+        }
+
+        // Another key file has the state's generation, so the module may have been moved.
+        if self.has_other_key()
+            && let Some(moved) = self.other_team().or_else(|| self.parent_team())
+        {
+            return message.without_help().cause(&moved);
+        }
+        if let Some(advice) = self.lost_conversion() {
+            return message.without_help().help(advice);
+        }
+
+        self.with_parent_advice(self.with_general_advice(message))
+    }
+
+    fn with_general_advice(&self, message: Message) -> Message {
+        let module_method = self
+            .module_method()
+            .filter(|_| self.lacks_own_metadata())
+            .map(|method| {
+                message!(
+                    "the module's own `encryption` block uses {}",
+                    sanitize(&method)
+                )
+            });
+        let message = message.causes(&module_method);
+
+        let is_migration = self.resolved.call.plaintext.is_migration;
+        if is_migration && self.lacks_own_metadata() {
+            self.for_migration().causes(module_method)
+        } else if is_migration {
+            message.or_help(Some(
+                "check the passphrase or key; if it was changed, add the old method as a fallback",
+            ))
+        } else if !self.session.config().has_target(&TargetName::State) {
+            message.or_help(Some(RESTORE_STATE_BLOCK))
+        } else if self.causes.is_empty() {
+            message.or_help(Some("run `keyhost rekey --migrate-from opentofu` if OpenTofu encrypted it with the same settings, or `keyhost rekey --migrate-from method.TYPE.NAME` for a method of the module"))
+        } else {
+            self.for_wrong_key(message)
+        }
+    }
+
+    /// Suggests `--migrate-from parent`, unless something else explains the failure. A generation
+    /// that is newer than the key file means that the checkout is outdated.
+    fn with_parent_advice(&self, message: Message) -> Message {
+        let is_outdated = self
+            .causes
+            .iter()
+            .any(|(_, error)| matches!(error, Error::Team(TeamError::NewerGeneration { .. })));
+        if !self.could_try_parent() || self.has_known_cause() || is_outdated {
+            return message;
+        }
+
+        let reason = if self.session.has_team() {
+            "has a team key"
+        } else {
+            "is enforced"
+        };
+        message.help(format!(
+            "the state {reason}, so no parent's key was tried; to allow that once, pass `--migrate-from parent`"
+        ))
+    }
+
+    /// For a state whose causes may have no advice of their own.
+    fn for_wrong_key(&self, message: Message) -> Message {
+        if !message.advice().is_empty() {
+            return message;
+        }
+        let message = message.help("check the passphrase or key; if it was changed, add the old method as a fallback, or run `keyhost rekey --migrate-from method.TYPE.NAME` for a method of the module");
+
+        // A method that got a key cannot tell whether that key is wrong or the data is damaged.
+        let has_tried_key = self
+            .causes
+            .iter()
+            .any(|(_, error)| matches!(error, Error::Method(_)));
+        if !has_tried_key {
+            return message;
+        }
+        message.help(
+            "if whoever last wrote the state cannot decrypt it either, it may be damaged; see docs/guide/recovery.md#a-damaged-state",
+        )
+    }
+
+    /// For a state that has yet to be migrated. That it lacks keyhost's metadata explains nothing.
+    fn for_migration(&self) -> Message {
+        let providers = self
+            .candidates
+            .iter()
+            .find(|stored| !stored.is_empty())
+            .map(|stored| Vec::from_iter(stored.keys().cloned()))
+            .map(|names| format!("it was encrypted with {}", listed(&names)));
+
+        message!(
+            "the migration's method cannot decrypt the state",
+            causes = providers,
+            help = "check the old passphrase or key, and that `--migrate-from method.TYPE.NAME` names the method that encrypted the state",
+            help = "if the state was written under `keyhost exec`, copy that method and its key provider into keyhost.hcl as a fallback, unset TF_ENCRYPTION, and rekey without the option"
+        )
+        .at(&module_suffix(&self.resolved.unit))
+    }
+
+    /// The state's method in a block that Terragrunt has generated, where the user does not see it.
+    fn module_method(&self) -> Option<String> {
+        let site = &self.resolved.unit.site;
+        if site.working == site.source() {
+            return None;
+        }
+
+        let outline = Outline::read(&site.working, &Inputs::default());
+        let is_foreign = outline.targets.iter().any(|(name, methods)| {
+            *name == TargetName::State && methods.first() == Some(&OwnMethod::Other)
+        });
+        outline.state.into_iter().next().filter(|_| is_foreign)
+    }
+
+    /// The advice if the state has a team key and the configuration has none, as when the result of
+    /// `keyhost team convert` was never committed. It needs the copy that keyhost kept of the key
+    /// file.
+    fn lost_conversion(&self) -> Option<String> {
+        let generation = self.candidates.iter().find_map(GenerationRef::of)?;
+        if self.session.has_team() {
+            return None;
+        }
+
+        let copy = KeptCopy::with(&generation).filter(|copy| copy.has_lost(&generation))?;
+        Some(format!(
+            "the state has a team key, so update your checkout; if that key was never committed, run `keyhost team convert`, then `{}`",
+            copy.restore_command(&self.session.path().with_extension("team"))
+        ))
+    }
+
+    /// Whether `--migrate-from parent` would try another key.
+    fn could_try_parent(&self) -> bool {
+        self.excludes_parent && self.resolved.call.keys == Keys::Usual
+    }
+
+    /// Like [`Self::other_team`], for the key file of a parent directory.
+    fn parent_team(&self) -> Option<Message> {
+        if !self.could_try_parent() {
+            return None;
+        }
+
+        let generation = self.candidates.iter().find_map(GenerationRef::of)?;
+        let config_directory = self.session.identity().parent()?;
+        let above = config_directory.parent()?;
+        let file = self.file_with(&generation, |directory| above.starts_with(directory))?;
+        Some(message!(
+            "{} has that generation",
+            shown(&file),
+            help = "if you moved the module or gave it its own key, run `keyhost rekey --migrate-from parent {}`",
+            shell_word(&shown(self.resolved.unit.site.source()))
+        ))
+    }
+
+    /// A `*.team` file in the selected directories of the repository that lists a generation.
+    fn file_with(
+        &self,
+        generation: &GenerationRef,
+        is_selected: impl Fn(&Path) -> bool,
+    ) -> Option<PathBuf> {
+        let tree = self.resolved.lookup.tree();
+        tree.key_files()
+            .filter(|path| path.parent().is_some_and(&is_selected))
+            .find(|path| KeyFile::read(path).is_ok_and(|file| file.contents.has(generation)))
+    }
+
+    /// Names a key file elsewhere in the repository that lists the state's generation. Neither is
+    /// authenticated, so this serves only as advice.
+    fn other_team(&self) -> Option<Message> {
+        // Each entry is examined alone, because the advice needs the name under which it is stored.
+        let (alias, generation) = self.candidates.iter().flatten().find_map(|(key, text)| {
+            Some((
+                key,
+                GenerationRef::of(&[(key.clone(), text.clone())].into())?,
+            ))
+        })?;
+
+        let module = self.resolved.unit.site.source();
+        // The key files above the module are its own, or those that `--migrate-from parent` tries.
+        let file = self.file_with(&generation, |directory| !module.starts_with(directory))?;
+
+        let from_config = relative_to(&canonical(self.session.path().parent()?), &file);
+        let literal = |text: &str| quote(&sanitize(text));
+        Some(message!(
+            "{} has that generation",
+            shown(&file),
+            help = "if you moved the module, add a `key_provider \"team\"` block with `file = {}` and `encrypted_metadata_alias = {}`, and make its method the state's fallback until you have run `keyhost rekey`",
+            literal(&from_config.to_string_lossy()),
+            literal(alias)
+        ))
+    }
+}

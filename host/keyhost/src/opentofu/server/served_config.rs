@@ -1,0 +1,152 @@
+//! Decides whether the agent serves the configuration that a request names.
+//!
+//! The agent evaluates a configuration with the variables that `keyhost exec` was given. A client
+//! that it declines evaluates the configuration with its own. So the agent declines a client whose
+//! own inputs would select another key, as in `KEYHOST_VAR_env=prod keyhost state …` in a shell
+//! under `exec`.
+//!
+//! Otherwise it serves the *root* configuration, with which `exec` started. It serves another one
+//! only if the client could not do without it, because `exec` has a variable that the client lacks.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use keyhost_policy::kind::PluginKind;
+use keyhost_secrets::message::message;
+
+use crate::error::Result;
+use crate::opentofu::agent::Agent;
+use crate::opentofu::agent::protocol::{AgentRequest, Operation};
+use crate::opentofu::agent::secrets::enclosing;
+use crate::opentofu::state_resolution::caller::Caller;
+use crate::opentofu::state_resolution::command_check::check_command;
+use crate::opentofu::state_resolution::loader::Loaded;
+use crate::opentofu::state_resolution::site::StateVariables;
+
+/// Returns the configuration that a request names, or `None` if the caller has to load it
+/// itself. A configuration that fails to load also gives `None`, so that the caller reports the
+/// error.
+pub(super) fn served_config(agent: &Agent, request: &AgentRequest) -> Result<Option<Arc<Loaded>>> {
+    let AgentRequest {
+        config,
+        caller,
+        operation,
+        ..
+    } = request;
+    let resolver = &agent.resolver;
+
+    let is_root = *config == agent.root().identity();
+    // A call of the generated `TF_ENCRYPTION` names the root configuration for every module.
+    // `request::serve_call` finds the module's own, and may still decline.
+    if is_root && matches!(operation, Operation::Tofu(..)) {
+        return Ok(Some(Arc::clone(&resolver.loader.root)));
+    }
+
+    let is_helper = matches!(operation, Operation::Credentials { .. });
+    // A credentials helper may name any file, and other clients only one of this repository.
+    let may_load = is_root || (config.is_file() && (is_helper || is_in_repository(agent, config)));
+    if !may_load {
+        return Ok(None);
+    }
+
+    // The backend that a module uses selects its `var_files`, and so the configuration's variables.
+    let site = if caller.has_module() {
+        let Ok(site) = resolver.site(&resolver.lookup, caller) else {
+            return Ok(None);
+        };
+        Some(site)
+    } else {
+        None
+    };
+
+    let loaded = match &site {
+        Some(site) => resolver
+            .loader
+            .load(config, site.workspace(caller), &site.variables),
+        None => resolver
+            .loader
+            .load(config, caller.workspace(), &StateVariables::default()),
+    };
+    let Ok(loaded) = loaded else {
+        return Ok(None);
+    };
+
+    if has_own_variable(agent, &loaded, caller) {
+        return Ok(None);
+    }
+    if !is_helper && selects_other_keys(agent, &loaded, caller) {
+        return Ok(None);
+    }
+    if !is_root && !needs_agent_inputs(agent, &loaded, is_helper) {
+        return Ok(None);
+    }
+
+    if let Some(site) = &site {
+        check_command(&resolver.lookup, &loaded.config, site, caller)?;
+    }
+    Ok(Some(loaded))
+}
+
+fn is_in_repository(agent: &Agent, config: &Path) -> bool {
+    let lookup = &agent.resolver.lookup;
+    lookup.is_enabled
+        && config.ends_with(keyhost_config::lookup::FILE_NAME)
+        && config.starts_with(lookup.top())
+}
+
+/// Whether the caller has its own `KEYHOST_VAR_…` for a variable of the configuration.
+pub(super) fn has_own_variable(agent: &Agent, loaded: &Loaded, caller: &Caller) -> bool {
+    let is_inherited = |name: &str, value: &str| {
+        let own = &agent.resolver.loader.inputs.environment;
+        agent.options.shares_environment
+            && own
+                .iter()
+                .any(|(own_name, own_value)| own_name == name && own_value == value)
+    };
+
+    caller
+        .variables
+        .iter()
+        .any(|(name, value)| loaded.config.has_variable(name) && !is_inherited(name, value))
+}
+
+/// Whether the caller is a keyhost command whose own environment selects other keys.
+fn selects_other_keys(agent: &Agent, loaded: &Arc<Loaded>, caller: &Caller) -> bool {
+    let Some(environment) = &caller.environment else {
+        return false;
+    };
+    // The inputs of `tofu` are compared by `key_check`, which warns or refuses instead.
+    if caller.is_tofu {
+        return false;
+    }
+
+    let session = agent.session(loaded);
+    let comparison = agent.comparison(session.providers(), environment);
+    let used: Vec<_> = loaded
+        .config
+        .addresses(PluginKind::KeyProvider)
+        .filter(|address| !session.providers().is_only_member(address))
+        .cloned()
+        .collect();
+    let differs = !comparison.differences(None, &used).is_empty();
+
+    if differs && needs_agent_inputs(agent, loaded, false) {
+        let warning = message!(
+            "an inner keyhost command selects another key, so it does not get the variables of this `exec`",
+            help = "give it those variables too"
+        );
+        agent.warn(&warning);
+    }
+    differs
+}
+
+/// Whether a configuration needs a variable that the agent has and its clients did not inherit.
+/// For a credentials helper, a variable counts even if the client could read it from the
+/// variable's `command` or `file`.
+fn needs_agent_inputs(agent: &Agent, loaded: &Loaded, is_helper: bool) -> bool {
+    let config = &loaded.config;
+    let names = enclosing(agent).variables;
+    names.iter().any(|name| {
+        config.has_variable(name) && (is_helper || config.variable_source(name).is_none())
+    })
+}
