@@ -1,7 +1,14 @@
 //! Calls a component with a generated block, and reduces its decisions to comparable data.
 //!
-//! The component is offline: the host records its HTTP requests and fails them. The exception is
-//! [`Probe::with_mock`].
+//! The `generated` and `upgrade` checks compare what a component does for thousands of blocks,
+//! which they cannot send to a service. So a [`Probe`] runs the component offline: the host records
+//! its HTTP requests and fails them. The exception is [`Probe::with_mock`]. The random bytes are
+//! seeded, so two blocks get different results only because of their attributes.
+//!
+//! The result for a block is a [`Response`] or a [`Refusal`]. The probe also adds up the cost of
+//! its calls, which a [`Budget`](super::Budget) limits. `key` makes the calls for key providers,
+//! `kms` those for KMS components, and this file those for credentials helpers and ephemeral
+//! resources.
 
 mod key;
 mod kms;
@@ -35,7 +42,7 @@ use recorder::Recorder;
 pub(crate) use key::{KeySource, Recipe};
 pub(crate) use recorder::Salt;
 
-/// The cost of a call that ran into a limit on time, instructions or host calls.
+/// The cost of a call that ran into a limit on time, instructions or host calls, in cheap calls.
 const RUNAWAY_COST: u64 = 100;
 
 /// How much of an error message is kept, in characters.
@@ -44,7 +51,8 @@ const LONGEST_MESSAGE: usize = 1_000;
 /// The maximum number of the case file's hosts that a helper is asked about for each block.
 const MAXIMUM_HOSTS: usize = 3;
 
-/// The time between two openings, in seconds. It changes every part of a date and a time.
+/// The time between two rounds of [`Probe::outputs`], in seconds. It changes every part of a date
+/// and a time.
 const BETWEEN_OPENINGS: u64 = 400 * 86_400 + 3_661;
 
 /// A component that is ready for generated blocks.
@@ -68,9 +76,11 @@ pub(crate) struct Probe<'a> {
 pub(crate) struct Response {
     /// A digest of what a user depends on: the key, the requests, the token or the lease.
     pub(crate) effect: Digest,
-    /// A digest of the rest: the metadata, the log and error messages.
+    /// A digest of the rest: the metadata, the log and error messages. It shows that an attribute
+    /// without an effect is at least not ignored.
     pub(crate) remarks: Digest,
-    /// The new key of a key provider. `None` if it takes a response that the suite lacks.
+    /// The new key of a key provider. `None` for other kinds, and if the provider cannot finish
+    /// without a response from its service that the probe cannot supply.
     pub(crate) written: Option<Written>,
     /// Whether a key provider trapped when its request failed, instead of returning an error.
     pub(crate) has_trapped: bool,
@@ -89,7 +99,8 @@ pub(crate) enum Refusal {
     /// The component rejected the block as invalid.
     #[error("{0}")]
     Rejected(String),
-    /// The component accepted the block, but its wrap and unwrap requests are not a valid pair.
+    /// A KMS component accepted the block, but the host refused the URLs or key of the wrap and
+    /// unwrap requests that it describes.
     #[error("{0}")]
     Unpaired(String),
     /// The component accepted the block, and then returned an error.
@@ -107,7 +118,8 @@ pub(crate) enum Refusal {
 }
 
 impl Refusal {
-    /// Whether the block counts as invalid. The host validates the URLs of a KMS component for it.
+    /// Whether the block counts as invalid. That includes `Unpaired`, because a KMS component may
+    /// leave it to the host to refuse a value that gives a bad URL.
     pub(crate) fn is_rejection(&self) -> bool {
         matches!(self, Self::Rejected(_) | Self::Unpaired(_))
     }
@@ -135,15 +147,17 @@ impl<'a> Probe<'a> {
             descriptor,
             attributes,
             kms,
-            hosts: hosts(cases),
+            hosts: hosts_to_ask(cases),
             seed,
             spent: AtomicU64::new(0),
             deadline: Instant::now().checked_add(timeout / 2),
         })
     }
 
-    /// A probe whose requests are sent, if this is a network key provider with a mock. Its grant
-    /// allows no other server, whatever address a generated block has.
+    /// A probe whose requests are sent, if this is a network key provider and the user has named a
+    /// test server, the *mock*. Its grant allows no other server, whatever address a generated
+    /// block has. It shares this probe's deadline, but its calls do not count against this probe's
+    /// budgets.
     pub(crate) fn with_mock(&self, hosted: &HostedComponent) -> Option<Self> {
         (self.is_network_key_provider() && hosted.service.has_mock()).then(|| Self {
             component: hosted.component().clone(),
@@ -231,7 +245,7 @@ impl<'a> Probe<'a> {
         call.request()
     }
 
-    /// Requests a new key from a provider that derives it, with other random bytes.
+    /// Requests a new key from a provider that derives it. Each `salt` gives it other random bytes.
     pub(crate) fn write(&self, block: &TrialBlock, salt: Salt) -> Result<Response, Refusal> {
         let seed = self.seed.wrapping_add(salt.number());
         key::write(&self.call(block, seed, Some(salt))?)
@@ -250,8 +264,8 @@ impl<'a> Probe<'a> {
         }
     }
 
-    /// Opens a resource, and returns a digest of each output. Each `round` has another time and
-    /// other random bytes.
+    /// Opens an ephemeral resource, and returns a digest of each output. Each `round` has another
+    /// time and other random bytes, which shows the outputs that depend on neither.
     pub(crate) fn outputs(
         &self,
         block: &TrialBlock,
@@ -276,6 +290,7 @@ impl<'a> Probe<'a> {
         Ok(values.chain(secrets).collect())
     }
 
+    /// Prepares the calls for a block, without making any.
     fn call(&self, block: &TrialBlock, seed: u64, salt: Option<Salt>) -> Result<Call<'_>, Refusal> {
         let settings = block.settings(self.descriptor).map_err(Refusal::Rejected)?;
         let recorder = Arc::new(Recorder::new(salt));
@@ -289,6 +304,7 @@ impl<'a> Probe<'a> {
         })
     }
 
+    /// Converts the error of a call, and charges for a call that ran until a limit stopped it.
     fn classify(&self, error: CallError) -> Refusal {
         let shorten = |text: &str| truncate(text, LONGEST_MESSAGE);
         match error {
@@ -351,21 +367,25 @@ impl Call<'_> {
         LoneComponent::new(&self.component, self.probe.descriptor)
     }
 
+    /// Does what the component is for: requests a key, a token or a lease.
     fn first_use(&self) -> Result<Response, Refusal> {
         match self.probe.kind() {
             PluginKind::KeyProvider => key::write(self),
-            PluginKind::CredentialsHelper => tokens(self),
-            PluginKind::EphemeralResource => lease(self),
+            PluginKind::CredentialsHelper => ask_for_tokens(self),
+            PluginKind::EphemeralResource => run_lease(self),
         }
     }
 
+    /// Makes one call, charges for it, and records its log.
     fn run<T>(&self, call: impl FnOnce() -> Result<T, CallError>) -> Result<T, Refusal> {
         self.probe.spend(1);
+        // The log is thread-local, and may still hold the messages of an earlier call.
         hosted::take_log();
         let result = call();
         self.recorder.remark(hosted::take_log());
 
         result.map_err(|error| match self.probe.classify(error) {
+            // The host also ends a call with a trap if an argument is out of range.
             Refusal::Trap(message) if self.recorder.had_invalid_argument() => {
                 Refusal::Argument(message)
             }
@@ -373,7 +393,8 @@ impl Call<'_> {
         })
     }
 
-    /// Treats an error of the component's own as one more possible result.
+    /// Turns an error that the component returned into `None` and a remark, so that the block still
+    /// works. A trap or an exceeded limit stays a refusal.
     fn tolerate<T>(&self, result: Result<T, Refusal>) -> Result<Option<T>, Refusal> {
         match result {
             Ok(result) => Ok(Some(result)),
@@ -390,7 +411,8 @@ impl Call<'_> {
         self.recorder.request()
     }
 
-    /// Builds the response from a description of the calls' results.
+    /// Builds the response. Its effect covers `results`, which describes what the calls returned,
+    /// and the requests that they tried to send.
     fn response(&self, results: &str, written: Option<Written>) -> Response {
         let metadata = written.as_ref().map(|written| &written.metadata);
         Response {
@@ -406,13 +428,14 @@ fn digest(value: &impl std::fmt::Debug) -> Digest {
     Digest::of(format!("{value:?}").as_bytes())
 }
 
-/// The hosts to ask a credentials helper about.
-fn hosts(cases: Option<&Cases>) -> Vec<String> {
+/// The hosts to ask a credentials helper about: a few from the case file, or else `example.com`,
+/// and a subdomain of the first, because a helper may serve a whole domain.
+fn hosts_to_ask(cases: Option<&Cases>) -> Vec<String> {
     let Some(case) = cases.and_then(|cases| cases.helper.as_ref()) else {
         return Vec::new();
     };
 
-    // Prefer hosts with different answers.
+    // In alphabetical order, skip each host that has the same answer as the one before it.
     let mut hosts: Vec<_> = case.answers.iter().collect();
     hosts.dedup_by_key(|(_, answer)| **answer);
     let mut hosts: Vec<_> = hosts
@@ -421,19 +444,17 @@ fn hosts(cases: Option<&Cases>) -> Vec<String> {
         .map(|(host, _)| host.clone())
         .collect();
 
-    let first = hosts
-        .first()
-        .map_or("example.com", String::as_str)
-        .to_owned();
-    hosts.push(format!("sub.{first}"));
-    if !hosts.contains(&first) {
-        hosts.insert(0, first);
+    if hosts.is_empty() {
+        hosts.push("example.com".to_owned());
     }
-
+    let first = &hosts[0];
+    hosts.push(format!("sub.{first}"));
     hosts
 }
 
-fn tokens(call: &Call<'_>) -> Result<Response, Refusal> {
+/// Asks a helper for the token of each host, and whether a client may store or forget that of the
+/// first.
+fn ask_for_tokens(call: &Call<'_>) -> Result<Response, Refusal> {
     let lone = call.lone();
     let hosts = call
         .probe
@@ -443,16 +464,17 @@ fn tokens(call: &Call<'_>) -> Result<Response, Refusal> {
 
     let mut results = String::new();
     for (index, host) in hosts.enumerate() {
+        let is_first = index == 0;
         let answer = match call.run(|| lone.get(&call.settings, &host)) {
             // A helper that cannot even build its request does not work with this block.
-            Err(refusal) if index == 0 && call.probe.uses_network() && call.request().is_none() => {
+            Err(refusal) if is_first && call.probe.uses_network() && call.request().is_none() => {
                 return Err(refusal);
             }
             result => call.tolerate(result)?,
         };
         results += &format!("{answer:?}");
 
-        if index == 0 {
+        if is_first {
             for change in [Change::Store, Change::Forget] {
                 let allowed =
                     call.tolerate(call.run(|| lone.allows(&call.settings, &host, change)))?;
@@ -464,13 +486,15 @@ fn tokens(call: &Call<'_>) -> Result<Response, Refusal> {
     Ok(call.response(&results, None))
 }
 
-fn lease(call: &Call<'_>) -> Result<Response, Refusal> {
+/// Opens a lease, renews it if it asks for that, and closes it.
+fn run_lease(call: &Call<'_>) -> Result<Response, Refusal> {
     let bucket = hosted::temporary_bucket().map_err(|failure| Refusal::Limit(failure.message))?;
     let component = call.component.clone().with_bucket(bucket.clone());
     let lone = LoneComponent::new(&component, call.probe.descriptor);
 
     let (mut results, lease) = match call.run(|| lone.describe_opening(&call.settings, START)) {
         Ok(opened) => opened,
+        // The probe fails every request, so this error is expected. The request is the effect.
         Err(Refusal::Failed(message)) if call.request().is_some() => {
             call.recorder.remark([message]);
             return Ok(call.response("", None));

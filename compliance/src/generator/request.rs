@@ -1,4 +1,14 @@
 //! A request for a key, reduced to the parts that decide which key a service returns.
+//!
+//! The suite cannot ask a real service whether two requests return the same key, so it compares the
+//! requests. Equal ones do. For those that differ, the checks ask narrower questions:
+//!
+//! - After a user edits a block, does only the route change
+//!   ([`ObservedRequest::has_path_and_body_of`])?
+//! - Does a KMS get back the values of its wrap response ([`ObservedRequest::has`])?
+//! - Does a new release still send each value ([`ObservedRequest::is_segment_kept_by`], `has`), and
+//!   nothing new ([`ObservedRequest::field_added_by`])? A release may follow a change of the
+//!   service's API, so a value may move, for example from the URL into a field.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -22,7 +32,8 @@ pub(crate) enum PartName {
     Header(String),
     /// The body of a network component's request.
     Body,
-    /// The only part that is not sent.
+    /// The key that the host requires the unwrap response to name. It is the only part that is not
+    /// sent.
     ExpectedKeyId,
 }
 
@@ -40,13 +51,15 @@ impl fmt::Display for PartName {
 /// An unwrap request to a KMS, or the requests that a network component tried to send.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ObservedRequest {
-    /// The URLs, separated by spaces.
+    /// A KMS's unwrap URL. For a network component, the method and URL of each request, all
+    /// separated by spaces.
     pub(crate) url: String,
-    /// The other values.
+    /// The values outside the URL, as text.
     pub(crate) parts: Vec<(PartName, String)>,
     /// The values that a KMS component took from the metadata.
     pub(crate) stored: Vec<String>,
-    /// The names of the parts that are integers from the metadata.
+    /// The parts that come from the metadata and are sent as JSON numbers. Their text alone would
+    /// not tell `3` from `"3"`.
     pub(crate) integers: BTreeSet<PartName>,
     /// The fields of the same block's wrap request, by name.
     pub(crate) wrap_fields: Vec<(String, String)>,
@@ -54,6 +67,8 @@ pub(crate) struct ObservedRequest {
     pub(crate) key_in_response: String,
 }
 
+/// Compares only the request itself. The other fields tell the checks where its values came from,
+/// and how the response is read.
 impl PartialEq for ObservedRequest {
     fn eq(&self, other: &Self) -> bool {
         self.url == other.url && self.parts == other.parts && self.integers == other.integers
@@ -61,8 +76,10 @@ impl PartialEq for ObservedRequest {
 }
 
 impl ObservedRequest {
+    /// Describes an unwrap request. `stored` holds the values that came from the metadata.
     pub(super) fn of_kms(service: &Service, url: String, body: &str, stored: StoredParts) -> Self {
         let body: Value = serde_json::from_str(body).unwrap_or_default();
+        // Some services take the fields inside an enclosing object.
         let body = service
             .unwrap_object
             .as_ref()
@@ -76,6 +93,7 @@ impl ObservedRequest {
             .map(|(name, value)| (field(name), unquoted(value)))
             .chain(service.headers.iter().map(header))
             .collect();
+        // The order in which a component lists its fields and headers must not affect equality.
         parts.sort_by_cached_key(|(name, value)| (name.to_string(), value.clone()));
         if let Some((_, id)) = &service.key_id {
             parts.push((PartName::ExpectedKeyId, id.clone()));
@@ -137,7 +155,8 @@ impl ObservedRequest {
             .map(|(_, body)| body.as_str())
     }
 
-    /// The host, the path segments and the query values of the URLs.
+    /// The pieces of `url` between its delimiters: any method, the scheme, host and port, the path
+    /// segments, and the names and values in the query.
     pub(crate) fn segments(&self) -> BTreeSet<&str> {
         self.each_segment().collect()
     }
@@ -148,8 +167,10 @@ impl ObservedRequest {
             .filter(|segment| !segment.is_empty())
     }
 
-    /// Whether another request has a segment of the URL as often, in its URL or in other parts. A
-    /// mount and a key may have the same name, and one cannot stand in for the other.
+    /// Whether `other` has a segment of this URL at least as often, in its URL or as a part.
+    ///
+    /// The count matters because a mount and a key may have the same name. If
+    /// `transit/decrypt/transit` becomes `kms/decrypt/transit`, the mount is lost.
     pub(crate) fn is_segment_kept_by(&self, other: &Self, segment: &str) -> bool {
         let parts = other.parts.iter().map(|(_, value)| value.as_str());
         let kept = other
@@ -159,28 +180,40 @@ impl ObservedRequest {
         kept.count() >= self.each_segment().filter(|own| *own == segment).count()
     }
 
-    /// Whether a value is anywhere in the request.
+    /// Whether a value is in the URL, or is the whole of a part, even of the expected key ID.
     pub(crate) fn has(&self, value: &str) -> bool {
-        let in_url =
-            self.segments().contains(value) || value.contains('/') && self.url.contains(value);
-        in_url || self.parts.iter().any(|(_, other)| other == value)
+        let is_segment = self.segments().contains(value);
+        let spans_segments = value.contains('/') && self.url.contains(value);
+        is_segment || spans_segments || self.parts.iter().any(|(_, other)| other == value)
     }
 
-    /// A field that only `other` has, unless its value moved there from elsewhere in this request. A
-    /// header counts only if it repeats a new value of the wrap request.
-    pub(crate) fn field_added_by<'a>(&self, other: &'a Self) -> Option<&'a PartName> {
-        let wraps =
-            |request: &Self, value| request.wrap_fields.iter().any(|(_, sent)| sent == value);
-        let (name, _) = other.parts.iter().find(|(name, value)| {
-            (matches!(name, PartName::Field(_)) || wraps(other, value) && !wraps(self, value))
-                && !value.is_empty()
-                && self.parts.iter().all(|(own, _)| own != name)
-                && other.times_sent(value) > self.times_sent(value)
-        })?;
-        Some(name)
+    /// The first part that `new` adds to this request, and that may make existing data unreadable.
+    /// A service may bind a ciphertext to any field, as it does to associated data.
+    pub(crate) fn field_added_by<'a>(&self, new: &'a Self) -> Option<&'a PartName> {
+        for (name, value) in &new.parts {
+            let is_new_name = self.parts.iter().all(|(own, _)| own != name);
+            if !is_new_name || value.is_empty() {
+                continue;
+            }
+
+            // Any other part, such as a header, counts only if new keys are wrapped with its value
+            // and the old ones were not.
+            let may_bind_ciphertext = matches!(name, PartName::Field(_))
+                || (new.wraps_with(value) && !self.wraps_with(value));
+            // A value that is sent no more often than before has only moved or been renamed.
+            if may_bind_ciphertext && new.times_sent(value) > self.times_sent(value) {
+                return Some(name);
+            }
+        }
+        None
+    }
+
+    fn wraps_with(&self, value: &str) -> bool {
+        self.wrap_fields.iter().any(|(_, sent)| sent == value)
     }
 
     fn times_sent(&self, value: &str) -> usize {
+        // A value with one of these delimiters spans several segments.
         let in_url = if value.contains(['/', ':']) {
             self.url.matches(value).count()
         } else {
@@ -197,14 +230,15 @@ impl ObservedRequest {
         in_url + in_parts
     }
 
-    /// Whether another request has the same path and body, whatever its host and headers.
+    /// Whether two KMS requests differ at most in their host and headers. Only the service knows
+    /// whether such a difference selects another key.
     pub(crate) fn has_path_and_body_of(&self, other: &Self) -> bool {
         self.path() == other.path()
             && self.integers == other.integers
             && self.without_headers().eq(other.without_headers())
     }
 
-    /// What follows `SCHEME://HOST/`.
+    /// What follows `SCHEME://HOST/` in a KMS's URL, including the query.
     fn path(&self) -> Option<&str> {
         self.url.splitn(4, '/').nth(3)
     }

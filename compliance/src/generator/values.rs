@@ -122,7 +122,8 @@ pub(crate) fn in_another_case(attribute: &Attribute, value: &Value) -> Value {
     embed(attribute, Some(value), other)
 }
 
-/// Whether a value is the wrong one that [`first`] includes.
+/// Whether a value is the wrong string that [`first`] includes. Also true for a value without any
+/// text, such as a number or an empty string.
 pub(crate) fn is_unknown(value: &Value) -> bool {
     sample_text(Some(value)) == UNKNOWN
 }
@@ -184,7 +185,8 @@ fn unusual(text: &str) -> Vec<String> {
     let text = text.trim_end_matches('/');
     let long = |end: char| format!("{text:a<LONG$}{end}");
 
-    // Two of each kind, so that dropping or replacing the unusual part makes them equal.
+    // `é` and `è` are a pair, like the two long strings, so that dropping or replacing the unusual
+    // part makes them equal.
     let suffixes = [
         "é",
         "è",

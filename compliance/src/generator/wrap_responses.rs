@@ -1,4 +1,12 @@
 //! Generates other responses that a KMS could send to a wrap request, in the format of the example.
+//!
+//! A KMS component must store the values of the wrap response that the service needs to decrypt,
+//! and *return* them intact in the unwrap request. A single example would not expose one that
+//! truncates a long ciphertext, mixes up the base64 alphabets, or assumes key version 1.
+//!
+//! So [`returned`] finds those values, and [`variants`] changes them one at a time. For example,
+//! `vault:v1:ZXhhbXBsZQ==` gets the *version* `v10`, or other bytes as its *payload*, the encoded
+//! part. The suite does not know the service's format, so it guesses which part is which.
 
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE};
@@ -8,15 +16,19 @@ use serde_json::Value;
 use super::unquoted;
 use crate::mutate::{Mutator, leaves};
 
-/// The lengths of longer ciphertexts in bytes: one for each padding in base64, and that of a large
-/// RSA key with a header.
-const LENGTHS: [usize; 4] = [60, 61, 200, 1_100];
+/// How many bytes are added to a ciphertext. The numbers give each padding in base64, and the last
+/// makes it as long as that of a large RSA key with a header.
+const EXTRA_LENGTHS: [usize; 4] = [60, 61, 200, 1_100];
 
 /// The numbers that replace a version. The example usually has 1.
 const VERSIONS: [&str; 3] = ["2", "10", "307"];
 
-/// The length below which a value is not varied, because it could also be part of another field.
-const SHORTEST: usize = 3;
+/// The length below which a payload is not varied, because its text could occur elsewhere by
+/// chance.
+const SHORTEST_PAYLOAD: usize = 3;
+
+/// The maximum number of versions that are varied in one value.
+const MAXIMUM_VERSIONS: usize = 2;
 
 /// The maximum number of returned values that are varied.
 const MAXIMUM_RETURNED: usize = 8;
@@ -39,7 +51,8 @@ pub(crate) struct Variant {
     pub(crate) expected: Vec<String>,
 }
 
-/// Finds the `stored` values of an unwrap request in the wrap response. The ciphertext is first.
+/// Finds the `stored` values, which the unwrap request takes from the metadata, in the wrap
+/// response. The likeliest ciphertext is first.
 pub(crate) fn returned(response: &Value, stored: &[&String]) -> Vec<Returned> {
     let mut found: Vec<Returned> = Vec::new();
     for (pointer, value) in leaves(response) {
@@ -56,6 +69,7 @@ pub(crate) fn returned(response: &Value, stored: &[&String]) -> Vec<Returned> {
         }
     }
 
+    // The ciphertext is taken to be the longest value, preferably in a field with a typical name.
     found.sort_by_key(|value| {
         let field = value.field.to_lowercase();
         let names = ["cipher", "value", "wrapped", "encrypted", "blob"];
@@ -74,7 +88,8 @@ pub(crate) fn has_field(response: &Value, name: &str) -> bool {
 }
 
 /// Variants of `response` in which the returned values are longer or have other characters or
-/// versions. `fixed` holds the values that the request itself determines.
+/// versions. `fixed` holds the values of the block and of the wrap request. `is_url_safe` says
+/// whether the service takes data keys in URL-safe base64.
 pub(crate) fn variants(
     response: &Value,
     returned: &[Returned],
@@ -98,9 +113,10 @@ pub(crate) fn variants(
             });
         };
 
+        // A service would not respond with another version than the one that the request names.
         let numbers = versions(text)
             .filter(|number| !fixed.iter().any(|value| value == number))
-            .take(2);
+            .take(MAXIMUM_VERSIONS);
         for number in numbers {
             for other in VERSIONS.into_iter().filter(|other| *other != number) {
                 add("another version", &|text| renumber(text, number, other));
@@ -134,7 +150,7 @@ fn other_payloads(
     const SYMBOLS: [u8; 3] = [0xfb, 0xff, 0xbf];
 
     let payload = payload(text);
-    if payload.len() < SHORTEST || is_only_version(payload) {
+    if payload.len() < SHORTEST_PAYLOAD || is_only_version(payload) {
         return Vec::new();
     }
 
@@ -148,13 +164,14 @@ fn other_payloads(
         text.replacen(payload, &encoding.encode(&bytes), 1)
     };
 
+    // One payload starts with the symbols of its alphabet, and one with zero bytes.
     let length = encoding.length(payload);
     let mut changed = vec![
         ("other characters", with_payload(SYMBOLS, length)),
         ("other characters", with_payload([0; 3], length)),
     ];
     if is_ciphertext {
-        for extra in LENGTHS {
+        for extra in EXTRA_LENGTHS {
             changed.push(("a longer value", with_payload(SYMBOLS, length + extra)));
         }
     }
@@ -162,26 +179,24 @@ fn other_payloads(
 }
 
 /// The key versions in `response` that no returned value shows. Each comes with a response in which
-/// only that version is different.
+/// only that version is different, as after a key rotation. If the component stores the same
+/// metadata for both responses, it has discarded the version.
 pub(crate) fn separate_versions(response: &Value, returned: &[Returned]) -> Vec<(Returned, Value)> {
     leaves(response)
         .into_iter()
         .filter_map(|(pointer, value)| {
-            let path = pointer.to_lowercase().replace(['_', '-'], "");
             let text = unquoted(value);
-            let is_version = path.contains("keyversion")
-                || path.ends_with("/version")
-                || path.ends_with("/versionid");
             let is_shown = |sent: &Returned| match version(&text) {
                 Some(number) => versions(&sent.text).any(|other| other == number),
                 None => sent.text.contains(&text),
             };
-            if !is_version || returned.iter().any(is_shown) {
+            if !names_key_version(&pointer) || returned.iter().any(is_shown) {
                 return None;
             }
 
             let mut rotated = response.clone();
             *rotated.pointer_mut(&pointer)? = match value {
+                // The first neighbour differs from the text in its last letter or digit.
                 Value::String(text) => neighbours(text).into_iter().next()?.into(),
                 other => other.as_u64()?.checked_add(1)?.into(),
             };
@@ -190,6 +205,12 @@ pub(crate) fn separate_versions(response: &Value, returned: &[Returned]) -> Vec<
         })
         .take(MAXIMUM_RETURNED)
         .collect()
+}
+
+/// Whether a JSON pointer, such as `/data/key_version`, seems to lead to a key version.
+fn names_key_version(pointer: &str) -> bool {
+    let path = pointer.to_lowercase().replace(['_', '-'], "");
+    path.contains("keyversion") || path.ends_with("/version") || path.ends_with("/versionid")
 }
 
 /// Rewrites the returned values wherever the response has them, and every field that is a number
@@ -213,6 +234,7 @@ fn rewrite_leaves(response: &mut Value, returned: &[Returned], rewrite: &dyn Fn(
             _ => continue,
         };
 
+        // Keep the JSON type. A value that is no longer valid JSON becomes `null`.
         *leaf = if leaf.is_string() {
             changed.into()
         } else {
@@ -221,6 +243,7 @@ fn rewrite_leaves(response: &mut Value, returned: &[Returned], rewrite: &dyn Fn(
     }
 }
 
+/// Whether a character divides a value into parts, as `:` does in `vault:v1:…`.
 fn is_separator(character: char) -> bool {
     ":.$,;|#@".contains(character)
 }
@@ -237,11 +260,12 @@ fn versions(text: &str) -> impl Iterator<Item = &str> {
     text.split(is_separator).filter_map(version)
 }
 
-/// Whether `text` is a version with at most one other character.
+/// Whether `text` is just the digits of a version, with at most a `v` or one separator.
 fn is_only_version(text: &str) -> bool {
     versions(text).any(|digits| digits.len() + 1 >= text.len())
 }
 
+/// Replaces the version `from` in each part of `text` that consists of it.
 fn renumber(text: &str, from: &str, to: &str) -> String {
     text.split_inclusive(is_separator)
         .map(|part| match version(part.trim_end_matches(is_separator)) {
@@ -251,10 +275,12 @@ fn renumber(text: &str, from: &str, to: &str) -> String {
         .collect()
 }
 
-/// The part of a value that is encoded bytes: the ciphertext of a JWE, or else the last part.
+/// The part of a value that is encoded bytes: the ciphertext of a JWE, or else the last part. It is
+/// empty if random bytes could not take that part's place.
 fn payload(text: &str) -> &str {
     let parts: Vec<_> = text.split(is_separator).collect();
     let part = match parts[..] {
+        // A JWE has five parts, and its JSON header starts with `ey` in base64.
         [header, _, _, ciphertext, _] if header.starts_with("ey") => ciphertext,
         _ => parts.last().copied().unwrap_or_default(),
     };
@@ -285,10 +311,17 @@ impl Encoding {
             return Self::Hex { is_upper };
         }
 
-        let is_unpadded = !example.len().is_multiple_of(4);
-        let is_url_safe = example.contains(['-', '_'])
-            || !example.contains(['+', '/']) && (is_url_safe || is_unpadded);
-        let is_padded = example.contains('=') || !is_url_safe && !is_unpadded;
+        // An example need not show its alphabet or its padding. The guess is then one of the two
+        // usual forms: standard with padding, or URL-safe without.
+        let lacks_padding = !example.len().is_multiple_of(4);
+        let is_url_safe = if example.contains(['-', '_']) {
+            true
+        } else if example.contains(['+', '/']) {
+            false
+        } else {
+            is_url_safe || lacks_padding
+        };
+        let is_padded = example.contains('=') || (!is_url_safe && !lacks_padding);
 
         Self::Base64 {
             is_url_safe,

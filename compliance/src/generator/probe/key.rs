@@ -1,4 +1,11 @@
-//! Asks a key provider for keys, and compares them without deriving them.
+//! Asks a key provider for keys, and compares them, usually without deriving them.
+//!
+//! Deriving a key is slow on purpose, and the suite compares thousands. But a provider returns only
+//! a *recipe*: the derivation steps that the host is to compute. The recipe's [`Outline`] has a
+//! digest of those steps and their secrets, so equal digests mean equal keys.
+//!
+//! A provider with network access usually gets no further than its first request, because the probe
+//! is offline and fails it. That request then stands for the key.
 
 use std::sync::Arc;
 
@@ -10,7 +17,7 @@ use keyhost_secrets::sha256::Digest;
 use super::{Call, Refusal, Response, Written};
 use crate::generator::request::ObservedRequest;
 
-/// The number of instructions that costs as much as one more call.
+/// The number of instructions that costs the probe's budget as much as one more call.
 const FUEL_PER_UNIT: u64 = 20_000_000;
 
 /// The number of PBKDF2 iterations that costs as much as one more call.
@@ -33,6 +40,7 @@ pub(crate) enum KeySource {
 pub(crate) struct Recipe {
     outline: Arc<Outline>,
     provided: Arc<Provided>,
+    /// A digest of the secrets whose bytes the component read or supplied, if any.
     secrets: Option<Digest>,
 }
 
@@ -41,11 +49,14 @@ impl PartialEq for Recipe {
     fn eq(&self, other: &Self) -> bool {
         let own = self.outline();
         let others = other.outline();
+        if own.digest == others.digest {
+            return true;
+        }
 
-        // Bytes that a component computed may equal the result of any recipe.
-        let must_compute =
-            (own.has_chosen_bytes || others.has_chosen_bytes) && own.length == others.length;
-        own.digest == others.digest || must_compute && self.has_same_bytes(other)
+        // Bytes that a component computed itself may equal the result of any recipe. Only in this
+        // case are the keys derived.
+        let has_chosen_bytes = own.has_chosen_bytes || others.has_chosen_bytes;
+        has_chosen_bytes && own.length == others.length && self.has_same_bytes(other)
     }
 }
 
@@ -89,7 +100,11 @@ impl Recipe {
         }
     }
 
-    /// Whether the recipes differ in a cost, a hash or a length, and not in what the key is for.
+    /// Whether the recipes differ in a cost, a hash or a length, but have the same labels (HKDF's
+    /// `info`), which say what a key is for.
+    ///
+    /// The checks need this distinction because an attribute may select another key through a
+    /// label, but a provider must always read existing data with the stored parameters.
     pub(crate) fn differs_in_parameters(&self, other: &Self) -> bool {
         let own = self.outline();
         let others = other.outline();
@@ -102,7 +117,8 @@ impl Recipe {
                 .collect()
         };
         let parameters = |outline: &Outline| -> Vec<_> {
-            // Only a key that may encrypt is known to have a random salt rather than a label.
+            // A component may use a label as its salt. Only in a key that is strong enough for new
+            // data is the salt known to be random, which makes its length a parameter.
             let salt = |salt: &[u8]| outline.meets_minimums.then_some(salt.len());
             outline
                 .derivations
@@ -116,48 +132,20 @@ impl Recipe {
     }
 }
 
-/// Returns `None` if the component failed or trapped because its request did.
-fn provide(call: &Call<'_>, stored: Option<&str>) -> Result<Option<Recipe>, Refusal> {
-    let provided = match call.run(|| call.lone().provide(&call.settings, stored)) {
-        Ok(provided) => provided,
-        Err(Refusal::Failed(message)) if call.request().is_some() => {
-            call.recorder.remark([message]);
-            return Ok(None);
-        }
-        // Many providers do not handle that error, and the trap must not exempt them from the checks.
-        Err(Refusal::Trap(message)) if call.request().is_some() => {
-            call.recorder.trap(message);
-            return Ok(None);
-        }
-        Err(refusal) => return Err(refusal),
-    };
-
-    let outline = provided.outline();
-    // Only a component that reveals a key makes the host derive it.
-    let work = if call.probe.sees_secrets() {
-        outline.work
-    } else {
-        0
-    };
-    let size = outline.size as u64 / BYTES_PER_UNIT;
-    call.probe
-        .spend(provided.usage.fuel / FUEL_PER_UNIT + work / WORK_PER_UNIT + size);
-
-    Ok(Some(Recipe {
-        outline: Arc::new(outline),
-        provided: Arc::new(provided),
-        secrets: call.recorder.secrets(),
-    }))
-}
-
+/// Asks for a new key, as for writing data.
 pub(super) fn write(call: &Call<'_>) -> Result<Response, Refusal> {
     let Some(recipe) = provide(call, None)? else {
+        // There is no key, so the attempted request is the whole result.
         return Ok(call.response("", None));
     };
+
+    // The host cannot combine two keys of different lengths, so such a recipe gives no key.
     if let Some((one, other)) = recipe.outline().unequal_lengths {
         return Err(Refusal::Failed(KeyError::Lengths(one, other).to_string()));
     }
 
+    // The host would not store metadata that exceeds its limits. Metadata that is invalid in
+    // another way is passed on to the checks.
     let metadata = recipe.provided.metadata.clone();
     if let Some(text) = &metadata
         && let Err(error @ MetadataError::Limit { .. }) =
@@ -171,9 +159,50 @@ pub(super) fn write(call: &Call<'_>) -> Result<Response, Refusal> {
     Ok(call.response(&digest, Some(Written { metadata, key })))
 }
 
+/// Asks how the key of stored metadata is obtained, as for reading data.
 pub(super) fn read(call: &Call<'_>, metadata: Option<&str>) -> Result<KeySource, Refusal> {
     Ok(match provide(call, metadata)? {
         Some(recipe) => KeySource::Recipe(recipe),
         None => KeySource::ObservedRequest(call.request().unwrap_or_default()),
     })
+}
+
+/// Asks for the recipe of a new key, or of the key of `stored` metadata. Returns `None` if the
+/// component failed or trapped after an HTTP request, which an offline probe always fails.
+fn provide(call: &Call<'_>, stored: Option<&str>) -> Result<Option<Recipe>, Refusal> {
+    let provided = match call.run(|| call.lone().provide(&call.settings, stored)) {
+        Ok(provided) => provided,
+        Err(Refusal::Failed(message)) if call.request().is_some() => {
+            call.recorder.remark([message]);
+            return Ok(None);
+        }
+        // Many providers crash when a request fails. A refusal would exempt them from the checks on
+        // their requests.
+        Err(Refusal::Trap(message)) if call.request().is_some() => {
+            call.recorder.trap(message);
+            return Ok(None);
+        }
+        Err(refusal) => return Err(refusal),
+    };
+
+    let outline = provided.outline();
+    call.probe.spend(extra_cost(call, &provided, &outline));
+
+    Ok(Some(Recipe {
+        outline: Arc::new(outline),
+        provided: Arc::new(provided),
+        secrets: call.recorder.secrets(),
+    }))
+}
+
+/// What a recipe costs the budget beyond the call itself.
+fn extra_cost(call: &Call<'_>, provided: &Provided, outline: &Outline) -> u64 {
+    // The host derives a key during the call only if the component asks for its bytes.
+    let work = if call.probe.sees_secrets() {
+        outline.work
+    } else {
+        0
+    };
+    let size = outline.size as u64;
+    provided.usage.fuel / FUEL_PER_UNIT + work / WORK_PER_UNIT + size / BYTES_PER_UNIT
 }

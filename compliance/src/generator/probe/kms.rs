@@ -1,4 +1,13 @@
-//! Asks a KMS component for its requests, and answers the wrap request from the case file.
+//! Finds out which requests a KMS component makes for a generated block, without a KMS.
+//!
+//! Such a component only describes its service. From that description, a [`Protocol`], the host
+//! builds a *wrap* request that encrypts a data key. The component turns the response into
+//! metadata, and that leads to the *unwrap* request. The unwrap request decides which key the KMS
+//! returns, so it stands for the key, and is never sent.
+//!
+//! The wrap request does need a response, but the case file has *exchanges* (example requests with
+//! their responses) for only a few blocks. Any other block gets the response of the first block
+//! that matched an exchange, adapted to its own values. So the case file's blocks must run first.
 
 use std::sync::OnceLock;
 
@@ -16,13 +25,17 @@ use crate::hosted::{self, HostedKms};
 use crate::kms::Exchange;
 use crate::subject::Kms;
 
-/// The length below which a value could appear in a response by chance.
+/// The length below which an attribute's value could appear in a response by chance.
 const SHORTEST_ECHO: usize = 3;
+
+/// The cost of [`KmsComponent::configure`] for the probe's budget, in calls of the component: one
+/// validates the block, and one describes the service.
+const CONFIGURE_COST: u64 = 2;
 
 pub(super) struct KmsProbe<'a> {
     component: &'a KmsComponent,
     exchanges: &'a [Exchange],
-    /// The first block that had an example wrap request, and the example response.
+    /// The first block whose wrap request matched an exchange, and that exchange's response.
     pub(super) example: OnceLock<(TrialBlock, Value)>,
 }
 
@@ -45,6 +58,7 @@ impl<F: Fn(&str, &Map<String, Value>) -> Option<Value>> Transport for Responder<
 }
 
 impl<'a> KmsProbe<'a> {
+    /// Returns `None` if the component is not a valid KMS component.
     pub(super) fn new(hosted: &'a HostedKms) -> Option<Self> {
         Some(Self {
             component: hosted.component()?,
@@ -53,10 +67,12 @@ impl<'a> KmsProbe<'a> {
         })
     }
 
+    /// Whether the component declares the attribute. The host adds others to every KMS block.
     pub(super) fn sees(&self, attribute: &Attribute) -> bool {
         self.component.sees(&attribute.name)
     }
 
+    /// Validates a block, and the service that the component describes for it.
     pub(super) fn configure(
         &self,
         probe: &Probe<'_>,
@@ -66,25 +82,30 @@ impl<'a> KmsProbe<'a> {
             .settings(probe.descriptor)
             .map_err(Refusal::Rejected)?;
 
-        probe.spend(2);
+        probe.spend(CONFIGURE_COST);
         let mut protocol = self
             .component
             .configure(&settings.attributes)
             .map_err(|error| classify_configuration(probe, &error))?;
 
-        // Which stored values are approved depends on the operator's grants.
+        // Which values in stored metadata are approved depends on the operator's grants, which the
+        // suite does not know.
         protocol.approve_any_stored_value();
         Ok(protocol)
     }
 
+    /// Wraps a key under a block. The response's `effect` covers what decides the key: the
+    /// service's description and the unwrap request. Its `remarks` cover the metadata and the log.
     pub(super) fn run(&self, probe: &Probe<'_>, block: &TrialBlock) -> Result<Response, Refusal> {
+        // The log is thread-local, and may still hold the messages of an earlier call.
         hosted::take_log();
         let protocol = self.configure(probe, block)?;
 
-        let respond = |url: &str, request: &_| self.response(probe, block, url, request);
+        let respond = |url: &str, request: &_| self.wrap_response(probe, block, url, request);
         let written = match wrap(probe, &protocol, respond) {
             Ok(written) => Some(written),
-            // The example response may not fit this block.
+            // The response may be missing or not fit this block, so the error need not be the
+            // component's fault. The block is then compared by its description alone.
             Err(Refusal::Failed(_) | Refusal::Rejected(_)) => None,
             Err(refusal) => return Err(refusal),
         };
@@ -98,22 +119,24 @@ impl<'a> KmsProbe<'a> {
             effect: digest(&(protocol.service().attributes(), request)),
             remarks: digest(&(metadata, hosted::take_log())),
             written,
+            // A KMS component's trap is always a refusal, which has been returned above.
             has_trapped: false,
         })
     }
 
+    /// The unwrap request for stored metadata under a block.
     pub(super) fn read(
         &self,
         probe: &Probe<'_>,
         block: &TrialBlock,
         metadata: &str,
     ) -> Result<KeySource, Refusal> {
-        unwrap(probe, &self.configure(probe, block)?, metadata)
+        unwrap_request(probe, &self.configure(probe, block)?, metadata)
     }
 
-    /// The example response to a wrap request. Without one, it is the first example, changed to
-    /// echo the values of this block.
-    fn response(
+    /// The response of the exchange that matches a wrap request, or else the adapted `example`.
+    /// `None` if no block has matched an exchange yet.
+    fn wrap_response(
         &self,
         probe: &Probe<'_>,
         block: &TrialBlock,
@@ -131,13 +154,15 @@ impl<'a> KmsProbe<'a> {
             return Some(response);
         }
 
+        // A service may repeat values of the request, such as the key's name. Where the example
+        // repeats a value of its own block, substitute this block's value.
         let (original, mut response) = self.example.get()?.clone();
         for attribute in block.differences(&original, &probe.attributes) {
             if let (Some(Value::String(from)), Some(Value::String(to))) =
                 (original.value(attribute), block.value(attribute))
                 && from.len() >= SHORTEST_ECHO
             {
-                replace(
+                replace_in_strings(
                     &mut response,
                     from.trim_end_matches('/'),
                     to.trim_end_matches('/'),
@@ -149,6 +174,7 @@ impl<'a> KmsProbe<'a> {
     }
 }
 
+/// Wraps a key with the response from `respond`, and builds the unwrap request for the metadata.
 pub(super) fn wrap(
     probe: &Probe<'_>,
     protocol: &Protocol,
@@ -161,12 +187,16 @@ pub(super) fn wrap(
         .metadata;
 
     Ok(Written {
-        key: unwrap(probe, protocol, &metadata)?,
+        key: unwrap_request(probe, protocol, &metadata)?,
         metadata: Some(metadata),
     })
 }
 
-fn unwrap(probe: &Probe<'_>, protocol: &Protocol, metadata: &str) -> Result<KeySource, Refusal> {
+fn unwrap_request(
+    probe: &Probe<'_>,
+    protocol: &Protocol,
+    metadata: &str,
+) -> Result<KeySource, Refusal> {
     probe.spend(1);
     let refusal = |error| classify(probe, &error);
     let (mut parts, _) = protocol.stored_parts(metadata).map_err(refusal)?;
@@ -180,14 +210,20 @@ fn unwrap(probe: &Probe<'_>, protocol: &Protocol, metadata: &str) -> Result<KeyS
     )))
 }
 
+/// Decides who is to blame if a block cannot be configured. Generated values are often invalid, so
+/// an ordinary error only means that the block is `Rejected`, which is no fault of the component.
 fn classify_configuration(probe: &Probe<'_>, error: &Error) -> Refusal {
     match (error, classify(probe, error)) {
-        // The component wrote invalid JSON, which no value excuses.
+        // The component's description is malformed, which no value excuses.
         (Error::Violation(Rule::Description, _), refusal) => refusal,
+        // These rules tie both requests to one key. A bad value can break them, but so can a
+        // component that applies an attribute to only one request. The checks tell the two apart by
+        // whether every other value of the attribute is `Unpaired`.
         (Error::Violation(Rule::Urls | Rule::FixedFields | Rule::KeyId, _), refusal) => {
             Refusal::Unpaired(refusal.to_string())
         }
         (_, Refusal::Failed(message)) => Refusal::Rejected(message),
+        // A trap, an exceeded limit or the component's own rejection.
         (_, refusal) => refusal,
     }
 }
@@ -200,18 +236,18 @@ fn classify(probe: &Probe<'_>, error: &Error) -> Refusal {
     }
 }
 
-fn replace(value: &mut Value, from: &str, to: &str) {
+fn replace_in_strings(value: &mut Value, from: &str, to: &str) {
     match value {
         // One replacement, so that an untrusted case file cannot make the response grow much.
         Value::String(text) if !from.is_empty() => *text = text.replacen(from, to, 1),
         Value::Array(items) => {
             for item in items {
-                replace(item, from, to);
+                replace_in_strings(item, from, to);
             }
         }
         Value::Object(map) => {
             for item in map.values_mut() {
-                replace(item, from, to);
+                replace_in_strings(item, from, to);
             }
         }
         _ => {}
