@@ -1,4 +1,12 @@
-//! Implements [`Subject`] with keyhost's sandbox, with redaction turned off.
+//! Implements [`Subject`], the suite's interface to a component, with keyhost's sandbox.
+//!
+//! Most of this file converts between the suite's public types and the host's, which are imported
+//! as `Host…`. Unlike in production, redaction is off, because the checks must see what a component
+//! leaks. All secrets are made up.
+//!
+//! Each call goes through [`call`], which first clears this thread's record of the last one: its
+//! log, the secrets that it saw, and whether its request was rejected. A check must therefore read
+//! those on the same thread, before its next call.
 
 mod calls;
 mod ephemeral;
@@ -50,28 +58,26 @@ pub(crate) use kms::HostedKms;
 /// A component under test.
 pub(crate) struct HostedComponent {
     component: Component,
-    /// The same component, with deterministic random bytes.
+    /// The same component, with the same random bytes in every call. It serves the calls that a
+    /// check repeats and expects equal results from, such as `decide` and `answer` in the `secrecy`
+    /// checks. `provide` must not use it, because a check requires new keys to differ.
     seeded: Component,
     /// The component's descriptor, which is used to decode configurations.
     descriptor: Result<HostDescriptor, Failure>,
+    /// A cache of recently derived keys, which all checks of the component share.
     derived: DerivedKeys,
+    /// Set by [`Self::with_exchanges`]. It then handles every call for a key.
     kms: Option<HostedKms>,
+    /// Observes the component's HTTP requests, and may respond to them.
     pub(crate) service: Arc<Service>,
     pub(crate) crashes: Arc<Crashes>,
 }
 
-/// Chooses the seed for a component's random bytes, which must be the same in all calls that a
-/// check compares. The seed is itself random, because a component could recognize a fixed seed and
-/// behave well only under test.
-fn seed() -> u64 {
-    random::bytes(size_of::<u64>())
-        .unwrap_or_default()
-        .iter()
-        .fold(0, |seed, byte| seed << 8 | u64::from(*byte))
-}
-
 impl HostedComponent {
-    /// Loads a component. Its log messages are recorded for the checks, and copied to `log`.
+    /// Loads a component. Its log messages are recorded for the checks, and copied to `log`. Its
+    /// requests go to `mock`, the user's test server, or else get the responses of the `examples`.
+    ///
+    /// Follow this with [`Self::with_exchanges`], or a KMS component is not treated as one.
     pub(crate) fn load(
         engine: &Engine,
         cache: &Cache,
@@ -90,9 +96,10 @@ impl HostedComponent {
 
         // Examples never stand in for a key provider's service: they would return the right key even
         // for a corrupted ciphertext.
-        let is_client = component.kind() != PluginKind::KeyProvider
+        let may_use_examples = component.kind() != PluginKind::KeyProvider
             && component.contents().interface.imports_network();
-        let service = Arc::new(Service::new(mock, if is_client { examples } else { &[] }));
+        let examples = if may_use_examples { examples } else { &[] };
+        let service = Arc::new(Service::new(mock, examples));
         let component = component.with_observer(service.clone());
 
         Ok(Self {
@@ -118,12 +125,14 @@ impl HostedComponent {
         self.component.contents().digest
     }
 
-    /// Connects a KMS component to a service that replays `exchanges`.
+    /// Connects a KMS component to a service that replays the case file's `exchanges`. Does nothing
+    /// for other components.
     pub(crate) fn with_exchanges(mut self, exchanges: &[Exchange]) -> Self {
         if self.component.is_kms()
             && let Ok(descriptor) = &mut self.descriptor
         {
             let kms = HostedKms::new(&self.component, descriptor, exchanges.to_vec());
+            // A case's block may also set the attributes that the host adds to every KMS block.
             if let Some(complete) = kms.descriptor() {
                 *descriptor = complete;
             }
@@ -140,15 +149,16 @@ impl HostedComponent {
         self.descriptor.as_ref().map_err(Clone::clone)
     }
 
-    /// Like [`Subject::answer`], with the token if the helper fetched it.
+    /// Like [`Subject::answer`], but with real random bytes, and with the token if the helper
+    /// fetched it.
     pub(crate) fn token(
         &self,
         settings: &Settings,
         host: &str,
     ) -> Result<(String, Option<Vec<u8>>), Failure> {
-        let standalone = self.standalone()?;
+        let lone = self.unseeded()?;
         let host = host_name(host)?;
-        let (answer, token) = call(|| standalone.token(&host_settings(settings), &host))?;
+        let (answer, token) = call(|| lone.token(&host_settings(settings), &host))?;
         Ok((
             source_name(answer),
             token.map(|token| token.expose().to_vec()),
@@ -157,8 +167,8 @@ impl HostedComponent {
 
     /// The derivations of a new key, each after that of its input.
     pub(crate) fn derivations(&self, settings: &Settings) -> Result<Vec<Kdf>, Failure> {
-        let standalone = self.standalone()?;
-        let provided = call(|| standalone.provide(&host_settings(settings), None))?;
+        let lone = self.unseeded()?;
+        let provided = call(|| lone.provide(&host_settings(settings), None))?;
         Ok(provided.outline().derivations.into_iter().rev().collect())
     }
 
@@ -167,23 +177,25 @@ impl HostedComponent {
         self.uses_network() && WAS_REJECTED.get()
     }
 
-    /// Each call has its own observer, because responses arrive on other threads.
+    /// Calls a key provider, and records the answer for [`Self::was_rejected`].
     fn request_key(
         &self,
         component: &Component,
         settings: &Settings,
         metadata: Option<&str>,
     ) -> Result<HostProvided, Failure> {
+        // Responses arrive on other threads and calls may run in parallel, so each call needs its
+        // own observer to learn its own status.
         let service = Arc::new(self.service.for_one_call());
         let component = component.clone().with_observer(service.clone());
-        let standalone = LoneComponent::new(&component, self.descriptor()?);
+        let lone = LoneComponent::new(&component, self.descriptor()?);
 
-        let result = call(|| standalone.provide(&host_settings(settings), metadata));
+        let result = call(|| lone.provide(&host_settings(settings), metadata));
         WAS_REJECTED.set(service.has_rejected());
         result
     }
 
-    fn standalone(&self) -> Result<LoneComponent<'_>, Failure> {
+    fn unseeded(&self) -> Result<LoneComponent<'_>, Failure> {
         Ok(LoneComponent::new(&self.component, self.descriptor()?))
     }
 
@@ -223,6 +235,7 @@ impl Subject for HostedComponent {
             id: descriptor.id.clone(),
             version: descriptor.version.clone(),
             attributes: descriptor.attributes.len(),
+            // A boolean or a reference has no invalid value that a case could show.
             takes_values: descriptor
                 .attributes
                 .iter()
@@ -254,13 +267,13 @@ impl Subject for HostedComponent {
     fn build(&self, settings: &Settings) -> Result<(), Failure> {
         if let Some(kms) = &self.kms {
             return kms
-                .build(settings)
+                .configure_unrestricted(settings)
                 .map(drop)
                 .map_err(KmsFailure::into_failure);
         }
 
-        let standalone = self.standalone()?;
-        call(|| standalone.check(&host_settings(settings)))
+        let lone = self.unseeded()?;
+        call(|| lone.check(&host_settings(settings)))
     }
 
     fn decide(&self, settings: &Settings, metadata: Option<&str>) -> Result<Decision, Failure> {
@@ -293,20 +306,20 @@ impl Subject for HostedComponent {
     }
 
     fn answer(&self, settings: &Settings, host: &str) -> Result<String, Failure> {
-        let standalone = self.seeded()?;
+        let lone = self.seeded()?;
         let host = host_name(host)?;
-        let answer = call(|| standalone.get(&host_settings(settings), &host))?;
+        let answer = call(|| lone.get(&host_settings(settings), &host))?;
         Ok(source_name(answer))
     }
 
     fn allows(&self, settings: &Settings, host: &str, change: Change) -> Result<(), Failure> {
-        let standalone = self.standalone()?;
+        let lone = self.unseeded()?;
         let host = host_name(host)?;
         let change = match change {
             Change::Store => HostChange::Store,
             Change::Forget => HostChange::Forget,
         };
-        call(|| standalone.allows(&host_settings(settings), &host, change))
+        call(|| lone.allows(&host_settings(settings), &host, change))
     }
 
     fn ephemeral<'a>(
@@ -325,6 +338,16 @@ impl Subject for HostedComponent {
         let resource = HostedEphemeral::new(component, self.descriptor()?, settings, service)?;
         Ok(Box::new(resource))
     }
+}
+
+/// Chooses the seed for a component's random bytes, which must be the same in all calls that a
+/// check compares. The seed is itself random, because a component could recognize a fixed seed and
+/// behave well only under test.
+fn seed() -> u64 {
+    random::bytes(size_of::<u64>())
+        .unwrap_or_default()
+        .iter()
+        .fold(0, |seed, byte| seed << 8 | u64::from(*byte))
 }
 
 fn source_name(answer: Answer) -> String {
@@ -360,7 +383,7 @@ fn decode(
     block: &str,
     keys: &BTreeMap<String, Keys>,
 ) -> Result<Settings, Failure> {
-    let decoded = config(kind, syntax, block)
+    let decoded = parse_config(kind, syntax, block)
         .and_then(|config| decode_block(&config, kind, descriptor))
         .map_err(failed(FailureKind::Parsing))?;
 
@@ -401,7 +424,7 @@ fn resolve_keys(source: KeySource, known: &BTreeMap<String, Keys>) -> Result<Key
 }
 
 /// Parses a configuration that contains only a case's block.
-fn config(kind: PluginKind, syntax: Syntax, block: &str) -> Result<Config, ConfigError> {
+fn parse_config(kind: PluginKind, syntax: Syntax, block: &str) -> Result<Config, ConfigError> {
     let text = match (kind, syntax) {
         (PluginKind::KeyProvider, Syntax::Hcl) => format!("encryption {{\n{block}\n}}\n"),
         (PluginKind::KeyProvider, Syntax::Json) => format!("{{\"encryption\": {block}\n}}"),
@@ -413,6 +436,8 @@ fn config(kind: PluginKind, syntax: Syntax, block: &str) -> Result<Config, Confi
         Syntax::Json => HostSyntax::Json,
     };
 
+    // A case file is untrusted. A foreign configuration may hold only plugin blocks, without
+    // functions or loops, so it cannot run programs or read files.
     let inputs = Inputs {
         is_foreign: true,
         ..Inputs::default()
@@ -430,6 +455,7 @@ pub(crate) fn without_position(failure: &Failure) -> Option<String> {
     let located = failure.message.strip_prefix(&format!("{SOURCE_NAME}:"))?;
     let (_position, cause) = located.split_once(": ")?;
 
+    // The lines of an excerpt have a ` | ` after their margin.
     let lines: Vec<_> = cause.lines().filter(|line| !line.contains(" | ")).collect();
     Some(lines.join("\n"))
 }

@@ -1,4 +1,13 @@
 //! A KMS component under test. Its requests go to the suite, never to the network.
+//!
+//! A KMS component only describes its service. The host validates that description against its
+//! [`Rule`]s, and makes a [`Protocol`] of it, which sends the requests that wrap and unwrap a data
+//! key. This file runs that production code against a simulated service, and converts its errors to
+//! the suite's failures. A violated rule names the check that reports it.
+//!
+//! The *first interface* is `kms-provider`. Its successor, `kms-provider-v2`, declares the fixed
+//! fields of the unwrap request in its description, where the host validates them at once. For the
+//! first interface, some faults show only in an unwrap request, so they need extra steps here.
 
 use keyhost::key_provider::kms::{Error, KmsComponent, Protocol, Response, Rule, Transport};
 use keyhost_policy::descriptor::Descriptor;
@@ -11,7 +20,9 @@ use crate::kms::{Exchange, Replay, Server, StoredParts};
 use crate::subject::{Decision, Failure, FailureKind, Kms, KmsFailure, Provided, Settings};
 
 pub(crate) struct HostedKms {
+    /// An error if the component's attributes or authentication scheme are invalid.
     component: Result<KmsComponent, Error>,
+    /// Responds from the case file, unless a check brings its own [`Server`].
     replay: Replay,
     is_first_interface: bool,
 }
@@ -40,17 +51,20 @@ impl HostedKms {
         self.component.as_ref().ok().map(KmsComponent::descriptor)
     }
 
-    /// Builds a `Protocol` that does not check the field values in stored metadata against the
-    /// `kms` grants, because a case's metadata may hold values that only an earlier grant would
-    /// approve.
-    pub(super) fn build(&self, settings: &Settings) -> Result<Protocol, KmsFailure> {
+    /// Like [`Self::configure`], but the protocol accepts any field values in stored metadata. A
+    /// case's metadata may hold values that only an earlier `kms` grant would approve.
+    pub(super) fn configure_unrestricted(
+        &self,
+        settings: &Settings,
+    ) -> Result<Protocol, KmsFailure> {
         let mut protocol = self.configure(settings)?;
         protocol.approve_any_stored_value();
         Ok(protocol)
     }
 
+    /// Validates a block and its service, as in production.
     fn configure(&self, settings: &Settings) -> Result<Protocol, KmsFailure> {
-        // Discard the log messages of the previous call.
+        // Discard this thread's earlier messages, so that the log is that of the last operation.
         calls::take_log();
 
         self.component
@@ -60,6 +74,7 @@ impl HostedKms {
             .map_err(|error| failure(error, FailureKind::InvalidConfiguration))
     }
 
+    /// Wraps a new key or, with `metadata`, builds the unwrap request without sending it.
     pub(super) fn decide(
         &self,
         settings: &Settings,
@@ -70,7 +85,7 @@ impl HostedKms {
         };
 
         let (url, body, usage) = self
-            .build(settings)?
+            .configure_unrestricted(settings)?
             .unwrap_request(metadata)
             .map_err(unwrap_failure)?;
         Ok(decision(
@@ -80,6 +95,7 @@ impl HostedKms {
         ))
     }
 
+    /// Wraps a new key, or unwraps that of `metadata`, with the case file's responses.
     pub(super) fn provide(
         &self,
         settings: &Settings,
@@ -114,6 +130,9 @@ impl Kms for HostedKms {
             .wrap(&SimulatedTransport { server, settings })
             .map_err(|error| failure(error, FailureKind::Failure))?;
 
+        // The block must approve the values that it has just stored, or the host would refuse to
+        // read its own data. This needs the restricted protocol. Any other fault of the unwrap
+        // request is left to the checks that unwrap.
         if self.is_first_interface
             && let Err(error @ Error::Violation(Rule::FixedFields, _)) =
                 protocol.unwrap_request(&wrapped.metadata)
@@ -134,29 +153,30 @@ impl Kms for HostedKms {
         server: Server<'_>,
     ) -> Result<Vec<u8>, KmsFailure> {
         let key = self
-            .build(settings)?
+            .configure_unrestricted(settings)?
             .unwrap(&SimulatedTransport { server, settings }, metadata)
             .map_err(unwrap_failure)?;
         Ok(key.expose().to_vec())
     }
 
     fn description(&self, settings: &Settings) -> Option<Value> {
-        let protocol = self.build(settings).ok()?;
+        let protocol = self.configure_unrestricted(settings).ok()?;
         Some(protocol.service().attributes().into_iter().collect())
     }
 
     fn unknown_key_field(&self, settings: &Settings) -> Option<String> {
-        let protocol = self.build(settings).ok()?;
+        let protocol = self.configure_unrestricted(settings).ok()?;
         protocol.unknown_key_field().map(str::to_owned)
     }
 
     fn check_key_is_named(&self, settings: &Settings) -> Result<(), KmsFailure> {
+        // For the second interface, `configure` checks this.
         if !self.is_first_interface {
             return Ok(());
         }
 
         let metadata = self.decide(settings, None)?.metadata.unwrap_or_default();
-        self.build(settings)?
+        self.configure_unrestricted(settings)?
             .check_key_is_named(&metadata)
             .map_err(|error| failure(error, FailureKind::Failure))
     }
@@ -165,12 +185,13 @@ impl Kms for HostedKms {
         self.is_first_interface
     }
 
+    /// Returns `None` if the block is invalid, and an error if the metadata is.
     fn stored_parts(
         &self,
         settings: &Settings,
         metadata: &str,
     ) -> Option<Result<StoredParts, Failure>> {
-        let protocol = self.build(settings).ok()?;
+        let protocol = self.configure_unrestricted(settings).ok()?;
 
         // Build the unwrap request first, so that metadata that the host would reject is an error
         // here too.
@@ -185,6 +206,7 @@ impl Kms for HostedKms {
         Some(parts)
     }
 
+    /// Returns `None` if the component is invalid, or the test is inconclusive.
     fn reaches_request(
         &self,
         settings: &Settings,
@@ -208,6 +230,8 @@ impl Transport for SimulatedTransport<'_> {
         let Self { server, settings } = self;
         let (status, body) = server(url, body.expose()).map_err(Error::Transport)?;
 
+        // The host checks that a response repeats no credential. The block's secrets stand for
+        // those.
         let credentials = settings
             .secrets
             .iter()
@@ -220,6 +244,7 @@ impl Transport for SimulatedTransport<'_> {
     }
 }
 
+/// `made` is a text that describes how the key is obtained.
 fn decision(metadata: String, made: String, usage: Usage) -> Decision {
     Decision {
         metadata: Some(metadata),
@@ -230,18 +255,20 @@ fn decision(metadata: String, made: String, usage: Usage) -> Decision {
     }
 }
 
-/// Classifies an unwrap error. An invalid KMS key version counts as invalid metadata, because a
-/// component may leave it to the host to validate the version.
+/// Classifies an error in building the unwrap request, or in reading its response.
 fn unwrap_failure(error: Error) -> KmsFailure {
     match error {
+        // A component may leave it to the host to validate a key version from the metadata.
         Error::Violation(Rule::Version, _) => failure(error, FailureKind::InvalidMetadata),
+        // The service's response names another key, which is no breach by the component.
         Error::Violation(Rule::KeyId, _) => failure(error, FailureKind::Failure),
         _ => failure(error, FailureKind::Trap),
     }
 }
 
-/// Converts a KMS error to the suite's failure type. The `violation` argument is the failure kind
-/// to use for an [`Error::Violation`].
+/// Converts a KMS error to the suite's failure type. A violated rule gets the kind `violation`.
+/// That may be [`FailureKind::Trap`], which stands for any breach of the contract, not just a
+/// crash.
 fn failure(error: Error, violation: FailureKind) -> KmsFailure {
     let (kind, check) = match error {
         Error::Component(error) => return KmsFailure::new(calls::failure(error), None),
