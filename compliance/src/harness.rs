@@ -255,7 +255,7 @@ impl Harness {
                 .verdict
                 .allow_gaps(ignores_required.load(Ordering::Relaxed));
         }
-        report.notes = [notes, report.verdict.unexplained_skips()].concat();
+        report.notes = [notes, report.verdict.notes_about_skips()].concat();
         report.selects_key = attributes_that_select_the_key(&context);
     }
 

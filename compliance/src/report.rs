@@ -1,4 +1,14 @@
-//! The results of a run, and the formats of their report.
+//! The results of a run, and the rule by which a component passes. Each submodule writes one
+//! format.
+//!
+//! A [`Report`] holds a component's [`Verdict`], which has a [`Judgement`] for each check. Checks
+//! are grouped into *suites* by the first part of their IDs. A check that did not run is either
+//! *not applicable*, because it had nothing to test, or *skipped*, because something that it needs
+//! was missing. Both are an [`Outcome::Skipped`], and [`Outcome::is_not_applicable`] tells them
+//! apart.
+//!
+//! A component passes if no check failed, and no suite went untested because its checks were
+//! skipped.
 
 pub mod in_toto;
 pub mod json;
@@ -35,16 +45,21 @@ pub struct Report {
     pub responses: Option<Responses>,
     /// The backtrace and log of the first trap that kept a check from passing, as lines of text.
     pub crash: Option<String>,
-    pub(crate) operand: Option<Operand>,
+    /// `None` if a file was tested, rather than the component of a block.
+    pub(crate) block: Option<ReportedBlock>,
 }
 
 /// The `component` block that a report is named after.
 #[derive(Clone, Debug)]
-pub(crate) struct Operand {
+pub(crate) struct ReportedBlock {
+    /// The block's type.
     pub(crate) name: String,
+    /// The path of its configuration file.
     pub(crate) config: String,
-    /// As `--grant` names them. That option has no `storage`, which a file always gets.
+    /// The block's grants, as `--grant` names them.
     pub(crate) grants: Vec<&'static str>,
+    /// This grant is separate because `--grant` has no name for it: a `.wasm` file that is tested
+    /// directly always gets storage.
     pub(crate) has_storage: bool,
     /// The OCI reference of a published component.
     pub(crate) source: Option<String>,
@@ -63,14 +78,14 @@ impl Report {
             needs_mock: false,
             responses: None,
             crash: None,
-            operand: None,
+            block: None,
         }
     }
 
     /// The names of the grants that a `component` block gave, or `None` if a file was tested.
     #[doc(hidden)]
     pub fn block_grants(&self) -> Option<&[&'static str]> {
-        Some(&self.operand.as_ref()?.grants)
+        Some(&self.block.as_ref()?.grants)
     }
 
     /// Requires what `keyhost compliance --strict` requires.
@@ -90,7 +105,10 @@ impl fmt::Display for Report {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let details = Details::of(std::slice::from_ref(self));
         let verdicts = std::slice::from_ref(&self.verdict);
-        formatter.write_str(&text::render_with(verdicts, true, false, &details))?;
+        // The report is strict, to agree with `assert_passed`.
+        let strict = true;
+        let coloured = false;
+        formatter.write_str(&text::render_with(verdicts, strict, coloured, &details))?;
 
         if let Some(crash) = &self.crash {
             writeln!(formatter, "\n{crash}")?;
@@ -160,7 +178,8 @@ impl Verdict {
             .collect()
     }
 
-    /// How a key provider makes the key of the `[provide]` block, if the host accepted that key.
+    /// The steps by which a key provider makes a new key, in words. They are for the block in the
+    /// case file's `[provide]` section. `None` unless the host accepted that key.
     #[doc(hidden)]
     pub fn recipe(&self) -> Option<&str> {
         let judgement = self
@@ -172,26 +191,34 @@ impl Verdict {
         }
     }
 
-    /// Skips each check that only asked for another case, and only warns about an attribute whose
-    /// effect another case might show. No case excuses a component that ignores a required attribute.
+    /// Softens the findings that may show only a gap in the case file, rather than a fault in the
+    /// component. The harness calls this after the last check, if the case file may not be the
+    /// author's.
     pub(crate) fn allow_gaps(&mut self, ignores_required_attribute: bool) {
         for Judgement { check, outcome, .. } in self.result.iter_mut().flatten() {
-            if let Outcome::Failed(findings) | Outcome::Warned(findings) = outcome
-                && let [missing] = &findings[..]
-                && check.gap == Some(Gap::MissingCase)
-            {
-                *outcome = Outcome::Skipped(format!("the case file lacks {}", missing.expected));
-            } else if let Outcome::Failed(findings) = outcome
-                && check.gap == Some(Gap::UnshownEffect)
-                && !ignores_required_attribute
-            {
-                *outcome = Outcome::Warned(std::mem::take(findings));
+            match (check.gap, &mut *outcome) {
+                (Some(Gap::MissingCase), Outcome::Failed(findings) | Outcome::Warned(findings)) => {
+                    // Such a check has a single finding, which names the case that it wants.
+                    if let [missing] = &findings[..] {
+                        *outcome =
+                            Outcome::Skipped(format!("the case file lacks {}", missing.expected));
+                    }
+                }
+                // Another case might show the effect of an attribute. But no case excuses a
+                // component that ignores a required one.
+                (Some(Gap::UnshownEffect), Outcome::Failed(findings))
+                    if !ignores_required_attribute =>
+                {
+                    *outcome = Outcome::Warned(std::mem::take(findings));
+                }
+                _ => {}
             }
         }
     }
 
-    /// A note for each check that applies but could not run, if the component passes regardless.
-    pub(crate) fn unexplained_skips(&self) -> Vec<Note> {
+    /// A note for each skipped check of a component that passes, so that the user learns what the
+    /// pass does not cover.
+    pub(crate) fn notes_about_skips(&self) -> Vec<Note> {
         if !self.passed(false) {
             return Vec::new();
         }
@@ -208,7 +235,7 @@ impl Verdict {
             .collect()
     }
 
-    /// The IDs of the checks that had nothing to test.
+    /// The IDs of the checks that did not run, because they had nothing to test.
     fn not_applicable(&self) -> Vec<&'static str> {
         self.judgements()
             .filter(|judgement| judgement.outcome.is_not_applicable())
@@ -216,14 +243,15 @@ impl Verdict {
             .collect()
     }
 
-    /// Whether the check's whole suite was skipped, and no failed check explains why.
+    /// For a check that did not run: whether to report it as the reason why the component fails.
+    /// That is so if it applies, nothing in its suite ran, and no failed check explains why.
     fn is_untested(&self, judgement: &Judgement) -> bool {
         !judgement.outcome.is_not_applicable()
             && self.counts(judgement.check.suite(), false).ran() == 0
             && self.failed_checks(false).is_empty()
     }
 
-    /// With `strict`, warnings count as failures.
+    /// Counts the outcomes of one suite. With `strict`, warnings count as failures.
     fn counts(&self, suite: &str, strict: bool) -> Counts {
         let mut counts = Counts::default();
         for Judgement { check, outcome, .. } in self.judgements() {
@@ -232,6 +260,8 @@ impl Verdict {
             }
 
             match outcome {
+                // Some checks test only the host, so that every component passes them. They must
+                // not make their suite count as tested.
                 Outcome::Passed(_) if !check.tests_component() => counts.not_applicable += 1,
                 Outcome::Warned(_) if strict => counts.failed += 1,
                 Outcome::Passed(_) | Outcome::Warned(_) => counts.passed += 1,
@@ -295,7 +325,8 @@ fn suites(verdicts: &[Verdict]) -> Vec<&'static str> {
     suites
 }
 
-/// Optional additions to a report.
+/// What the formats show besides the verdicts. A caller may render verdicts without having a
+/// [`Report`], so each list is indexed like the verdicts, and may be empty.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Details {
@@ -307,28 +338,25 @@ pub struct Details {
     /// Each component's notes, in the order of the verdicts.
     pub notes: Vec<Vec<Note>>,
     responses: Vec<Option<Responses>>,
-    operands: Vec<Option<Operand>>,
+    blocks: Vec<Option<ReportedBlock>>,
 }
 
 impl Details {
-    /// The digests and notes of these reports.
+    /// The details of these reports, without any flags.
     pub fn of(reports: &[Report]) -> Self {
         Self {
             flags: Vec::new(),
             digests: reports.iter().map(|report| report.sha256.clone()).collect(),
             notes: reports.iter().map(|report| report.notes.clone()).collect(),
             responses: reports.iter().map(|report| report.responses).collect(),
-            operands: reports
-                .iter()
-                .map(|report| report.operand.clone())
-                .collect(),
+            blocks: reports.iter().map(|report| report.block.clone()).collect(),
         }
     }
 
-    /// The command that tests only this component.
+    /// The command that tests only this component. `index` is the position of its `verdict`.
     fn command(&self, index: usize, verdict: &Verdict) -> String {
-        let operand = match self.operands.get(index) {
-            Some(Some(Operand { name, config, .. })) => {
+        let operand = match self.blocks.get(index) {
+            Some(Some(ReportedBlock { name, config, .. })) => {
                 format!("{} --config {}", shell_word(name), quote_path(config))
             }
             _ => quote_path(&verdict.component),

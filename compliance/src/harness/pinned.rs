@@ -1,7 +1,14 @@
-//! Verifies and tests the components that `component` blocks pin. Many blocks usually pin the same
-//! file, so each origin is verified once, and each digest is tested once per set of grants.
+//! Verifies and tests the components that `component` blocks pin.
+//!
+//! A repository often has many blocks that pin the same component, and a test is slow. So the work
+//! is shared in three steps:
+//!
+//! 1. [`Pinned::group`] groups the blocks by digest and grants.
+//! 2. Within a group, each *origin* (a local file, or a registry reference with its signer) is
+//!    verified once. That yields a *copy* of the component, perhaps with a case file beside it.
+//! 3. The copies have the same bytes, so only one is tested for each distinct case file.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use keyhost_config::components::{ComponentConfig, ComponentSource, Signer};
@@ -13,7 +20,7 @@ use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::{file, shown_text};
 
 use super::{Grant, Harness, LoadedCases};
-use crate::report::{Operand, Report, Verdict};
+use crate::report::{Report, ReportedBlock, Verdict};
 
 /// The blocks that pin one digest with the same grants.
 #[doc(hidden)]
@@ -23,11 +30,12 @@ pub struct Pinned {
     limits: Limits,
     /// The first block of each origin.
     blocks: Vec<PinnedBlock>,
-    /// Whether the same blocks pin other components too.
-    has_others: bool,
+    /// Whether the run tests other groups too, which may need other servers than the mock.
+    has_other_groups: bool,
 }
 
 struct PinnedBlock {
+    /// The configuration file that has the block.
     file: PathBuf,
     config: ComponentConfig,
     origin: Origin,
@@ -37,7 +45,9 @@ struct PinnedBlock {
 #[derive(PartialEq)]
 enum Origin {
     Registry {
+        /// Includes the signer, whose public key is given as text and not as a path.
         source: ComponentSource,
+        /// The signer's path, resolved: in two directories, the same text names different files.
         trusted_root: Option<PathBuf>,
     },
     File(PathBuf),
@@ -45,7 +55,7 @@ enum Origin {
 
 /// A block's component on this machine, with any case file beside it. If the block has a signer,
 /// the download has verified the signature.
-struct Located<'a> {
+struct LocalCopy<'a> {
     block: &'a PinnedBlock,
     path: PathBuf,
 }
@@ -61,6 +71,7 @@ impl Pinned {
         let mut groups = Vec::new();
         let mut positions = BTreeMap::new();
         for (file, config) in blocks {
+            // Blocks without a pin are grouped too. `check_pin` refuses each of their origins.
             let position = *positions
                 .entry((config.sha256, grant_names(&config), config.grants.storage))
                 .or_insert(groups.len());
@@ -70,15 +81,15 @@ impl Pinned {
                     grants: grants(&config),
                     limits: Limits::default(),
                     blocks: Vec::new(),
-                    has_others: false,
+                    has_other_groups: false,
                 });
             }
             groups[position].add(PinnedBlock::new(file, config));
         }
 
-        let has_others = groups.len() > 1;
+        let has_other_groups = groups.len() > 1;
         for group in &mut groups {
-            group.has_others = has_others;
+            group.has_other_groups = has_other_groups;
         }
         groups
     }
@@ -115,7 +126,7 @@ impl Harness {
         let mut reports = Vec::new();
         // These may be temporary files, which must outlive the tests.
         let mut downloads = Vec::new();
-        let mut located = Vec::new();
+        let mut copies = Vec::new();
 
         for block in &pinned.blocks {
             let path = block.check_pin().and_then(|()| match block.origin {
@@ -129,86 +140,104 @@ impl Harness {
             });
 
             match path {
-                Ok(path) => located.push(Located { block, path }),
+                Ok(path) => copies.push(LocalCopy { block, path }),
                 Err(reason) => reports.push(block.refused(&reason)),
             }
         }
 
-        for component in self.without_repeats(located, &pinned.limits) {
-            let mut report = self.test_located(pinned, &component);
-            report.operand = Some(component.operand());
+        for copy in self.without_repeats(copies, &pinned.limits) {
+            let mut report = self.test_copy(pinned, &copy);
+            report.block = Some(copy.reported());
             reports.push(report);
         }
         reports
     }
 
-    /// Drops each copy whose test would show nothing new. A copy that is not the pinned file stays, so
-    /// that loading it reports why.
-    fn without_repeats<'a>(&self, mut all: Vec<Located<'a>>, limits: &Limits) -> Vec<Located<'a>> {
-        // The first copy decides whether gaps are allowed, and a copy without cases adds nothing.
+    /// Keeps the first copy, and each later one that has another case file. A copy that is not the
+    /// pinned file, or whose case file is invalid, stays too, so that its test reports why.
+    fn without_repeats<'a>(
+        &self,
+        mut all: Vec<LocalCopy<'a>>,
+        limits: &Limits,
+    ) -> Vec<LocalCopy<'a>> {
+        // Copies with cases come first, so that one without is tested only if none has any. Among
+        // those, published ones come first, because `for_blocks` tests them more strictly.
         all.sort_by_cached_key(|copy| (!copy.has_cases(), !copy.is_published()));
 
-        let mut tested = Vec::new();
+        let mut has_kept_one = false;
+        let mut kept_cases = BTreeSet::new();
         all.retain(|copy| {
             if !copy.matches_pin(limits) {
                 return true;
             }
-            let cases = match &self.cases {
-                Some(_) => None,
-                None => match LoadedCases::beside(&copy.path, self.mock.as_ref()) {
-                    Ok(cases) => cases.map(|cases| cases.digest),
-                    Err(_) => return true,
-                },
+            let Ok(cases) = self.own_cases_digest(copy) else {
+                return true;
             };
 
-            let is_new = tested.is_empty() || cases.is_some() && !tested.contains(&cases);
-            tested.push(cases);
-            is_new
+            let has_new_cases = cases.is_some_and(|digest| kept_cases.insert(digest));
+            let is_kept = has_new_cases || !has_kept_one;
+            has_kept_one = true;
+            is_kept
         });
         all
     }
 
+    /// The digest of the case file beside a copy. `None` if it has none, or `--cases` replaces it.
+    fn own_cases_digest(&self, copy: &LocalCopy<'_>) -> Result<Option<Digest>, Message> {
+        if self.cases.is_some() {
+            return Ok(None);
+        }
+        let cases = LoadedCases::beside(&copy.path, self.mock.as_ref())?;
+        Ok(cases.map(|cases| cases.digest))
+    }
+
     /// This harness, with the grants and limits of the blocks.
-    fn for_blocks(&self, pinned: &Pinned, component: &Located<'_>) -> Self {
+    fn for_blocks(&self, pinned: &Pinned, copy: &LocalCopy<'_>) -> Self {
         let mut harness = self.clone();
         harness.grants.clone_from(&pinned.grants);
-        harness.has_storage = component.block.config.grants.storage;
+        harness.has_storage = copy.block.config.grants.storage;
         harness.limits.clone_from(&pinned.limits);
         harness.options.fuel = self.options.fuel.max(pinned.limits.get(Limit::Fuel));
         harness.options.memory = self.options.memory.max(pinned.limits.get(Limit::Memory));
-        harness.allows_gaps = self.cases.is_some() || !component.is_published();
 
-        // One mock cannot be the service of every component, and would replace their examples.
+        // A publisher's case file must be complete. Any other may be an operator's, written with
+        // just one block, so a missing case (a gap) does not fail the component.
+        harness.allows_gaps = self.cases.is_some() || !copy.is_published();
+
+        // The mock, the user's test server, cannot be the service of every component, and would
+        // replace their examples. So among several groups, only those that need it get it.
         let mock = harness.mock.take();
         if mock.is_some()
             && pinned.grants.contains(&Grant::Network)
-            && (!pinned.has_others || harness.needs_mock(&component.path))
+            && (!pinned.has_other_groups || harness.needs_mock(&copy.path))
         {
             harness.mock = mock;
         }
         harness
     }
 
+    /// Whether the component makes requests that its examples cannot answer. A run without checks
+    /// finds that out by loading it. This harness must have no mock, or the answer is always no.
     fn needs_mock(&self, path: &Path) -> bool {
         self.clone().with_checks(Vec::new()).test(path).needs_mock
     }
 
-    fn test_located(&self, pinned: &Pinned, component: &Located<'_>) -> Report {
-        let block = component.block;
-        if component.is_published() && !component.has_cases() && self.cases.is_none() {
+    fn test_copy(&self, pinned: &Pinned, copy: &LocalCopy<'_>) -> Report {
+        let block = copy.block;
+        if copy.is_published() && !copy.has_cases() && self.cases.is_none() {
             return block.refused(&message!(
                 "the component was published without a case file",
                 help = "ask the publisher for one; meanwhile, test it by its type with --cases, or pin a copy of its file with your own case file"
             ));
         }
 
-        let harness = self.for_blocks(pinned, component);
-        let mut report = harness.test_as(&component.path, block.name(), block.config.sha256);
+        let harness = self.for_blocks(pinned, copy);
+        let mut report = harness.test_as(&copy.path, block.name(), block.config.sha256);
 
         if let Err(reason) = &mut report.verdict.result {
-            if component.is_published() {
+            if copy.is_published() {
                 // A temporary directory means nothing to the user.
-                let temporary = shown_text::path(&directory(&component.path).join(""));
+                let temporary = shown_text::path(&directory(&copy.path).join(""));
                 *reason = reason.replace(&temporary, "");
             }
             *reason = format!("{}: {reason}", block.name());
@@ -244,9 +273,9 @@ impl PinnedBlock {
         format!("{} in {}", self.config.name, shown_text::path(&self.file))
     }
 
-    fn operand(&self) -> Operand {
+    fn reported(&self) -> ReportedBlock {
         let source = self.config.source.as_ref();
-        Operand {
+        ReportedBlock {
             name: self.config.name.clone(),
             config: shown_text::path(&self.file),
             grants: grant_names(&self.config),
@@ -282,17 +311,17 @@ impl PinnedBlock {
             component: name,
             cases: None,
         });
-        report.operand = Some(self.operand());
+        report.block = Some(self.reported());
         report
     }
 }
 
-impl Located<'_> {
-    fn operand(&self) -> Operand {
+impl LocalCopy<'_> {
+    fn reported(&self) -> ReportedBlock {
         let source = self.block.config.source.as_ref();
-        Operand {
+        ReportedBlock {
             verified_signer: source.and_then(|source| source.signer.clone()),
-            ..self.block.operand()
+            ..self.block.reported()
         }
     }
 

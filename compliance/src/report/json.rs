@@ -3,7 +3,7 @@
 use keyhost_config::components::Signer;
 use serde_json::{Value, json};
 
-use super::{Details, Operand, Verdict, reproduce};
+use super::{Details, ReportedBlock, Verdict, reproduce};
 use crate::check::{Finding, Judgement, Outcome};
 
 /// The report as JSON: `{"version": 1, "keyhost": …, "strict": …, "components": […]}`.
@@ -23,7 +23,7 @@ pub fn render_with(verdicts: &[Verdict], strict: bool, details: &Details) -> Val
         if let Some(Some(responses)) = details.responses.get(index) {
             component["responses"] = responses.name().into();
         }
-        if let Some(Some(block)) = details.operands.get(index) {
+        if let Some(Some(block)) = details.blocks.get(index) {
             add_block(&mut component, block);
         }
         components.push(component);
@@ -38,7 +38,7 @@ pub fn render_with(verdicts: &[Verdict], strict: bool, details: &Details) -> Val
 }
 
 /// An operator keeps the report as evidence of a review, so it records what the result depends on.
-fn add_block(component: &mut Value, block: &Operand) {
+fn add_block(component: &mut Value, block: &ReportedBlock) {
     let mut grants = block.grants.clone();
     if block.has_storage {
         grants.push("storage");
