@@ -1,5 +1,13 @@
-//! The state that all checks of a component share. If a check's prerequisite is missing, a method
-//! returns a `String` error, which becomes the reason for skipping the check.
+//! The state that all checks of a component share: the component, its case file, and their results.
+//!
+//! The *case file* holds the author's test cases. Its *main block* is that of the `[provide]`,
+//! `[helper]` or `[ephemeral]` section, depending on the component's kind. [`Context`] decodes the
+//! cases into [`Settings`] for the checks. If something that a check needs is missing, a method
+//! returns a [`Skip`], so that `?` skips the check with that reason.
+//!
+//! A component is *hosted* if [`Harness`](crate::Harness) has loaded it into keyhost's sandbox.
+//! Another host can test its own [`Subject`] through [`runner::run`](crate::runner::run), but
+//! without examples, declarations or generated blocks.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -26,7 +34,7 @@ const LONGEST_BLOCK: usize = 16 << 10;
 /// The maximum number of valid cases from which blocks and metadata are generated.
 const MAXIMUM_CASES: usize = 256;
 
-/// The maximum size of the text in which the values of attributes are looked for, in bytes.
+/// The maximum size of [`Context::text`], in bytes.
 const MAXIMUM_TEXT: usize = 16 << 10;
 
 pub(crate) struct Context<'a> {
@@ -37,15 +45,18 @@ pub(crate) struct Context<'a> {
     pub(crate) previous: Option<&'a Previous<'a>>,
     /// `None` if the component has no case file.
     cases: Option<&'a Cases>,
-    /// `None` unless the case file has version 2.
+    /// The case file's `[declared]` section, which lists deliberate behaviour that looks like a
+    /// mistake. `None` unless the file has version 2. The harness may also clear it.
     pub(crate) declared: Option<&'a Declared>,
     pub(crate) examples: &'a [Example],
-    /// `None` unless the component runs in keyhost's sandbox, which generated blocks need.
+    /// The same component as `subject`, if it is hosted.
     pub(crate) hosted: Option<&'a HostedComponent>,
-    /// It sees no request unless the component is hosted.
+    /// Observes and varies the component's HTTP traffic. It sees none unless the component is
+    /// hosted.
     pub(crate) service: Arc<Service>,
-    /// `None` if the component is not hosted, or has no valid descriptor.
+    /// Runs generated blocks. `None` if the component is not hosted, or has no valid descriptor.
     probe: Option<Probe<'a>>,
+    /// The costly results that one check computes and others reuse.
     pub(crate) recorded: Recorded,
     /// The notes of the running check, each with the declaration that it illustrates, if any.
     notes: Mutex<Vec<(String, Option<Declaration>)>>,
@@ -132,6 +143,8 @@ impl<'a> Context<'a> {
         self.note_about(None, text);
     }
 
+    /// Like [`Self::note`], for behaviour that belongs in a list of `[declared]`. A repeated note
+    /// is dropped.
     pub(crate) fn note_about(&self, declaration: Option<Declaration>, text: &str) {
         let text = shown(text);
         let mut notes = lock(&self.notes);
@@ -148,6 +161,7 @@ impl<'a> Context<'a> {
         self.declared
     }
 
+    /// Whether a list of `[declared]`, such as `selects_key`, has this name.
     pub(crate) fn declares(&self, declaration: Declaration, name: &str) -> bool {
         self.declared
             .is_some_and(|declared| declared.list(declaration).contains(name))
@@ -181,7 +195,9 @@ impl<'a> Context<'a> {
         }
     }
 
-    /// Whether a block has the address of the mock, which is the only host that is granted.
+    /// Whether a block has the address of the test service, for which a case file writes
+    /// `{{mock}}`. That is either the user's server, which is the only granted host, or a service
+    /// that is simulated from the examples.
     pub(crate) fn names_mock(&self, settings: &Settings) -> bool {
         let mut text = Value::from(settings.attributes.clone()).to_string();
         for (_, secret) in &settings.secrets {
@@ -193,7 +209,7 @@ impl<'a> Context<'a> {
             .iter()
             .flat_map(|hosted| &hosted.component().grants().network)
             .any(|host| text.contains(host));
-        names_granted_host || self.service.is_simulated() && text.contains(&self.service.url)
+        names_granted_host || (self.service.is_simulated() && text.contains(&self.service.url))
     }
 
     pub(crate) fn cases(&self) -> Result<&'a Cases, Skip> {
@@ -207,6 +223,7 @@ impl<'a> Context<'a> {
             .map_err(|_| Skip::blocked("the component returned no descriptor"))
     }
 
+    /// Decodes a whole block. References to key providers resolve to the case file's `[keys]`.
     pub(crate) fn decode(&self, syntax: Syntax, text: &str) -> Result<Settings, Failure> {
         if text.len() > LONGEST_BLOCK {
             return Err(Failure {
@@ -238,20 +255,21 @@ impl<'a> Context<'a> {
 
     pub(crate) fn provide_case(&self) -> Result<(&'a ProvideCase, Settings), Skip> {
         let case = self.cases()?.provide.as_ref();
-        self.configured("provide", case, |case| &case.attributes)
+        self.decode_section("provide", case, |case| &case.attributes)
     }
 
     pub(crate) fn helper_case(&self) -> Result<(&'a HelperCase, Settings), Skip> {
         let case = self.cases()?.helper.as_ref();
-        self.configured("helper", case, |case| &case.attributes)
+        self.decode_section("helper", case, |case| &case.attributes)
     }
 
     pub(crate) fn ephemeral_case(&self) -> Result<(&'a EphemeralCase, Settings), Skip> {
         let case = self.cases()?.ephemeral.as_ref();
-        self.configured("ephemeral", case, |case| &case.attributes)
+        self.decode_section("ephemeral", case, |case| &case.attributes)
     }
 
-    fn configured<C>(
+    /// Decodes the main block in the section `name`, or skips the check if that is not possible.
+    fn decode_section<C>(
         &self,
         name: &str,
         case: Option<&'a C>,
@@ -268,7 +286,8 @@ impl<'a> Context<'a> {
         Ok((case, settings))
     }
 
-    /// Requests a new key, with the attributes in the case file's `[provide]` section.
+    /// Requests a new key for the main block, and derives it. The checks of the `provide` suite
+    /// report a failure, so here it is only a reason to skip.
     pub(crate) fn first_response(&self) -> Result<(Settings, Provided), Skip> {
         let (_, settings) = self.provide_case()?;
         let provided = self
@@ -284,9 +303,14 @@ impl<'a> Context<'a> {
         Ok((settings, provided))
     }
 
-    /// The decoded block of each valid case in a list, with its metadata if it has any.
+    /// The block of each `[[metadata]]`, `[[config]]`, `[[hcl]]` and `[[json]]` case that must
+    /// succeed, with its metadata if it has any. A block that does not decode is left out.
+    ///
+    /// In a case, `valid` says that its text or metadata is well-formed, and `valid_build` that the
+    /// component accepts its block.
     pub(crate) fn valid_cases(&self) -> impl Iterator<Item = (Settings, Option<String>)> {
         let decoded = self.cases.into_iter().flat_map(move |cases| {
+            // A case without metadata requests a new key, and its `valid` is ignored.
             let stored = cases
                 .metadata
                 .iter()
@@ -315,6 +339,7 @@ impl<'a> Context<'a> {
     /// Metadata that the component must read, with its block: new metadata, then the case file's.
     pub(crate) fn stored_metadata(&self) -> Vec<(Settings, String)> {
         let first = self.provide_case().ok().and_then(|(_, settings)| {
+            // Unlike `provide`, `decide` does not derive the key, which is not needed here.
             let metadata = self.subject.decide(&settings, None).ok()?.metadata;
             Some((settings, metadata))
         });
@@ -345,7 +370,7 @@ impl<'a> Context<'a> {
 
         let mut attributes = main.cloned().unwrap_or_default();
         attributes.extend(example.attributes.clone());
-        // TOML has no null.
+        // TOML has no null, so an example writes this to unset an attribute of the main block.
         attributes.retain(|_, value| value != "${null}");
 
         self.settings(&attributes)
@@ -358,7 +383,8 @@ impl<'a> Context<'a> {
             .filter_map(|example| self.example_block(example).ok())
     }
 
-    /// The blocks of the valid cases and examples, starting with the main block.
+    /// The starting points for generated blocks: the main block, then those of the valid cases and
+    /// examples. Empty without a probe, since nothing could run them.
     pub(crate) fn valid_blocks(&self) -> Vec<TrialBlock> {
         let main = self.main_block();
         let others = self
@@ -381,7 +407,9 @@ impl<'a> Context<'a> {
         self.probe.as_ref()
     }
 
-    /// The parts of the case file that may hold a value which no valid block has.
+    /// The text of the cases, whose words the generator tries as values of attributes. It includes
+    /// invalid cases and stored metadata, which may name a value that no valid block has, such as
+    /// an older algorithm.
     pub(crate) fn text(&self) -> String {
         let Some(cases) = self.cases else {
             return String::new();
@@ -404,6 +432,7 @@ impl<'a> Context<'a> {
 
         let mut text = String::new();
         for part in stored.chain(configured).chain(written) {
+            // The generator does not split words at a colon, so detach each JSON value.
             text += &part.replace("\":", "\" ");
             text.push(' ');
         }

@@ -1,4 +1,9 @@
 //! Tests a KMS component without its service, by replaying example exchanges.
+//!
+//! An [`Exchange`] in the case file is a request and its response. The host generates a random data
+//! key, so an exchange has `$KEY` in its place. [`Replay`] remembers the key of a wrap request such
+//! as `{"plaintext":"$KEY"}`, and puts it into the unwrap response, so a round trip works without
+//! any encryption.
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;
@@ -18,14 +23,21 @@ const KEY: &str = "$KEY";
 /// of a case can be unwrapped. It is valid in both base64 alphabets.
 const EXAMPLE_KEY: &str = "ZXhhbXBsZSBrZXkgb2YgMjQgYnl0ZXMu";
 
+/// How many `$KEY`s of a response are replaced. A case file is untrusted, and could otherwise
+/// exhaust memory with many placeholders.
+const MAXIMUM_REPLACEMENTS: usize = 8;
+
 /// Maps a URL and a request body to a status and a response body.
 pub type Server<'a> = &'a dyn Fn(&str, &[u8]) -> Result<(u16, Vec<u8>), String>;
 
-/// The parts of an unwrap request that come from stored metadata.
+/// The parts of an unwrap request that come from stored metadata, as
+/// [`Kms::stored_parts`](crate::subject::Kms::stored_parts) returns them.
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredParts {
+    /// The names and values of fields in the body, such as the ciphertext.
     pub fields: Vec<(String, String)>,
+    /// The key version in the URL.
     pub version: Option<String>,
 }
 
@@ -72,10 +84,16 @@ fn json_object<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Map<String,
 }
 
 impl Exchange {
+    /// Whether this exchange responds to a request. The URL and all fields must be equal, except
+    /// that a field that is exactly `$KEY` matches any value.
     pub(crate) fn matches(&self, url: &str, request: &Map<String, Value>) -> bool {
         self.url == url && is_match(&self.request, request)
     }
 
+    /// Checks a request against the exchange that an `[[example]]` expects, and describes the first
+    /// difference. Unlike [`Self::matches`], this allows the wildcards of examples, such as `"*"`.
+    ///
+    /// `encoding` is that property of the component's JSON description of its service.
     pub(crate) fn compare(
         &self,
         url: &str,
@@ -94,6 +112,7 @@ impl Exchange {
             ));
         }
 
+        // The data key is random, so its placeholder becomes a wildcard.
         let expected = Value::from(self.request.clone())
             .to_string()
             .replace(KEY, "*");
@@ -104,7 +123,8 @@ impl Exchange {
         )
     }
 
-    /// Whether this request sends a string that only the response to `wrap` can have supplied.
+    /// Whether this is the unwrap exchange that belongs to `wrap`: its request has a string, such
+    /// as the ciphertext, that only the response to `wrap` can have supplied.
     pub(crate) fn continues(&self, wrap: &Self) -> bool {
         let supplied = &strings(&wrap.response) - &strings(&wrap.request);
         !supplied.is_disjoint(&strings(&self.request))
@@ -119,12 +139,15 @@ fn strings(body: &Map<String, Value>) -> BTreeSet<String> {
         .collect()
 }
 
+/// Whether both bodies have the same fields, with matching values. `$KEY` is recognized in nested
+/// objects, but not in arrays.
 fn is_match(example: &Map<String, Value>, request: &Map<String, Value>) -> bool {
-    let has = |(name, expected): (&String, &Value)| match (expected, request.get(name)) {
+    let has_field = |(name, expected): (&String, &Value)| match (expected, request.get(name)) {
+        (_, None) => false,
         (Value::Object(expected), Some(Value::Object(actual))) => is_match(expected, actual),
-        (_, actual) => actual.is_some_and(|actual| actual == expected || expected == KEY),
+        (_, Some(actual)) => actual == expected || expected == KEY,
     };
-    example.len() == request.len() && example.iter().all(has)
+    example.len() == request.len() && example.iter().all(has_field)
 }
 
 /// The value in `request` at the position where `example` has `$KEY`.
@@ -138,6 +161,8 @@ fn find_key<'a>(example: &Map<String, Value>, request: &'a Map<String, Value>) -
         })
 }
 
+/// The names of a request's fields for an error message, with those of a nested object as
+/// `outer.inner`.
 fn field_names(request: &Map<String, Value>) -> Vec<String> {
     request
         .iter()
@@ -183,14 +208,14 @@ impl Replay {
         };
 
         let mut key = lock(&self.key);
+        // Only a wrap request has the key. An unwrap request gets the remembered one.
         if let Some(sent) = find_key(&exchange.request, &request) {
             sent.clone_into(&mut key);
         }
 
         let response = Value::from(exchange.response.clone()).to_string();
-        // Limit the number of replacements, so that an untrusted case file cannot exhaust memory
-        // with many placeholders.
-        Ok((200, response.replacen(KEY, &key, 8).into_bytes()))
+        let response = response.replacen(KEY, &key, MAXIMUM_REPLACEMENTS);
+        Ok((200, response.into_bytes()))
     }
 
     /// The plaintext data key of the last wrap request, encoded as in that request. Before any wrap

@@ -245,7 +245,7 @@ pub(crate) fn shape(metadata: &str, has_tags: bool) -> BTreeSet<String> {
             }
         };
 
-        // An array's last index depends on its length.
+        // An array's last index depends on its length, so drop all digits, even those in names.
         let pointer = pointer.replace(|character: char| character.is_ascii_digit(), "");
         if has_tags && is_tag {
             format!("{pointer} {value}")

@@ -1,4 +1,12 @@
 //! The results that several checks of a component share, because they are costly to get.
+//!
+//! This file only defines them. The modules of `suites` that each field names compute them, and the
+//! checks turn them into *findings*, which count against a component, and *notes*, which do not.
+//!
+//! The *main block* is that of the case file's `[provide]`, `[helper]` or `[ephemeral]` section. An
+//! *example* is an `[[example]]` there: the main block, perhaps with other attributes, and the
+//! expected requests and results. The *mock* is a test server that the user may supply. A *budget*
+//! limits how many calls a check makes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
@@ -12,32 +20,42 @@ use crate::service::Traffic;
 use crate::skip::Skip;
 use crate::subject::{Ephemeral, Failure, Lease, Opened, Settings};
 
-/// The first check that needs a field fills it in. An error is the reason for skipping those checks.
+/// The first check that needs a result computes it, so the checks can run in any order. A [`Skip`]
+/// skips every check that needs that result.
 #[derive(Default)]
 pub(crate) struct Recorded {
+    /// The generated blocks, from `properties`.
     pub(crate) exploration: OnceLock<Exploration>,
+    /// From `properties::changed_block`.
     pub(crate) changes: OnceLock<Changes>,
+    /// From `hostile_metadata`.
     pub(crate) hostile_inputs: OnceLock<Result<Vec<HostileResult>, Skip>>,
-    /// The first are those of the main block.
+    /// From `ephemeral::cycle`. The first are those of the main block.
     pub(crate) leases: OnceLock<Result<Vec<Leases>, Skip>>,
+    /// From `variations`.
     pub(crate) variations: OnceLock<Variations>,
-    /// Whether `generated/effect` found a required attribute that no block uses.
+    /// Whether `generated/effect` found a required attribute that no block uses. The harness reads
+    /// this after the last check, and then does not excuse that failure as a gap in the case file.
     pub(crate) ignores_required_attribute: AtomicBool,
 }
 
-/// What the examples of a helper or lease show when their responses are varied.
+/// What a credentials helper or lease does when an example is repeated with one change: the service
+/// fails from some request on, or one value in a response is empty.
 #[derive(Default)]
 pub(crate) struct Variations {
+    /// The secrets in errors and in outputs that are not marked secret.
     pub(crate) in_results: Leaks,
     pub(crate) in_log: Leaks,
     /// The leases that a failed `open` did not revoke.
     pub(crate) abandoned: Vec<Finding>,
     /// The calls that trapped during an outage.
     pub(crate) traps: Vec<Finding>,
-    /// The first outage that a call did not report, by the line of an example with its own block.
+    /// A note about the first outage that a call did not report, for each example that overrides
+    /// attributes of the main block. The key is the example's line in the case file.
     pub(crate) hidden_outages: BTreeMap<usize, String>,
     /// The [`REJECTIONS`](crate::interruption::REJECTIONS) that `close` or `get` did not report.
     pub(crate) hidden_rejections: Vec<Outage>,
+    /// How many variations ran.
     pub(crate) count: usize,
     /// Whether an example of the main block has run with every variation.
     pub(crate) covers_main_block: bool,
@@ -45,34 +63,49 @@ pub(crate) struct Variations {
     pub(crate) is_partial: bool,
 }
 
+/// The secrets that a component showed.
 #[derive(Default)]
 pub(crate) struct Leaks {
     /// The first finding for each error, log or output.
     pub(crate) findings: BTreeMap<String, Finding>,
+    /// The matches that may be harmless, such as a secret that the service's own error repeats.
     pub(crate) notes: BTreeSet<String>,
     /// Whether a secret was found that may be a word of a constant message.
     pub(crate) has_unclear_match: bool,
 }
 
-/// What happens to existing data when attributes change.
+/// What happens if a key provider writes data under one block, and reads it after an attribute has
+/// changed.
+///
+/// The first four maps give the ways in which that can go wrong. Each maps an attribute's name to
+/// one edit that shows the problem. Different edits can put an attribute into several of them, but
+/// never into both `lost` and `selecting`.
 #[derive(Default)]
 pub(crate) struct Changes {
-    /// The attributes whose cost, hash or length is not taken from the metadata, with an example.
+    /// Data is lost, because the provider takes a cost, hash or length from the current block
+    /// instead of the stored metadata. This always fails the component.
     pub(crate) lost: BTreeMap<String, Finding>,
-    /// The other attributes that make data unreadable, with an example.
+    /// The attribute selects another key, as a key's name does. The case file must declare that in
+    /// `selects_key`.
     pub(crate) selecting: BTreeMap<String, Finding>,
-    /// The attributes that change a request, but perhaps not its key, with an example.
+    /// The request changes only in a way, such as its host, that may still lead to the same key.
+    /// This is at most a note.
     pub(crate) rerouting: BTreeMap<String, Finding>,
-    /// The other attributes that make data unreadable with the mock's responses, with an example.
+    /// Like `selecting`, but seen with the mock's responses rather than offline. This is at most a
+    /// note.
     pub(crate) selecting_with_mock: BTreeMap<String, Finding>,
-    /// The attributes of which the mock accepts other values, and whether they all read the same key.
+    /// The attributes of which the mock accepts other values, and whether those all read the same
+    /// key.
     pub(crate) accepted_by_mock: BTreeMap<String, bool>,
     /// The attributes that change a new key with the mock's responses.
     pub(crate) effective_with_mock: BTreeSet<String>,
-    /// The attributes that were changed in every planned way.
+    /// The attributes that were changed offline in every planned way. One that has no second value
+    /// is neither here nor in `unfinished`.
     pub(crate) tested: BTreeSet<String>,
-    /// The attributes for which the budget left out some changes.
+    /// The attributes for which the budget or the deadline left out some changes, offline or with
+    /// the mock.
     pub(crate) unfinished: BTreeSet<String>,
+    /// How many edits were tried.
     pub(crate) count: usize,
 }
 
@@ -84,7 +117,8 @@ impl Changes {
             || self.selecting_with_mock.contains_key(name)
     }
 
-    /// Whether the mock accepts another value of the attribute, and each such value reads the same key.
+    /// Whether the mock accepts another value of the attribute, and each such value reads the same
+    /// key. An unfinished attribute does not count, because a value that was left out might not.
     pub(crate) fn keeps_key_with_mock(&self, name: &str) -> bool {
         self.accepted_by_mock.get(name) == Some(&true) && !self.unfinished.contains(name)
     }
@@ -108,11 +142,11 @@ pub(crate) struct HostileResult {
 
 /// The leases of one block.
 pub(crate) struct Leases {
-    /// Tells the block from the main one in findings, and is empty for that one.
+    /// Words that tell the block from the main one in findings. Empty for the main block.
     pub(crate) suffix: String,
     pub(crate) settings: Settings,
     pub(crate) origin: BlockOrigin,
-    /// The first has no renewal.
+    /// One for each [`Sequence`] that ran. The first has no renewal.
     pub(crate) cycles: Vec<Cycle>,
     /// Why a lease could not be opened.
     pub(crate) failure: Option<Failure>,
@@ -127,20 +161,26 @@ pub(crate) enum BlockOrigin {
     Example,
 }
 
-/// The life of one lease.
+/// The life of one lease: it is opened, renewed as `sequence` says, and closed. Then the suite
+/// tries to renew and to close it again.
 pub(crate) struct Cycle {
     pub(crate) sequence: Sequence,
     pub(crate) opened: Opened,
+    /// The requests and responses of `open`.
     pub(crate) opening: Traffic,
+    /// Whether `open` made a request.
     pub(crate) is_remote: bool,
     /// The results of `open` and of each renewal.
     pub(crate) terms: Vec<Term>,
+    /// `Ok` unless a renewal failed, so also if there was none.
     pub(crate) renewed: Result<(), Failure>,
     pub(crate) closed: Result<(), Failure>,
-    /// The requests of `close`, if it started any.
+    /// The URLs, headers and bodies of the requests of `close` that got a response. `None` if it
+    /// attempted no request.
     pub(crate) revocation: Option<String>,
-    /// How many requests `close` sent.
+    /// How many requests of `close` got a response.
     pub(crate) closing_requests: usize,
+    /// How many more records the component's store has after `close` than before `open`.
     pub(crate) records_left: usize,
     /// The result of a renewal after `close`, unless it was refused.
     pub(crate) revived: Option<Result<Lease, Failure>>,
@@ -156,7 +196,7 @@ pub(crate) enum Sequence {
     LostRenewal,
 }
 
-/// The times that a call returned.
+/// The time of a call, and the times that it returned, in seconds since the Unix epoch.
 #[derive(Clone, Copy)]
 pub(crate) struct Term {
     pub(crate) now: u64,
@@ -165,7 +205,8 @@ pub(crate) struct Term {
 }
 
 impl Term {
-    /// `lease` is the result of the resource's last call.
+    /// `lease` must be the result of the resource's last call, because a [`Lease`] lacks its end
+    /// time, and the resource remembers only the last one.
     pub(crate) fn of(resource: &dyn Ephemeral, lease: &Lease) -> Self {
         Self {
             now: resource.now(),

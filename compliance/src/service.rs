@@ -1,5 +1,16 @@
-//! Stands between a component and the mock or the examples, to record the requests and vary the
-//! responses.
+//! Stands between a component and its service, to record the requests and vary the responses.
+//!
+//! The responses come from the *mock*, a test server that the user supplies, or else are
+//! *simulated* from the examples in the case file. A check can set a [`Variation`] to see how the
+//! component handles an outage or an odd value.
+//!
+//! The sandbox calls [`Service`] as an [`Observer`], in this order for each HTTP request:
+//!
+//! 1. `outage` counts the request, and may fail it before it is sent, which skips the other steps.
+//! 2. `simulate` responds, unless the request goes to the mock.
+//! 3. `response` records the status.
+//! 4. `exchange` records the traffic, and may edit the response's body.
+//! 5. `lost_response` may replace the response with a failure.
 
 use std::cell::RefCell;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,10 +26,12 @@ use crate::mutex::lock;
 use crate::simulation::{self, Script};
 use crate::untrusted::truncate;
 
-/// The initial time of the manual clock, in seconds since the Unix epoch. Published examples depend
-/// on it.
+/// The time at which a component's clock starts if the suite controls it, in seconds since the Unix
+/// epoch. Published examples depend on it.
 pub(crate) const START: u64 = 1_800_000_000;
 
+// The sandbox reports these on the thread that called the component, so parallel calls do not mix
+// them. `hosted::calls::call` clears them before each call.
 thread_local! {
     /// The secrets that the component saw in this thread's last call.
     static SECRETS: RefCell<Vec<Vec<u8>>> = const { RefCell::new(Vec::new()) };
@@ -41,10 +54,14 @@ const MAXIMUM_FIELDS: usize = 10_000;
 /// The maximum length of a field's name, in characters. Each item of a list has a copy of it.
 const MAXIMUM_NAME_LENGTH: usize = 100;
 
-/// The service of one component. Its checks run one at a time, so they can share it.
+/// A count of requests that no call reaches.
+const NEVER: u64 = u64::MAX;
+
+/// The service of one component. Its checks run one at a time, so each can set its own variation.
+/// The calls within one check may run in parallel.
 #[derive(Default)]
 pub(crate) struct Service {
-    /// The URL for which `{{mock}}` stands.
+    /// The URL for which `{{mock}}` stands in a case file. Without a mock, it is a placeholder.
     pub(crate) url: String,
     /// The examples that respond in place of a mock.
     examples: Vec<Example>,
@@ -62,29 +79,34 @@ struct State {
     traffic: Option<Traffic>,
     /// `None` outside [`Service::play`].
     script: Option<Script>,
+    /// See [`Service::take_unanswered`].
     unanswered: Option<String>,
 }
 
-/// How the responses differ from the mock's.
+/// How the responses differ from those of the mock or the examples. Each count goes down as
+/// requests pass.
 #[derive(Default)]
 pub(crate) enum Variation {
     #[default]
     None,
-    /// This many requests reach the mock, and all later ones fail.
+    /// This many requests reach the service, and all later ones fail without reaching it.
     FailsAfter(u64, Outage),
-    /// Like `FailsAfter`, but the later requests reach the mock too, so that a logout takes effect.
+    /// Like `FailsAfter`, but the later requests reach the service too, and only their responses
+    /// are lost. A component that logs in and out thus leaves no session open on the mock.
     LosesAfter(u64, Outage),
     /// Like `FailsAfter`, but only one request fails.
     FailsOnceAfter(u64, Outage),
     /// Like `LosesAfter`, but only one response is lost.
     LosesOnceAfter(u64, Outage),
+    /// Every request succeeds as usual, but fields of the responses are replaced.
     Edited(Box<Edit>),
 }
 
 /// Returns the value that replaces a field's, if any.
 type Edit = dyn Fn(&Field) -> Option<Value> + Send;
 
-/// A string or number at any depth of a JSON response. Any other text is one field without a name.
+/// A string or number at any depth of a JSON response. A body that is not JSON is one field without
+/// a name.
 #[derive(Clone, PartialEq)]
 pub(crate) struct Field {
     /// The number of earlier responses in the same call.
@@ -94,6 +116,7 @@ pub(crate) struct Field {
 }
 
 impl Variation {
+    /// Replaces each field that has the same response, name and value as `target`.
     pub(crate) fn replacing(target: &Field, value: Value) -> Self {
         let target = target.clone();
         Self::Edited(Box::new(move |field| {
@@ -105,10 +128,11 @@ impl Variation {
 /// What passed through the service.
 #[derive(Default)]
 pub(crate) struct Traffic {
+    /// How many requests the component started, including those that failed.
     pub(crate) requests: u64,
-    /// The URL, headers and body of each request that reached the mock.
+    /// The URL, headers and body of each request that reached the service.
     pub(crate) sent: Vec<String>,
-    /// What the component received.
+    /// What the component received, after any edit.
     pub(crate) fields: Vec<Field>,
 }
 
@@ -169,12 +193,13 @@ impl Service {
         }
     }
 
-    /// The first request since the last call for which the examples had no response.
+    /// The first request for which the examples had no response, since this method was last called.
     pub(crate) fn take_unanswered(&self) -> Option<String> {
         self.state().unanswered.take()
     }
 
-    /// Makes a call with varied responses.
+    /// Makes a call with varied responses, and returns its traffic. Afterwards, no variation is
+    /// set.
     pub(crate) fn watch<T>(&self, variation: Variation, call: impl FnOnce() -> T) -> (T, Traffic) {
         self.vary(variation);
         self.state().traffic = Some(Traffic::default());
@@ -211,6 +236,8 @@ impl Observer for Service {
         CREDENTIALS.with_borrow_mut(|credentials| credentials.push(credential.to_vec()));
     }
 
+    /// Returning a time also tells the sandbox to send requests to `simulate` instead of a server.
+    /// A running example is simulated even if there is a mock.
     fn simulated_time(&self) -> Option<u64> {
         match &self.state().script {
             Some(script) => Some(script.now),
@@ -234,6 +261,7 @@ impl Observer for Service {
     }
 
     fn outage(&self) -> Option<Outage> {
+        // A new request starts, so the status of the previous one no longer counts.
         self.has_rejected.store(false, Ordering::Relaxed);
 
         let mut state = self.state();
@@ -245,8 +273,8 @@ impl Observer for Service {
         match &mut state.variation {
             Variation::FailsAfter(0, outage) => return Some(*outage),
             &mut Variation::FailsOnceAfter(0, outage) => {
-                // The service stays "down", so that the wait before a retry is skipped.
-                state.variation = Variation::FailsAfter(u64::MAX, outage);
+                // No later request fails. Unlike `Variation::None`, this keeps `is_down` true.
+                state.variation = Variation::FailsAfter(NEVER, outage);
                 return Some(outage);
             }
             Variation::FailsAfter(count, _) | Variation::FailsOnceAfter(count, _) => *count -= 1,
@@ -260,7 +288,7 @@ impl Observer for Service {
         match &mut state.variation {
             Variation::LosesAfter(0, outage) => return Some(*outage),
             &mut Variation::LosesOnceAfter(0, outage) => {
-                state.variation = Variation::LosesAfter(u64::MAX, outage);
+                state.variation = Variation::LosesAfter(NEVER, outage);
                 return Some(outage);
             }
             Variation::LosesAfter(count, _) | Variation::LosesOnceAfter(count, _) => *count -= 1,
@@ -269,6 +297,9 @@ impl Observer for Service {
         None
     }
 
+    /// Whether an outage is set, even one that has not begun. The sandbox then skips the
+    /// component's waits, such as that before a retry, and the suite does not trust `close` to have
+    /// ended a lease.
     fn is_down(&self) -> bool {
         !matches!(
             self.state().variation,
@@ -276,6 +307,8 @@ impl Observer for Service {
         )
     }
 
+    /// Does nothing outside [`Service::watch`]. Returns the edited body, or `None` to leave it as
+    /// it is.
     fn exchange(&self, request: &str, body: &[u8]) -> Option<Vec<u8>> {
         let state = &mut *self.state();
         let traffic = state.traffic.as_mut()?;
@@ -307,6 +340,7 @@ impl Observer for Service {
         });
 
         is_edited.then(|| match body.as_str() {
+            // Plain text gets no JSON quotes, and keeps the whitespace around it.
             Some(edited) if !is_json => text.replacen(text.trim(), edited, 1).into_bytes(),
             _ => body.to_string().into_bytes(),
         })
@@ -322,6 +356,7 @@ impl Observer for Service {
     }
 }
 
+/// Visits each string and number. The items of a list have the name of the list.
 fn each_field(name: &str, value: &mut Value, visit: &mut impl FnMut(&str, &mut Value)) {
     match value {
         Value::Array(items) => {

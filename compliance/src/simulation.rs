@@ -1,4 +1,14 @@
-//! Responds to the requests of a helper or lease from its examples, without a server.
+//! Responds to the requests of a credentials helper or lease from its examples, without a server.
+//!
+//! An example in the case file lists *entries*: the requests that it expects, each with a response.
+//! While an example is being tested, a [`Script`] holds the component to that list. The other
+//! checks only need a plausible service, and get the [`closest`] entry of any example.
+//!
+//! A request can fit an entry in three degrees, each of which includes the one before:
+//!
+//! 1. It has the entry's *route*: the method, server and path.
+//! 2. It *matches*: its query, headers and body also agree with whatever the entry states.
+//! 3. It *matches fully*: it also has no body that the entry leaves unchecked.
 
 use std::cmp::Reverse;
 
@@ -31,35 +41,48 @@ impl Script {
         }
     }
 
-    /// A varied response changes later requests, so the method and path suffice for a response.
+    /// Records a request, and responds to it. Returns `None` if no entry has its route.
     pub(crate) fn respond(&mut self, sent: &Sent) -> Option<Response<Vec<u8>>> {
         self.urls_and_bodies
             .extend([sent.target.text.clone(), sent.body.clone()]);
 
-        // An entry without `fields` must not take the request that another entry states.
+        // A full match comes first, so that an entry without `fields` does not take the request
+        // that another entry states.
+        let matches_fully = |index: &usize| self.entries[*index].matches_fully(sent);
         let matches = |index: &usize| self.entries[*index].compare(sent).is_ok();
-        let exact = self
+        let matching = self
             .unused()
-            .find(|index| self.entries[*index].matches_fully(sent))
+            .find(matches_fully)
             .or_else(|| self.unused().find(matches));
-        self.matched.push(exact);
-        if let Some(index) = exact {
-            return Some(self.entries[index].respond());
+        self.matched.push(matching);
+
+        match matching {
+            Some(index) => Some(self.entries[index].respond()),
+            None => self.respond_to_mismatch(sent),
         }
+    }
 
+    /// Records how a request differs from the example, but still responds if an entry has its
+    /// route. Some checks repeat an example with an edited response, which changes the later
+    /// requests, and those runs must be able to continue.
+    fn respond_to_mismatch(&mut self, sent: &Sent) -> Option<Response<Vec<u8>>> {
         let has_route = |index: &usize| self.entries[*index].has_route(sent);
-        let similar = self.unused().find(has_route);
-        let responding = similar.or((0..self.entries.len()).rfind(has_route));
+        let unused_with_route = self.unused().find(has_route);
+        // If the component uses a route more often than listed, its last entry responds again.
+        let last_with_route = (0..self.entries.len()).rfind(has_route);
 
-        let difference = similar
-            .or(self.unused().next())
+        let expected = unused_with_route.or(self.unused().next());
+        let difference = expected
             .and_then(|index| self.entries[index].compare(sent).err())
             .unwrap_or_else(|| Difference::new("no further request", &sent.target.text));
         self.mismatch.get_or_insert(difference);
-        Some(self.entries[responding?].respond())
+
+        let responding = unused_with_route.or(last_with_route)?;
+        Some(self.entries[responding].respond())
     }
 
-    /// A wrong request causes a wrong `result`, which leaves entries unused. This reports the cause.
+    /// Judges the example, given the comparison of its `result`. A wrong request causes a wrong
+    /// result, which leaves entries unused, so they are checked in that order to report the cause.
     pub(crate) fn finish(&self, result: Result<(), Difference>) -> Result<Order, Difference> {
         if let Some(mismatch) = &self.mismatch {
             return Err(mismatch.clone());
@@ -87,8 +110,8 @@ pub(crate) enum Order {
     Other,
 }
 
-/// The service during the other checks. Their random secrets match no entry exactly, and rejecting
-/// those would hide a leak, so the most similar entry with the same route responds.
+/// Responds outside an example, with the best entry that has the request's route. A match is not
+/// required: some checks send random secrets, and rejecting those would hide a leak.
 pub(crate) fn closest(examples: &[Example], sent: &Sent) -> Option<Response<Vec<u8>>> {
     let entries = examples
         .iter()
@@ -97,23 +120,39 @@ pub(crate) fn closest(examples: &[Example], sent: &Sent) -> Option<Response<Vec<
     // Of an example's equal entries, this takes the last, which ends any polling.
     let (_, entry) = entries
         .filter(|(_, entry)| entry.has_route(sent))
-        .max_by_key(|(example, entry)| {
-            let fit = (
-                entry.matches_fully(sent),
-                entry.compare(sent).is_ok(),
-                entry.similarity(sent),
-            );
-            let is_usual = (
-                entry.status.is_success(),
-                example.attributes.is_empty(),
-                example.renew.is_some(),
-            );
-            (!example.has_failure(), fit, is_usual, Reverse(example.line))
+        .max_by_key(|(example, entry)| Rank {
+            is_successful_example: !example.has_failure(),
+            matches_fully: entry.matches_fully(sent),
+            matches: entry.compare(sent).is_ok(),
+            similarity: entry.similarity(sent),
+            has_successful_status: entry.status.is_success(),
+            is_for_main_block: example.attributes.is_empty(),
+            has_renewal: example.renew.is_some(),
+            line: Reverse(example.line),
         })?;
 
     Some(entry.respond())
 }
 
+/// How well an entry suits a request. The fields are compared in order, and the greatest rank wins.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    /// The checks need a service that works, so an example of a failure is the last resort.
+    is_successful_example: bool,
+    matches_fully: bool,
+    matches: bool,
+    /// How many values of the request the entry states.
+    similarity: usize,
+    has_successful_status: bool,
+    /// The example overrides no attribute of the block that most checks use.
+    is_for_main_block: bool,
+    /// The checks renew leases, and only such an example has the responses for that.
+    has_renewal: bool,
+    /// The first example in the case file wins a tie.
+    line: Reverse<usize>,
+}
+
+/// The response to a request whose route no entry has.
 pub(crate) fn not_found() -> Response<Vec<u8>> {
     let mut response = Response::new(b"{}".to_vec());
     *response.status_mut() = StatusCode::NOT_FOUND;
