@@ -1,7 +1,23 @@
 //! Turns the `key_provider` blocks of a configuration into keys and metadata.
 //!
-//! Start at [`KeyProviders::new_key`] to encrypt, and at [`KeyProviders::decryption_key`] to
-//! decrypt.
+//! A key comes from a *chain*: a provider, and the providers whose keys are its input. Under
+//! `keyhost exec`, the *agent* holds the secrets, so it is asked before any provider runs here.
+//!
+//! To encrypt, start at [`KeyProviders::new_key`]. Every new key must be strong, and is recovered
+//! from its metadata once as a test. Neither check notices a mistyped passphrase, so wrap the call
+//! in [`KeyProviders::confirmed`] if the key will protect data.
+//!
+//! To decrypt, choose by what happens to the key. Whoever wrote the stored metadata chose its
+//! parameters, such as the salt and the iteration count, and may be an attacker.
+//!
+//! | The key | Method | Refuses |
+//! |---|---|---|
+//! | Only decrypts, in this process | [`KeyProviders::decryption_key`] | |
+//! | Goes to another program | [`KeyProviders::shared_decryption_key`] | A cheap derivation |
+//! | Also protects new data | [`KeyProviders::lasting_key`] | A weak or forgeable key |
+//!
+//! The first two use a [recovery](crate::recovery) identity if one is set. Within the crate,
+//! `local_stored_key` and `shared_provider_key` are their counterparts that ignore it.
 
 pub mod metadata;
 pub mod output;
@@ -119,8 +135,9 @@ impl<'a> KeyProviders<'a> {
         self
     }
 
-    /// Adds `--key` to the `team` commands that errors suggest. That wraps some variants of
-    /// [`TeamError`](crate::TeamError), so it is only for a program that does not match them.
+    /// Adds `--key` to the `team` commands that errors suggest. To carry the block's address, some
+    /// variants of [`TeamError`](crate::TeamError), such as `Missing`, are then wrapped in or
+    /// replaced by another. So this is only for a program that does not match on variants.
     #[doc(hidden)]
     #[must_use]
     pub fn naming_team_blocks(mut self) -> Self {
@@ -202,7 +219,7 @@ impl<'a> KeyProviders<'a> {
         Ok((new, existing))
     }
 
-    /// The key of existing data.
+    /// The key of existing data. If a recovery identity is set, only that identity is tried.
     ///
     /// # Errors
     /// [`Error`] if a provider of the chain cannot recover its key.
@@ -226,12 +243,17 @@ impl<'a> KeyProviders<'a> {
         self.local_stored_key(address, stored)
     }
 
-    /// As [`KeyProviders::decryption_key`], for a key that will also protect new data. Refuses a
-    /// key that an attacker who wrote the metadata could know.
+    /// The key of existing data that will also protect new data, as the store's key does.
+    ///
+    /// Refuses a key that an attacker who wrote the metadata could know. A recovery identity is
+    /// ignored, because its public key suffices to forge metadata for it.
     ///
     /// # Errors
-    /// [`Error::Weak`] or [`Error::PublicKeys`] if the key is refused.
+    /// [`Error::Weak`] or [`Error::PublicKeys`] if the key is refused, and
+    /// [`TeamError`](crate::TeamError) for a team key.
     pub fn lasting_key(&self, address: &Address, stored: &StoredMetadata) -> Result<DecryptionKey> {
+        // `keyhost rekey` does not re-encrypt such data, so it would become unreadable when the
+        // team retires the current generation of its key.
         self.blocks.refuse_team(address)?;
 
         if let Some(remote) = &self.remote
@@ -246,7 +268,8 @@ impl<'a> KeyProviders<'a> {
         }
 
         let evaluation = self.evaluate_stored(&chain, stored, Strength::Required)?;
-        self.share(address, evaluation)
+        // If this process is the agent, it hands the key to a client.
+        self.derive_for_other_program(address, evaluation)
     }
 
     /// As [`KeyProviders::decryption_key`], for a key that another program will receive. Refuses a
@@ -268,13 +291,16 @@ impl<'a> KeyProviders<'a> {
         };
 
         // Fall back to the configured provider, because `tofu` also reads states that have already
-        // been re-encrypted for another recovery key.
+        // been re-encrypted for another recovery key. If that fails too, the identity's error is
+        // the one that is reported.
         let key = self
             .shared_provider_key(address, stored)
             .map_err(|_| Error::Recovery(reason.to_string()))?;
 
-        let is_own = self.keys.session_metadata(address).as_ref() == Some(stored);
-        if !is_own && self.user.is_new_warning(reason.to_string()) {
+        // The user may believe that the identity works, so warn. Data that this process has just
+        // encrypted with its own new key says nothing about that.
+        let is_just_written = self.keys.session_metadata(address).as_ref() == Some(stored);
+        if !is_just_written && self.user.is_new_warning(reason.to_string()) {
             self.warn_about_unused_identity(reason);
         }
         Ok(key)
@@ -312,13 +338,14 @@ impl<'a> KeyProviders<'a> {
     /// again. Returns the result of `generate` only if the secrets are confirmed.
     ///
     /// # Errors
-    /// The errors of `generate`, and [`Error::Config`] for a secret that
-    /// differs from its source or is an unresolved reference to a password manager.
+    /// [`Error::Config`] for a secret that is an unresolved reference to a password manager, then
+    /// the errors of `generate`, then [`Error::Config`] for a secret that differs from its source.
     pub fn confirmed<T: Send>(
         &self,
         address: &Address,
         generate: impl FnOnce(&Address) -> Result<T> + Send,
     ) -> Result<T> {
+        // The agent confirms its own secrets before it returns a new key.
         if self.is_remote() {
             return generate(address);
         }
@@ -361,7 +388,7 @@ impl<'a> KeyProviders<'a> {
 
     /// Shares the unlocked team keys and the record of PBKDF2 salts with `other`. The two
     /// configurations may use the same passphrase, so a salt must keep one iteration count across
-    /// both.
+    /// both. [`disclosure::Disclosed`] describes the attack that this prevents.
     pub(crate) fn sharing_with(mut self, other: &KeyProviders<'_>) -> Self {
         self.keys.disclosed = Arc::clone(&other.keys.disclosed);
         self.teams.unlocked = other.teams.unlocked.clone();
@@ -373,8 +400,9 @@ impl<'a> KeyProviders<'a> {
     #[deprecated(note = "creating a key no longer checks the branch")]
     pub fn skip_branch_check(&self) {}
 
-    /// Providers with the same settings for another configuration, without an agent or a compile
-    /// cache.
+    /// Providers for another configuration. They take over the log, the registry, the callbacks and
+    /// what [`Self::sharing_with`] shares. They have no agent, compile cache or recovery identity,
+    /// and refuse retired generations.
     pub(crate) fn for_config<'b>(&self, config: &'b Config) -> KeyProviders<'b> {
         KeyProviders::new(
             config,
@@ -410,6 +438,7 @@ impl<'a> KeyProviders<'a> {
         decide(self, name, &Circumstances::default(), &Migration::None)
     }
 
+    /// Whether an agent is available to answer this process's requests.
     pub(super) fn is_remote(&self) -> bool {
         self.remote
             .as_ref()
@@ -418,6 +447,7 @@ impl<'a> KeyProviders<'a> {
 
     /// Runs `new_key` and, if `purpose` has stored metadata, adds the key of the existing data. The
     /// two keys are requested separately, so that stored metadata cannot influence the new key.
+    /// If both fail, the error is that of the existing data's key.
     fn with_decryption_key(
         &self,
         address: &Address,
@@ -437,10 +467,15 @@ impl<'a> KeyProviders<'a> {
     }
 
     /// Generates a key and runs the round-trip check on it. Every new key comes from this function.
+    ///
+    /// The caller decides whether to use a key that this user could not recover, either for lack of
+    /// permission ([`Recovery::Denied`]) or because a literal key pair in the chain has no matching
+    /// decryption key ([`Recovery::OneWay`]).
     pub(crate) fn generate(&self, address: &Address) -> Result<(Output, Recovery)> {
         if let Some(remote) = &self.remote
             && let Some(output) = remote.new_key(address)?
         {
+            // The agent runs this function too, and declines unless its key was verified.
             return Ok((output, Recovery::Verified));
         }
 
@@ -450,6 +485,7 @@ impl<'a> KeyProviders<'a> {
                 .provide(WantedKey::New, inputs, graph)
                 .map(Arc::new)
         });
+        // The warning is due even if the evaluation failed.
         passphrase::warn_about_stray_bytes(self, &chain, new.as_ref().ok());
         let new = new?;
         let key = new.compute(&self.keys.derived)?;
@@ -470,6 +506,7 @@ impl<'a> KeyProviders<'a> {
             },
             metadata: new.metadata,
         };
+        // Add the copy of the key that is encrypted for the recovery keys and a team's members.
         team::recovery::add_entry(self, &chain, &mut output)?;
         Ok((output, recovery))
     }
@@ -500,8 +537,8 @@ impl<'a> KeyProviders<'a> {
         let chain = self.chain(address)?;
         let evaluation = self.evaluate_stored(&chain, stored, Strength::Any)?;
         disclosure::check_cost(&evaluation.derivations())
-            .map_err(|cause| refused(address, cause))?;
-        self.share(address, evaluation)
+            .map_err(|cause| refused_metadata(address, cause))?;
+        self.derive_for_other_program(address, evaluation)
     }
 
     /// A provider and every provider that it refers to.
@@ -509,6 +546,7 @@ impl<'a> KeyProviders<'a> {
         Chain::new(self.config, address, |address| self.node(address))
     }
 
+    /// Configures one block's provider. A team key needs `self` to unlock through its members.
     fn node(&self, address: &Address) -> Result<Node<'_>> {
         let team = || Ok(Arc::new(TeamProvider::new(self, address)?) as _);
         self.blocks.node(address, &self.user.prompter(), team)
@@ -534,11 +572,16 @@ impl<'a> KeyProviders<'a> {
     }
 
     /// Derives a key, unless it reuses the salt of an earlier key with another iteration count.
-    fn share(&self, address: &Address, evaluation: Evaluation) -> Result<DecryptionKey> {
+    /// A program that got several such keys could test passphrase guesses in one step.
+    fn derive_for_other_program(
+        &self,
+        address: &Address,
+        evaluation: Evaluation,
+    ) -> Result<DecryptionKey> {
         self.keys
             .disclosed
             .record(&evaluation.derivations())
-            .map_err(|cause| refused(address, cause))?;
+            .map_err(|cause| refused_metadata(address, cause))?;
         self.derive(evaluation)
     }
 
@@ -550,7 +593,7 @@ impl<'a> KeyProviders<'a> {
     }
 }
 
-fn refused(address: &Address, cause: MetadataError) -> Error {
+fn refused_metadata(address: &Address, cause: MetadataError) -> Error {
     Error::Metadata {
         address: address.clone(),
         cause,

@@ -1,6 +1,15 @@
-//! The derivation graph of a chain of key providers: its secrets, and the operations that
-//! components apply to them. A component only requests these operations, as a `Recipe`.
-//! Only this graph applies them to the bytes of secrets.
+//! Derives the keys of a chain of key providers, and judges whether they may encrypt new data.
+//!
+//! A component gets handles in place of secrets, and answers with a [`Recipe`]: the derivations and
+//! XORs that it wants applied to them. A hostile recipe could produce a key that its author knows.
+//! So this graph holds the secrets and the operations, and tracks two things for each key:
+//!
+//! - Its [`Weakness`], such as a fixed salt or too few iterations. A key inherits the weakness of
+//!   its inputs. Only stretching a passphrase, or the `choose_keys` grant, removes one.
+//! - Its [`Sources`], the secrets that it depends on. A component's key must depend on all of its
+//!   inputs, since the others may be public. `a XOR b XOR b`, for example, does not depend on `b`.
+//!
+//! Adding to the graph derives nothing. [`DerivationGraph::compute_key`] does that afterwards.
 
 pub(crate) mod block;
 pub(crate) mod derived;
@@ -32,7 +41,8 @@ pub(crate) struct KeyHandle(pub(super) usize);
 /// A key that a component receives, and the name of its attribute.
 pub(crate) type Input = (String, KeyHandle);
 
-/// A chain's secrets and the keys derived from them. Entries refer only to earlier entries.
+/// A chain's secrets and the keys derived from them. Entries refer only to earlier entries, and
+/// never change: a key gets another weakness or other sources through a copy of its entry.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct DerivationGraph {
     entries: Vec<Entry>,
@@ -54,9 +64,11 @@ enum Origin {
     Given(Secret, String),
     /// A passphrase and its description. Only PBKDF2 and Argon2id accept it as input.
     Passphrase(Secret, String),
-    /// Bytes that a component chose.
+    /// Bytes that a component chose, and turned into a handle.
     Concealed(Secret),
+    /// A derivation from the entry at this index.
     Derived(usize, Kdf),
+    /// The XOR of the entries at these indices.
     Xor(usize, usize),
 }
 
@@ -83,24 +95,24 @@ impl DerivationGraph {
     /// Adds a key from the configuration or a native provider.
     pub(crate) fn add_key(&mut self, key: Secret, name: String) -> KeyHandle {
         let weakness = (key.len() < MINIMUM_LENGTH).then(|| Weakness::Length(key.len()));
-        let sources = self.source(&key);
+        let sources = self.sources_of_secret(&key);
         self.add(Origin::Given(key, name), weakness, sources)
     }
 
     /// Adds a passphrase from the configuration.
     pub(crate) fn add_passphrase(&mut self, text: Secret, name: String) -> KeyHandle {
-        let sources = self.source(&text);
+        let sources = self.sources_of_secret(&text);
         let weakness = Some(Weakness::Passphrase);
         self.add(Origin::Passphrase(text, name), weakness, sources)
     }
 
     /// Identifies a secret by the first entry that holds it, so that equal values count as one
     /// secret. Trailing zeros are ignored, because HMAC pads its key with zeros.
-    fn source(&self, secret: &Secret) -> Sources {
-        let secret = trim_zeros(secret);
+    fn sources_of_secret(&self, secret: &Secret) -> Sources {
+        let secret = trim_trailing_zeros(secret);
         let same = self.entries.iter().position(|entry| match &entry.origin {
             Origin::Given(other, _) | Origin::Passphrase(other, _) | Origin::Concealed(other) => {
-                trim_zeros(other) == secret
+                trim_trailing_zeros(other) == secret
             }
             _ => false,
         });
@@ -117,7 +129,8 @@ impl DerivationGraph {
     }
 
     /// Adds the operations of a component's recipe, and returns the resulting key of each
-    /// operation.
+    /// operation. The sandbox builds the recipe from the component's calls, so its indices are
+    /// in range.
     pub(crate) fn add_recipe(
         &mut self,
         recipe: &Recipe,
@@ -129,6 +142,7 @@ impl DerivationGraph {
             let key = match operation {
                 Operation::Given(index) => input_keys[*index],
                 Operation::Concealed(index) => {
+                    // The component knows these bytes, so they are no secret within its own recipe.
                     let origin = Origin::Concealed(recipe.concealed[*index].clone());
                     self.add(origin, Some(Weakness::Concealed), Sources::default())
                 }
@@ -147,6 +161,9 @@ impl DerivationGraph {
     }
 
     /// Adds the key that a component returned, and records whether it may encrypt.
+    ///
+    /// `chooses_keys` is the `choose_keys` grant, with which the user trusts the component to
+    /// supply its own keys. It waives every weakness.
     pub(crate) fn add_result(
         &mut self,
         recipe: &Recipe,
@@ -161,9 +178,13 @@ impl DerivationGraph {
         // Bytes that the component chose count as a separate secret, so that the key of a later
         // component in the chain has to depend on them too.
         if let Origin::Concealed(secret) = &entry.origin {
-            entry.sources = self.source(secret);
+            // The key is those bytes, which may equal a secret that the graph already has.
+            entry.sources = self.sources_of_secret(secret);
         } else if !recipe.concealed.is_empty() {
-            entry.sources = entry.sources.xor(&Sources::one(self.entries.len()));
+            // The graph does not trace which keys use such bytes, so it assumes that this one does.
+            // The new source is the entry that is added below, and so cancels no other.
+            let chosen_bytes = Sources::one(self.entries.len());
+            entry.sources = entry.sources.xor(&chosen_bytes);
         }
 
         let key = self.add(entry.origin, entry.weakness, entry.sources);
@@ -190,22 +211,30 @@ impl DerivationGraph {
     fn add_derived(&mut self, input: usize, kdf: &Kdf, salt_is_random: bool) -> KeyHandle {
         let entry = &self.entries[input];
         let inherited = match (&entry.origin, &entry.weakness) {
+            // PBKDF2 and Argon2id turn a passphrase into a proper key.
             (Origin::Passphrase(..), Some(Weakness::Passphrase)) if kdf.algorithm.stretches() => {
                 None
             }
             (_, weakness) => weakness.clone(),
         };
 
-        let weakness = inherited.or_else(|| {
-            if self.is_stored {
-                Weakness::of(kdf, true)
-            } else {
-                Weakness::of(kdf, salt_is_random).or_else(|| Weakness::of_rounding(kdf))
-            }
-        });
+        let weakness = inherited.or_else(|| self.weakness_of_parameters(kdf, salt_is_random));
 
         let sources = entry.sources.clone();
         self.add(Origin::Derived(input, kdf.clone()), weakness, sources)
+    }
+
+    fn weakness_of_parameters(&self, kdf: &Kdf, salt_is_random: bool) -> Option<Weakness> {
+        // A stored key is judged too, because it may go on to protect new data, as the store's key
+        // does. Its salt comes from the metadata, so it is never fresh.
+        if self.is_stored {
+            let accepts_salt = true;
+            return Weakness::of(kdf, accepts_salt);
+        }
+
+        // Argon2id rounds its memory down to fit its lanes, which can take it below the minimum.
+        // Only new keys are checked for that, so that existing data remains readable.
+        Weakness::of(kdf, salt_is_random).or_else(|| Weakness::of_rounding(kdf))
     }
 
     /// The weakness that forbids encrypting new data with `key`, if it has one.
@@ -345,7 +374,7 @@ impl DerivationGraph {
         (0..needed.len()).filter(|entry| needed[*entry]).collect()
     }
 
-    /// Runs the derivations of one level in parallel.
+    /// Runs the derivations of one level in parallel, unless `derived` has their results.
     fn compute_derivations(
         &self,
         level: &[usize],
@@ -367,6 +396,7 @@ impl DerivationGraph {
         Ok(())
     }
 
+    /// Pairs a derivation with the bytes of its input, the entry `password`.
     fn job(&self, password: usize, kdf: &Kdf, computed: &Computed) -> Result<Job, KeyError> {
         let password = match &self.entries[password].origin {
             Origin::Passphrase(text, _) if kdf.algorithm.stretches() => text,
@@ -385,6 +415,7 @@ impl DerivationGraph {
             let key = match &self.entries[entry].origin {
                 Origin::Given(key, _) | Origin::Concealed(key) => key.clone(),
                 Origin::Xor(a, b) => xor(computed.key(*a)?, computed.key(*b)?)?,
+                // A passphrase is not a key, and `compute_derivations` has set the derived keys.
                 Origin::Passphrase(..) | Origin::Derived(..) => continue,
             };
             computed.set(entry, key);
@@ -435,12 +466,13 @@ impl Computed {
     }
 }
 
-fn trim_zeros(secret: &Secret) -> Secret {
+fn trim_trailing_zeros(secret: &Secret) -> Secret {
     let bytes = secret.expose();
     let zeros = bytes.iter().rev().take_while(|byte| **byte == 0).count();
     Secret::new(bytes[..bytes.len() - zeros].to_vec())
 }
 
+/// Refuses keys of different lengths, and equal keys, whose XOR would be all zeros.
 fn xor(a: &Secret, b: &Secret) -> Result<Secret, KeyError> {
     let combined = encoding::xor(a, b).map_err(|_| KeyError::Lengths(a.len(), b.len()))?;
     if a == b {

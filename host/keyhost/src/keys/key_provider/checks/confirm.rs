@@ -1,12 +1,22 @@
-//! Data that is encrypted with a mistyped or stale passphrase is lost. So before a secret encrypts
-//! anything, its `file` or `command` is read again and the two values are compared.
+//! Confirms a secret before it encrypts anything, because data that is encrypted with a mistyped or
+//! stale passphrase is lost.
 //!
-//! A command may prompt, so it is not run again if the secret matches the verifier of the last
-//! confirmed secret. Nor is it run if the secret came from the environment or the command line and
-//! prompting is impossible.
+//! The secret's *source*, its variable's `file` or `command`, is read again and the two values are
+//! compared. That happens at most once for each variable. A command may prompt, so it is not run
+//! again in two cases:
 //!
-//! A network component's secret may instead be a token that differs each time. It is accepted if
-//! the second value recovers a key that was created with the first.
+//! - The secret matches the [`Verifier`] of the last confirmed secret.
+//! - The secret was *given*, in the environment or on the command line, and nobody can be prompted.
+//!
+//! What a difference means depends on the [`Class`] of the provider that gets the secret:
+//!
+//! | Provider | Its secret is | A second value that differs |
+//! |---|---|---|
+//! | Offline (`is_offline`), such as `pbkdf2` | An input of the key | Is refused |
+//! | A network component (`is_network`) | An input, or a token | Must recover the same key |
+//! | Any other, such as a KMS | A credential | Is never read |
+//!
+//! `derives_keys` is true for the first two rows.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -32,17 +42,51 @@ use crate::keys::key_provider::metadata::{Purpose, StoredMetadata};
 use crate::keys::key_provider::output::Output;
 use crate::keys::key_provider::provider::WantedKey;
 
-/// Implements [`KeyProviders::confirm`].
+/// Implements [`KeyProviders::confirm`]: confirms now whatever may encrypt later.
 pub(crate) fn confirm_all(providers: &KeyProviders<'_>) -> Result<()> {
-    confirm_replaced(providers)?;
+    confirm_store_secrets(providers)?;
+    // If this process gets its keys from an agent, the agent confirms the secrets.
     if providers.config.key_secrets()?.is_empty() || providers.is_remote() {
         return Ok(());
     }
 
+    // Whole chains come first. A variable is confirmed only once, and only a chain can use a
+    // verifier or accept a token.
+    let decrypting = confirm_targets(providers)?;
+    confirm_network_keys_of_plugins(providers)?;
+
+    // That leaves offline providers that no target names, such as an ephemeral resource's.
+    let remaining = providers.config.key_secrets_of(|address| {
+        !decrypting.contains(address) && providers.blocks.is_offline(address)
+    })?;
+    require_same(providers, &remaining)?;
+    require_same(providers, &providers.config.method_secrets()?)
+}
+
+/// Confirms the secrets that were read only for the store of tokens and leases. The store ignores
+/// `TF_ENCRYPTION`, so it may use a block that this variable has replaced for everything else.
+fn confirm_store_secrets(providers: &KeyProviders<'_>) -> Result<()> {
+    let Some(store_config) = providers.config.without_override() else {
+        return Ok(());
+    };
+
+    let store = providers.for_config(store_config);
+    let used = providers.config.key_secrets()?;
+    let is_used = |name: &str| used.iter().any(|secret| secret.variable == name);
+    let mut secrets = store_config.key_secrets_of(|address| store.blocks.is_offline(address))?;
+    // A given secret is listed whether or not the store has read it.
+    secrets.retain(|secret| !secret.is_given && !is_used(&secret.variable));
+    require_same(&store, &secrets)
+}
+
+/// Confirms the providers that encrypt states and plans. Returns those that a fallback or a remote
+/// state names. Decrypting needs no confirmation, because a wrong secret loses nothing.
+fn confirm_targets(providers: &KeyProviders<'_>) -> Result<BTreeSet<Address>> {
+    // The state comes first, so a variable that several targets share gets the state's verifier.
     let mut names: Vec<_> = providers.config.targets().collect();
     names.sort_by_key(|name| *name != TargetName::State);
 
-    let mut decrypt_only = BTreeSet::new();
+    let mut decrypting = BTreeSet::new();
     for name in &names {
         // Invalid targets and blocks are skipped here. They are reported when their key is needed.
         let Ok(target) = providers.config.target(name) else {
@@ -53,21 +97,27 @@ pub(crate) fn confirm_all(providers: &KeyProviders<'_>) -> Result<()> {
             let Some(address) = named.method.key_provider() else {
                 continue;
             };
-            if position > 0 || matches!(target.name, TargetName::Remote(_)) {
-                decrypt_only.insert(address.clone());
+            let is_fallback = position > 0;
+            if is_fallback || matches!(target.name, TargetName::Remote(_)) {
+                decrypting.insert(address.clone());
             } else if let Ok(chain) = providers.chain(address) {
                 confirm_ahead(providers, address, &chain)?;
             }
         }
     }
+    Ok(decrypting)
+}
 
-    // A credentials helper or an ephemeral resource may use its key in another process.
-    for user in providers.config.providers_in_use().unwrap_or_default() {
-        if user.plugin() == PluginKind::KeyProvider {
+/// Confirms the network components from which a credentials helper or an ephemeral resource takes a
+/// key. Such a plugin may use its key in another process.
+fn confirm_network_keys_of_plugins(providers: &KeyProviders<'_>) -> Result<()> {
+    for plugin in providers.config.providers_in_use().unwrap_or_default() {
+        if plugin.plugin() == PluginKind::KeyProvider {
             continue;
         }
-        for address in providers.config.providers_behind(&user) {
-            if address != user
+
+        for address in providers.config.providers_behind(&plugin) {
+            if address != plugin
                 && is_network(providers, &address)
                 && let Ok(chain) = providers.chain(&address)
             {
@@ -75,34 +125,17 @@ pub(crate) fn confirm_all(providers: &KeyProviders<'_>) -> Result<()> {
             }
         }
     }
-
-    let others = providers.config.key_secrets_of(|address| {
-        !decrypt_only.contains(address) && providers.blocks.is_offline(address)
-    })?;
-    require_same(providers, &others)?;
-    require_same(providers, &providers.config.method_secrets()?)
+    Ok(())
 }
 
-/// Confirms the secrets that were read only for the store, which ignores `TF_ENCRYPTION`.
-fn confirm_replaced(providers: &KeyProviders<'_>) -> Result<()> {
-    let Some(files) = providers.config.without_override() else {
-        return Ok(());
-    };
-
-    let own = providers.for_config(files);
-    let used = providers.config.key_secrets()?;
-    let is_used = |name: &str| used.iter().any(|secret| secret.variable == name);
-    let mut secrets = files.key_secrets_of(|address| own.blocks.is_offline(address))?;
-    secrets.retain(|secret| !secret.is_given && !is_used(&secret.variable));
-    require_same(&own, &secrets)
-}
-
-/// Confirms the secrets of a key that may never be needed. A user who cannot create it can still
-/// decrypt, and a request for it repeats the check.
+/// Confirms the secrets of a key that may never be needed.
 fn confirm_ahead(providers: &KeyProviders<'_>, address: &Address, chain: &Chain<'_>) -> Result<()> {
     match confirm_chain(providers, address, chain) {
+        // This variant reports a secret that differs, or a source that cannot be read.
         Err(error @ Error::Config(_)) => Err(error),
-        _ => Ok(()),
+        // Other errors come from creating a key to test a token. A user who cannot create one can
+        // still decrypt, and a request for a new key repeats the check.
+        Err(_) | Ok(()) => Ok(()),
     }
 }
 
@@ -132,12 +165,14 @@ pub(crate) fn given_secrets(
     Ok(secrets)
 }
 
+/// The secrets that may be inputs of a chain's key.
 fn secrets_of(providers: &KeyProviders<'_>, chain: &Chain<'_>) -> Result<Vec<KeySecret>> {
     Ok(providers.config.key_secrets_of(|address| {
         chain.nodes().any(|node| node.address == *address) && providers.blocks.derives_keys(address)
     })?)
 }
 
+/// Confirms the secrets with which the provider at `address` would encrypt. `chain` is its chain.
 pub(crate) fn confirm_chain(
     providers: &KeyProviders<'_>,
     address: &Address,
@@ -145,14 +180,13 @@ pub(crate) fn confirm_chain(
 ) -> Result<()> {
     let secrets = secrets_of(providers, chain)?;
 
-    // A verifier is a cached check value that recognizes a confirmed secret. Checking it derives a
-    // key from the chain, so use one only if the chain needs no network request.
-    let verifier = chain
+    // Checking a verifier derives a key from the chain, so use one only if that sends no request.
+    let verifying_provider = chain
         .nodes()
         .all(|node| providers.blocks.is_offline(&node.address))
         .then_some(address);
     for secret in &secrets {
-        if let Some(other) = read_again(providers, secret, verifier)? {
+        if let Some(other) = read_again(providers, secret, verifying_provider)? {
             require_credential(providers, address, secret, &other)?;
         }
     }
@@ -162,6 +196,7 @@ pub(crate) fn confirm_chain(
     require_same(providers, &providers.config.method_secrets()?)
 }
 
+/// Fails unless each source has the same value again. No verifier is used, and no token accepted.
 fn require_same(providers: &KeyProviders<'_>, secrets: &[KeySecret]) -> Result<()> {
     for secret in secrets {
         if let Some(other) = read_again(providers, secret, None)? {
@@ -189,7 +224,8 @@ fn require_credential(
     }
 
     let id = (address.clone(), secret.variable.clone());
-    providers.keys.credentials.get_or_try_insert(&id, || {
+    let proven = &providers.keys.proven_credentials;
+    proven.get_or_try_insert(&id, || {
         let new = providers.session_key(address)?;
         let cause = match recovers(providers, address, other, &new) {
             Ok(true) => return Ok(()),
@@ -218,6 +254,7 @@ fn recovers(
             continue;
         }
 
+        // Evaluate the block again, with the other value in place of the first.
         let decoded = providers
             .config
             .decode_with(other, &node.address, &node.descriptor)?;
@@ -229,7 +266,7 @@ fn recovers(
         }
     }
 
-    // The cached responses were obtained with the first value.
+    // Call the providers directly, because the cached responses were obtained with the first value.
     let request = WantedKey::Stored(&new.metadata);
     let stored = chain.evaluate(request, Strength::Any, |node, inputs, graph| {
         node.provider.provide(request, inputs, graph).map(Arc::new)
@@ -237,9 +274,10 @@ fn recovers(
     Ok(stored.compute(&providers.keys.derived)? == new.keys.encryption_key)
 }
 
-/// Reads a secret's `file` or `command` again and compares the values, at most once per variable.
-/// A command is not run again if the secret matches its verifier, a cached check value that is
-/// computed from a key of `provider`. If `provider` is `None`, no verifier is used.
+/// Reads a secret's source again, and returns the second value if it differs from the first.
+///
+/// `provider` is the one whose key computes the secret's verifier. With `None`, no verifier is
+/// used, and a stored one is erased.
 fn read_again(
     providers: &KeyProviders<'_>,
     secret: &KeySecret,
@@ -247,18 +285,21 @@ fn read_again(
 ) -> SecondRead {
     let read = || Ok(providers.config.read_again(secret)?.map(Arc::new));
     providers.user.confirm_once(secret, || {
-        if !secret.is_asked {
+        let is_from_command = secret.is_asked;
+        if !is_from_command {
             return read();
         }
 
-        let verifier = Verifier::read(providers, secret, provider);
+        let verifier = Verifier::read_or_erase(providers, secret, provider);
         let is_unattended = secret.is_given && !providers.user.callbacks.can_prompt();
         if is_unattended || verifier.is_some_and(|verifier| verifier.matches(providers)) {
             return Ok(None);
         }
 
         let other = read()?;
-        if let (None, Some(provider)) = (&other, provider) {
+        if other.is_none()
+            && let Some(provider) = provider
+        {
             Verifier::write(providers, secret, provider);
         }
         Ok(other)
@@ -267,7 +308,8 @@ fn read_again(
 
 /// Recognizes the secret that was last confirmed by a 16-bit check value, stored in the cache.
 /// The check value is computed from a key of the configured provider, so testing a guessed secret
-/// against it costs as much as testing the guess against a state.
+/// against it costs as much as testing the guess against a state. A wrong secret passes once in
+/// 65,536 tries.
 #[derive(Serialize, Deserialize)]
 struct Verifier {
     provider: String,
@@ -281,7 +323,7 @@ impl Verifier {
     /// Reads the secret's verifier from the cache. If the verifier has an older format, or was
     /// computed with a key derivation other than that of `provider`, erases it and returns `None`,
     /// because it may allow cheaper guesses of the secret.
-    fn read(
+    fn read_or_erase(
         providers: &KeyProviders<'_>,
         secret: &KeySecret,
         provider: Option<&Address>,
@@ -290,7 +332,7 @@ impl Verifier {
         let name = cache_key(providers.config, secret);
         let bytes = cache.note(name).filter(|bytes| !bytes.is_empty())?;
 
-        let derivation = provider.and_then(|provider| derivation(providers, provider));
+        let derivation = provider.and_then(|provider| describe_derivation(providers, provider));
         let verifier = serde_json::from_slice::<Self>(&bytes)
             .ok()
             .filter(|verifier| Some(&verifier.derivation) == derivation.as_ref());
@@ -307,7 +349,7 @@ impl Verifier {
         };
         providers
             .decryption_key(&address, &self.metadata)
-            .is_ok_and(|found| check(&found.key) == self.check)
+            .is_ok_and(|found| check_value(&found.key) == self.check)
     }
 
     /// Stores a verifier for a confirmed secret. A failure is harmless: the next command confirms
@@ -316,8 +358,8 @@ impl Verifier {
         let output = providers.session_key(provider).ok()?;
         let verifier = Self {
             provider: provider.to_string(),
-            derivation: derivation(providers, provider)?,
-            check: check(&output.keys.encryption_key),
+            derivation: describe_derivation(providers, provider)?,
+            check: check_value(&output.keys.encryption_key),
             metadata: output.metadata,
         };
 
@@ -331,11 +373,12 @@ impl Verifier {
     }
 }
 
-fn derivation(providers: &KeyProviders<'_>, provider: &Address) -> Option<String> {
+fn describe_derivation(providers: &KeyProviders<'_>, provider: &Address) -> Option<String> {
     let (new, _) = providers.explain(provider, &Purpose::Encrypt).ok()?;
     Some(new)
 }
 
+/// Names a verifier by its variable and the configuration's directory.
 fn cache_key(config: &Config, secret: &KeySecret) -> Digest {
     let directory = config.directory().join(".");
     let directory = directory
@@ -345,9 +388,8 @@ fn cache_key(config: &Config, secret: &KeySecret) -> Digest {
     Digest::of(format!("{} in {}", secret.variable, directory.display()).as_bytes())
 }
 
-/// Computes the check value. It depends only on the key, so a process that already has the key
-/// learns nothing from it.
-fn check(key: &Secret) -> [u8; 2] {
+/// The value depends only on the key, so a process that already has the key learns nothing from it.
+fn check_value(key: &Secret) -> [u8; 2] {
     let input = Zeroizing::new([b"keyhost verifier".as_slice(), key.expose()].concat());
     let [first, second, ..] = *Digest::of(&input).as_bytes();
     [first, second]

@@ -153,7 +153,8 @@ fn differ(a: &ProvidedKey, b: &ProvidedKey) -> bool {
     matches!((a, b), (Bytes { key: a, .. }, Bytes { key: b, .. }) if a != b)
 }
 
-/// A provider's service may fail. Any other failure breaks the contract.
+/// A provider's service may fail, and [`replay`] reports differing key bytes in the same way. Any
+/// other failure breaks the contract.
 fn not_recovered(address: &Address, cause: Error) -> Error {
     match cause {
         Error::Native { .. } => Error::Unrecoverable(Box::new(cause)),

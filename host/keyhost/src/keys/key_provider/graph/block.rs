@@ -164,8 +164,8 @@ impl InputReader<'_> {
 }
 
 /// Reads the secrets of a block. `describe` returns an attribute's name for messages. An error
-/// holds the attribute's name and the problem, but no part of the value. Components receive only
-/// handles to the secrets.
+/// holds the attribute's name and the problem, but no part of the value. Components receive handles
+/// to the secrets, which only those with the `secrets` grant can reveal.
 pub(crate) fn read_secrets(
     graph: &mut DerivationGraph,
     descriptor: &Descriptor,

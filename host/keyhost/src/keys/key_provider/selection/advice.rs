@@ -1,0 +1,109 @@
+//! Advice for a configuration in which a variable or an AWS alias [selects](super) the key.
+//!
+//! Such an input can differ between commands, so one wrong value gives a state another
+//! environment's key. The remedy is to select the key by something that belongs to the state.
+
+use std::slice;
+
+use keyhost_config::reference::Address;
+use keyhost_config::target::TargetName;
+use keyhost_secrets::message::{Message, message};
+
+use super::{plain_variables, writer};
+use crate::keys::key_provider::KeyProviders;
+use crate::keys::key_provider::metadata::Purpose;
+
+/// The ways to select a key that let keyhost work out each state's key by itself.
+pub(crate) const SELECT_BY_STATE: &str =
+    "select the key by directory, `terraform.workspace` or the `var_files` of a `states` block";
+
+/// Every module has the default workspace, so that needs a key even if it is unused.
+const DEFAULT_WORKSPACE: &str = r#"the default workspace needs a key too, as in `terraform.workspace == "default" ? "dev" : terraform.workspace`"#;
+
+/// The advice for a variable that is not meant to select one of several keys.
+pub(crate) fn no_selection(providers: &KeyProviders<'_>, name: &str) -> String {
+    let literal = "if the variable has only one value, replace it with a literal";
+    let config = providers.config;
+    let blocks: Vec<_> = writer(providers, &TargetName::State)
+        .iter()
+        .flat_map(|address| config.providers_behind(address))
+        .collect();
+
+    let is_user_name = |block| config.attribute_uses(block, "username", name);
+    let is_visible = |block| providers.blocks.visible_variables(block).contains(&name);
+    if blocks.iter().any(is_user_name) {
+        // A KMS's `username` selects the key, because some services have a key for each user. But
+        // each user needs their own value, so a literal can serve only for the rekey.
+        format!(
+            "{literal}; if all users have the same key, write your own name there until the rekey has finished"
+        )
+    } else if blocks.iter().any(is_visible) {
+        // An attribute that is not secret refuses a `sensitive` variable.
+        literal.to_owned()
+    } else {
+        // Secret variables are exempt from the check that this advice is for.
+        format!("{literal}; if it is a secret, mark it `sensitive`")
+    }
+}
+
+/// What to do before a rekey, if a command's value for the variable `name` would select the keys.
+pub(crate) fn before_rekey(providers: &KeyProviders<'_>, name: &str) -> String {
+    format!(
+        "var.{name} selects the key, and a rekey would give its one value to every state; first {SELECT_BY_STATE}; {}",
+        no_selection(providers, name)
+    )
+}
+
+/// Advice for data that does not match an attribute, if the command may have given one of the
+/// attribute's variables another environment's value.
+pub(crate) fn variable_advice(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+    attribute: &str,
+) -> Option<String> {
+    let config = providers.config;
+    let name = plain_variables(providers, slice::from_ref(address))
+        .into_iter()
+        .find(|name| {
+            config.attribute_uses(address, attribute, name) && !config.is_set_by_location(name)
+        })?;
+
+    Some(format!(
+        "var.{name} selects the provider's `{attribute}`; for another environment's data, {SELECT_BY_STATE}; {DEFAULT_WORKSPACE}"
+    ))
+}
+
+impl KeyProviders<'_> {
+    /// Advice against the inputs through which a state can get another environment's key.
+    ///
+    /// For each AWS alias, this sends requests to the KMS to create a key, which is discarded.
+    #[doc(hidden)]
+    pub fn selection_advice(&self) -> Vec<Message> {
+        let address = writer(self, &TargetName::State);
+        let selection = super::of(self, address.as_slice());
+        let mut advice = Vec::new();
+
+        for name in plain_variables(self, address.as_slice()) {
+            if self.config.has_key_default(name) {
+                advice.push(message!(
+                    "var.{name} selects the key, and its default applies whenever a command omits it",
+                    help = "remove the default, or give each environment its key by directory or by `terraform.workspace`"
+                ));
+            }
+        }
+
+        for address in &selection.aliases {
+            // The provider learns the ARN when it creates a key.
+            if self.new_key(address).is_ok()
+                && let Ok((explanation, _)) = self.explain(address, &Purpose::Encrypt)
+            {
+                advice.push(message!(
+                    "{address} gets {explanation}",
+                    help = "set `kms_key_id` to the key's ARN, because an alias names another key in each account and region"
+                ));
+            }
+        }
+
+        advice
+    }
+}
