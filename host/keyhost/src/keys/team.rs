@@ -1,5 +1,19 @@
-//! The `team` key provider. Each data key is derived from a secret in a committed file, where that
-//! secret is encrypted for each member. `docs/reference/formats.md` specifies the file and the metadata.
+//! The `team` key provider: loads a team's key file, and unlocks it for this user.
+//!
+//! Each data key is derived from a secret in the committed *key file*, where that secret is
+//! encrypted for each *member*: a public key, or a key provider such as a KMS. Removing a member
+//! starts a *generation* with a new secret. To *unlock* the file is to decrypt the current secret
+//! as any one member, which authenticates the file and yields the earlier secrets.
+//! `docs/reference/formats.md` specifies the file and the metadata.
+//!
+//! An unlock may prompt or send a request, so its outcome is kept in three places. Their locks are
+//! taken in this order:
+//!
+//! 1. [`Team`] has the secrets of all generations, for one block.
+//! 2. [`Unlocked`] has the current secrets, for all of the user's configurations.
+//! 3. [`Attempts`] has what one configuration's own credentials achieved.
+//!
+//! An unlock never needs another, which would deadlock, because a member cannot use a team key.
 
 pub(crate) mod branch;
 pub(crate) mod contents;
@@ -79,6 +93,7 @@ pub(crate) struct Teams {
     files: Cache<Address, Arc<Team>>,
     pub(crate) unlocked: Unlocked,
     attempts: Mutex<Attempts>,
+    /// Whether data of a retired generation is decrypted. See [`KeyProviders::allow_retired`].
     pub(crate) allows_retired: bool,
     /// The results of [`branch::check`], so that Git runs once for many files.
     outdated: Mutex<BTreeMap<Address, Option<branch::Outdated>>>,
@@ -104,7 +119,9 @@ pub struct Unlocked {
 /// the same one in another workspace, may have other credentials.
 #[derive(Default)]
 struct Attempts {
+    /// The generations that any of its blocks has unlocked.
     succeeded: BTreeSet<Id>,
+    /// The errors by generation and block. Two blocks may name one file with different identities.
     failed: BTreeMap<(Id, Address), TeamError>,
 }
 
@@ -132,6 +149,7 @@ impl Team {
         })
     }
 
+    /// The secrets of all generations. The first call unlocks the file.
     fn secrets(&self, providers: &KeyProviders<'_>) -> Result<Arc<Secrets>> {
         let mut cached = lock(&self.secrets);
         if let Some(secrets) = &*cached {
@@ -170,8 +188,10 @@ impl Team {
 pub(crate) struct TeamBlock {
     pub(crate) address: Address,
     pub(crate) path: PathBuf,
+    /// Whether a suggested `keyhost team` command needs `--key` to act on this block.
     needs_key_option: bool,
-    /// Whether advice must leave changes of the file to another team.
+    /// Whether the block only reads remote states. The file is then another team's, so errors must
+    /// not advise this user to create or change it.
     is_foreign: bool,
     identity: Option<Secret>,
     identity_file: Option<PathBuf>,
@@ -189,10 +209,13 @@ impl TeamBlock {
                 .map(|text| settings.path(text))
         };
 
+        // Advice that fits the block changes the variants of some errors, so a program must ask for
+        // it with `KeyProviders::naming_team_blocks`.
+        let adapts_advice = blocks.names_team_blocks;
         Ok(Self {
             address: address.clone(),
-            needs_key_option: blocks.names_team_blocks && blocks.needs_key_option(address),
-            is_foreign: blocks.names_team_blocks && blocks.is_only_for_remote_states(address),
+            needs_key_option: adapts_advice && blocks.needs_key_option(address),
+            is_foreign: adapts_advice && blocks.is_only_for_remote_states(address),
             path: path("file").ok_or_else(|| {
                 blocks
                     .config
@@ -213,7 +236,7 @@ impl TeamBlock {
         self.needs_key_option.then_some(&self.address)
     }
 
-    /// Makes the `team` command that an error suggests act on this block.
+    /// Adapts an error's advice to this block. The listed variants suggest a `team` command.
     fn name_in(&self, error: Error) -> Error {
         match error {
             Error::Team(TeamError::Missing(file)) if self.is_foreign => {
@@ -259,8 +282,8 @@ impl TeamBlock {
     ) -> Result<(Secret, Secrets)> {
         let id = file.contents.current().reference.id;
         let attempts = &providers.teams.attempts;
-        let attempt = (id, self.address.clone());
-        if let Some(error) = lock(attempts).failed.get(&attempt) {
+        let failure_key = (id, self.address.clone());
+        if let Some(error) = lock(attempts).failed.get(&failure_key) {
             return Err(error.clone().into());
         }
 
@@ -268,8 +291,9 @@ impl TeamBlock {
         let secret = self
             .try_members(providers, &file.name, &members, max_effort)
             .inspect_err(|error| {
+                // A lower effort has skipped members, so a later attempt may still succeed.
                 if max_effort == Effort::Any {
-                    lock(attempts).failed.insert(attempt, error.clone());
+                    lock(attempts).failed.insert(failure_key, error.clone());
                 }
             })?;
 
@@ -279,8 +303,10 @@ impl TeamBlock {
     }
 
     /// Fails if this configuration declares a provider member, but can use the key file only
-    /// because another configuration has unlocked it. Its provider then has another key than the
-    /// member, so its own environment could not read what it writes.
+    /// because another configuration has unlocked it.
+    ///
+    /// Two workspaces may give the member's block different passphrases, for example. The one with
+    /// the wrong passphrase could write a state now, but could not read it in a command of its own.
     fn require_own_access(&self, providers: &KeyProviders<'_>, file: &KeyFile) -> Result<()> {
         let is_declared = |key: &ProviderKey| {
             providers
@@ -290,6 +316,7 @@ impl TeamBlock {
         };
         let id = file.contents.current().reference.id;
 
+        // Hold the lock as `unlock` does, so that concurrent requests cause one prompt.
         let _one_prompt = lock(&providers.teams.unlocked.secrets);
         let has_succeeded = lock(&providers.teams.attempts).succeeded.contains(&id);
         if !has_succeeded && file.contents.providers().any(is_declared) {
@@ -317,20 +344,25 @@ impl TeamBlock {
                 break;
             }
 
+            // The user's private keys need no request, so the first two rounds cover them all.
             if effort < Effort::Any && !files.is_empty() {
                 let may_prompt = effort == Effort::Prompt;
                 let keys = private_keys(self);
                 match keys.unwrap_secret(&files, may_prompt, &prompter) {
                     Ok(secret) => return Ok(secret),
+                    // A member's age file is damaged, which only a change to the key file explains.
                     Err(Metadata(_)) => return Err(TeamError::Modified(file.to_owned())),
+                    // `TeamError::Locked` expects the user's own keys as its first cause.
                     Err(error) if may_prompt => {
                         has_unusable_key |= keys.has_unusable_key();
                         causes.insert(0, error.explain());
                     }
+                    // The round with prompts tries these keys again, and reports them.
                     Err(_) => {}
                 }
             }
 
+            // A provider may fail only because it is someone else's, so no error ends the search.
             for member in members {
                 if let Holder::Provider(key) = &member.holder
                     && Effort::of(&providers.blocks, key) == effort
@@ -346,9 +378,11 @@ impl TeamBlock {
             }
         }
 
+        // A member whose key could not be used must not be advised to join the team.
         let is_member = max_effort > Effort::Silent && private_keys(self).belong_to_member(&files);
         Err(TeamError::Locked {
             file: file.to_owned(),
+            // `reasons` is the public form of `causes`, as plain text.
             reasons: causes.iter().map(Message::to_string).collect(),
             is_member,
             has_unusable_key,
@@ -386,6 +420,8 @@ pub(crate) enum Effort {
 }
 
 impl Effort {
+    /// The effort for a provider member. A block that is not known to be offline may send requests,
+    /// and a variable's `command` may prompt.
     fn of(blocks: &ProviderBlocks<'_>, key: &ProviderKey) -> Self {
         let chain = blocks.config.providers_behind(&key.address);
         if !chain.iter().all(|address| blocks.is_offline(address)) {
@@ -416,6 +452,7 @@ fn private_keys(block: &TeamBlock) -> PrivateKeys {
     PrivateKeys::of_user(block.identity.clone(), block.identity_file.clone())
 }
 
+/// The copies of the secret for the members that are public keys. Each copy is an age file.
 fn age_files<'a>(members: &[&'a Member]) -> Vec<&'a [u8]> {
     members
         .iter()
@@ -444,6 +481,7 @@ fn with_address(key: &ProviderKey, error: &Error) -> Message {
         | Error::Metadata { address, .. }
         | Error::Team(TeamError::NotRekeyed(address)) => *address == key.address,
         Error::Call { user, .. } | Error::Unusable { user, .. } => *user == key.address.to_string(),
+        // Only `unwrap_secret` itself returns this variant, and starts its text with the address.
         Error::Method(_) => true,
         _ => false,
     };

@@ -1,10 +1,22 @@
-//! Detects a checkout that lacks a removal or a nearer key that a remote's default branch has.
+//! Detects a checkout that would encrypt for people whom the default branch has shut out.
 //!
-//! A branch that started before a member was removed still has the old key file, and the former
-//! member can decrypt whatever it writes. So a write compares its key file with the default
-//! branch's, as last fetched. That branch's files are not authenticated, so only `strict` turns the
-//! warning into an error. If they cannot be read, the checkout may well be current, so the write
-//! gets a warning even under `strict`.
+//! Before a write, the checkout is compared with the remotes' default branches, as last fetched.
+//! It may lack one of two things:
+//!
+//! - A *removal*. A branch that started before a member was removed still has the old key file, and
+//!   the former member can decrypt whatever it writes.
+//! - A *nearer file*. A module uses the nearest `keyhost.hcl` in or above its directory. If `prod/`
+//!   has got its own configuration or key file since, an old branch still uses the root's team key.
+//!
+//! | Function | Looks for | Called for |
+//! |---|---|---|
+//! | [`outdated`] | Both | A key that `tofu` requests |
+//! | [`check`] | A removal | Any data that keyhost encrypts itself |
+//! | [`nearer_file`] | A nearer file | A module's state that `keyhost state` writes |
+//!
+//! The default branch's files are not authenticated, so only `strict` turns the warning into an
+//! error. If they cannot be read, the checkout may well be current, so the write gets a warning
+//! even under `strict`.
 
 mod remote_versions;
 
@@ -31,11 +43,12 @@ use remote_versions::parse_concatenated;
 #[derive(Clone)]
 pub(crate) struct Outdated {
     pub(crate) warning: Message,
-    /// `false` if keyhost cannot rule out that the branch is right.
+    /// `false` if the checkout may be current after all. `strict` then only warns.
     pub(crate) is_certain: bool,
 }
 
-/// Warns or fails before keyhost itself encrypts with the provider at `address`.
+/// Warns or fails if the key file behind the provider at `address` lacks a removal. The result is
+/// cached, so that Git runs once for many files.
 pub(crate) fn check(providers: &KeyProviders<'_>, address: &Address) -> Result<()> {
     let outdated = lock(&providers.teams.outdated)
         .entry(address.clone())
@@ -62,10 +75,11 @@ pub(crate) fn outdated(
     let mut checkouts = addresses
         .iter()
         .filter_map(|address| Checkout::of(providers, address));
-    checkouts.find_map(|checkout| checkout.outdated(module))
+    checkouts.find_map(|checkout| checkout.missing_change(module))
 }
 
-/// Like [`outdated`], apart from what [`check`] reports. Git runs once for all files of a module.
+/// Reports a nearer file that the checkout lacks for `module`. The result is cached, so that Git
+/// runs once for all files of a module.
 pub(crate) fn nearer_file(
     providers: &KeyProviders<'_>,
     address: &Address,
@@ -73,21 +87,25 @@ pub(crate) fn nearer_file(
 ) -> Option<Outdated> {
     lock(&providers.teams.nearer)
         .entry((address.clone(), module.to_owned()))
-        .or_insert_with(|| Checkout::of(providers, address)?.nearer_file(module))
+        .or_insert_with(|| Checkout::of(providers, address)?.missing_nearer_file(module))
         .clone()
 }
 
 /// The checkout's version of a key file that encrypts.
 struct Checkout {
     team: Arc<Team>,
+    /// The key file's canonical path.
     path: PathBuf,
     /// The directory of the configuration that uses the key file.
     config_directory: PathBuf,
 }
 
 impl Checkout {
+    /// Returns `None` if there is nothing to compare, as when the provider uses no team key.
     fn of(providers: &KeyProviders<'_>, address: &Address) -> Option<Self> {
         let address = providers.blocks.team_behind(address)?;
+        // A key that only decrypts exposes nothing. Without a `state` block, the configuration does
+        // not show what the key is for, so it is checked.
         let writers =
             [TargetName::State, TargetName::Plan].map(|name| providers.blocks.team_of(&name));
         let only_reads = providers.config.has_target(&TargetName::State)
@@ -96,6 +114,7 @@ impl Checkout {
             return None;
         }
 
+        // A key file that cannot be loaded is reported when its key is requested.
         let team = Team::load(providers, &address).ok()?;
         let path = team.block.path.canonicalize().ok()?;
         Some(Self {
@@ -105,19 +124,24 @@ impl Checkout {
         })
     }
 
-    fn outdated(&self, module: &Path) -> Option<Outdated> {
+    fn missing_change(&self, module: &Path) -> Option<Outdated> {
         if self.is_current(module) {
             return None;
         }
 
         match self.missing_removal() {
             Some(removal) if removal.is_certain => Some(removal),
-            unchecked => self.nearer_file(module).or(unchecked),
+            // A nearer file says more than a failure to check for removals.
+            uncertain => self.missing_nearer_file(module).or(uncertain),
         }
     }
 
-    /// Settles the usual case with one query of all paths.
+    /// Settles the usual case with one Git process, because every plan waits for it. `false` only
+    /// means that the slower checks must run.
     fn is_current(&self, module: &Path) -> bool {
+        // Git concatenates the files that exist, and the text is split at each key file's header.
+        // So configurations come first, where they form a part that fails to parse. The last path
+        // selects the worktree.
         let mut paths = self.nearer_configs(module);
         paths.extend(self.nearer_key_files(module));
         paths.push(self.path.clone());
@@ -125,24 +149,24 @@ impl Checkout {
             return false;
         };
 
-        // A nearer configuration comes first in the text, and does not parse as a key file.
         parse_concatenated(&text)
             .into_iter()
             .all(|version| version.is_some_and(|theirs| !self.excludes_members(&theirs)))
     }
 
+    /// Reports a removal that the checkout lacks, or else a branch whose key file is unreadable.
     fn missing_removal(&self) -> Option<Outdated> {
         let own = &self.team.file.contents;
         let versions = remote_versions::read_all(&self.path);
         let names = versions
             .iter()
             .flatten()
-            .find_map(|theirs| missing_removals(own, theirs));
+            .find_map(|theirs| names_removed_only_by(theirs, own));
         let Some(names) = names else {
             return versions
                 .into_iter()
                 .find_map(|version| version.err())
-                .map(unchecked);
+                .map(cannot_check);
         };
 
         let mut warning = message!(
@@ -163,12 +187,12 @@ impl Checkout {
         })
     }
 
-    /// A default branch whose key file has the removal, and can replace this one without the loss of
-    /// a generation.
+    /// A default branch whose key file has the removal, and can replace this one without the loss
+    /// of a generation.
     fn replacing_branch(&self) -> Option<&'static str> {
         let own = &self.team.file.contents;
         let can_replace = |theirs: Contents| {
-            theirs.has(&own.current().reference) && missing_removals(own, &theirs).is_some()
+            theirs.has(&own.current().reference) && names_removed_only_by(&theirs, own).is_some()
         };
         git::DEFAULT_BRANCHES
             .into_iter()
@@ -176,7 +200,7 @@ impl Checkout {
     }
 
     /// Finds a file with which a default branch gives `module` another key.
-    fn nearer_file(&self, module: &Path) -> Option<Outdated> {
+    fn missing_nearer_file(&self, module: &Path) -> Option<Outdated> {
         let is_other_key = |text: &str| {
             parse_concatenated(text)
                 .iter()
@@ -191,7 +215,8 @@ impl Checkout {
             return other_key;
         }
 
-        // A configuration, or a key file that cannot be read, may stand for the same key.
+        // Any text that is not a valid key file is a configuration or an unreadable key file.
+        // Either may stand for the same key, so the result is uncertain.
         let is_unknown = |text: &str| parse_concatenated(text).iter().any(Option::is_none);
         let outdated = [self.nearer_configs(module), key_files]
             .concat()
@@ -203,19 +228,30 @@ impl Checkout {
         })
     }
 
-    /// Reports `path` if a default branch has a version that `matters`. If the current branch has had
-    /// that file, it has deleted it on purpose.
+    /// Reports the absent file `path` if a default branch has a version whose text `matters`.
     fn missing_file(&self, path: &Path, matters: impl Fn(&str) -> bool) -> Option<Outdated> {
         let is_on = |branches: &[&str]| {
             git::on_remote_branches(&[path.to_owned()], branches).is_some_and(|text| matters(&text))
         };
-        // A fork that has replaced the key file has nothing to do with the original's teams.
-        let applies = |branch| is_on(&[branch]) && !self.is_replaced_on(branch);
-        if !is_on(&git::DEFAULT_BRANCHES) || !git::DEFAULT_BRANCHES.into_iter().any(applies) {
+        // One Git process settles the usual case, in which no branch has the file.
+        if !is_on(&git::DEFAULT_BRANCHES) {
             return None;
         }
 
-        let was_committed = git::was_committed(path);
+        // A fork that has replaced the key file has nothing to do with the original's teams.
+        let applies = |branch| is_on(&[branch]) && !self.is_replaced_on(branch);
+        if !git::DEFAULT_BRANCHES.into_iter().any(applies) {
+            return None;
+        }
+
+        let is_certain = match git::was_committed(path) {
+            // The current branch has had the file, so it has deleted it on purpose.
+            Some(true) => return None,
+            Some(false) => true,
+            // The history is incomplete, as in a shallow clone, and may hide such a deletion.
+            None => false,
+        };
+
         let warning = message!(
             "the remote's default branch has {}, but this checkout has not",
             shown_text::path(&relative(path)),
@@ -225,16 +261,16 @@ impl Checkout {
             ),
             help = "merge that branch before you write a state; if you have already written one, run `keyhost rekey --migrate-from parent` after the merge"
         );
-        (was_committed != Some(true)).then_some(Outdated {
+        Some(Outdated {
             warning,
-            is_certain: was_committed.is_some(),
+            is_certain,
         })
     }
 
-    /// Whether the key file `theirs` is another team's, or has removed someone whom this one has not.
+    /// Whether `theirs` is another team's key file, or has a removal that this one lacks.
     fn excludes_members(&self, theirs: &Contents) -> bool {
         let own = &self.team.file.contents;
-        !theirs.is_related_to(own) || missing_removals(own, theirs).is_some()
+        !theirs.is_related_to(own) || names_removed_only_by(theirs, own).is_some()
     }
 
     /// Whether a branch has another team's key file in place of this one.
@@ -256,7 +292,8 @@ impl Checkout {
     }
 }
 
-/// The absent files called `name` that would be nearer to the absolute directory `module` than `used`.
+/// The absent files called `name` that would be nearer to the absolute directory `module` than the
+/// path `used`. The search starts above any `.terragrunt-cache` or `.terraform` directory.
 fn nearer_paths(module: &Path, used: &Path, name: &str) -> Vec<PathBuf> {
     outside_caches(module)
         .ancestors()
@@ -266,7 +303,7 @@ fn nearer_paths(module: &Path, used: &Path, name: &str) -> Vec<PathBuf> {
         .collect()
 }
 
-fn unchecked(cause: Message) -> Outdated {
+fn cannot_check(cause: Message) -> Outdated {
     let warning = message!(
         "cannot check whether the remote's default branch has removed a member",
         cause = cause
@@ -277,13 +314,15 @@ fn unchecked(cause: Message) -> Outdated {
     }
 }
 
-/// The names of the keys that `theirs` has removed, but `own` has not.
-fn missing_removals(own: &Contents, theirs: &Contents) -> Option<String> {
-    let done = own.removals_since(theirs);
+/// The names of the keys that `theirs` has removed, but `own` has not. Returns `None` if there are
+/// none, or if `theirs` is another team's file.
+fn names_removed_only_by(theirs: &Contents, own: &Contents) -> Option<String> {
+    // Both branches may have removed the same key, each in a generation that the other lacks.
+    let also_removed = own.removals_since(theirs);
     let missing: BTreeSet<_> = theirs
         .removals_since(own)
         .into_iter()
-        .filter(|(_, removal)| done.iter().all(|(_, other)| other.id != removal.id))
+        .filter(|(_, removal)| also_removed.iter().all(|(_, other)| other.id != removal.id))
         .map(|(_, removal)| &*removal.name)
         .collect();
     if missing.is_empty() || !theirs.is_related_to(own) {

@@ -1,7 +1,23 @@
-//! What a key file records about a generation in comments.
+//! Reads and writes *notes*: comments below a `generation` line of a team's key file.
 //!
-//! Release 0.2.0 ignores these comments, and drops them when it changes the file. So no note is
-//! needed to read the file, and those about generations only rule out what is assumed without them.
+//! A generation is one version of the team's secret, and removing a member starts a new one.
+//! `team retire` later marks the earlier ones as *retired*, so that their data is refused. keyhost
+//! infers the history from the *predecessors* of generation N, which are those numbered N - 1:
+//!
+//! - A removed member knows generation 1, and every generation of which they know a predecessor,
+//!   except the one that removed them and the current one.
+//! - A removal is retired if a predecessor of the generation that it started is retired.
+//!
+//! A merge of two branches can make these rules wrong, and a note then records the exception:
+//!
+//! ```text
+//! generation 3 41d7…9a accepted
+//!   # unknown to those removed in 8f0c…e1
+//!   # removal not retired
+//! ```
+//!
+//! The file's MAC covers comments, so only a member can add a note. Release 0.2.0 ignores them, and
+//! drops them when it changes the file. So decryption must never need a note.
 
 use std::collections::BTreeSet;
 
@@ -18,11 +34,14 @@ const REPLACED: &str = "# replaced entry ";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Notes {
-    /// The generations whose removed holders never knew this one, where the numbers do not show it.
+    /// Exceptions to the first rule: whoever was removed by one of these generations never knew the
+    /// secret of this one.
     pub(crate) unknown_to: BTreeSet<Id>,
-    /// Whether this generation's removals are not retired, although its predecessor is.
+    /// The exception to the second rule: `team retire` has not run for this generation's removals,
+    /// although a predecessor is retired.
     pub(crate) is_pending: bool,
-    /// The [encrypted entries](super::replaced) of the providers whose key this generation replaced.
+    /// The [encrypted entries](super::replaced) of the provider members that this generation
+    /// removed or replaced. They let `team add` recognize an old passphrase.
     pub(crate) replaced: BTreeSet<Vec<u8>>,
 }
 
@@ -41,7 +60,7 @@ impl Notes {
         text
     }
 
-    /// Adds the note on a line, if it has a valid one.
+    /// Adds the note on a trimmed line. Any other line, including a malformed note, is ignored.
     fn add(&mut self, line: &str) {
         if line == PENDING {
             self.is_pending = true;
@@ -58,14 +77,16 @@ impl Notes {
     }
 }
 
-/// Gives each of the generations that were parsed from `text` the notes below its line.
+/// Gives each generation the notes between its line and the next generation's. `generations` must
+/// have been parsed from `text`, and still be in the file's order.
 pub(super) fn read(text: &str, generations: &mut [Generation]) {
     let mut generations = generations.iter_mut();
-    let mut last = None;
+    let mut owner = None;
+    // `lines` trims the indentation that `format` adds.
     for line in lines(text) {
         if line.starts_with("generation ") {
-            last = generations.next();
-        } else if let Some(Generation { notes, .. }) = &mut last {
+            owner = generations.next();
+        } else if let Some(Generation { notes, .. }) = &mut owner {
             notes.add(line);
         }
     }

@@ -1,6 +1,11 @@
-//! The KMS key versions that the provider members' entries in a key file need.
+//! Finds the team members whom retiring an old version of a KMS key would lock out.
 //!
-//! `rekey` does not rewrite the key file, so an entry keeps its version until the next generation.
+//! A member of a team key can be a key provider. Its *entry* in the key file holds the team's
+//! secret, encrypted under the KMS key's version of that time. `rekey` does not rewrite the key
+//! file, so the entry needs that version until the next generation of the team key.
+//!
+//! So `status` compares each entry's version with the current one, or says why it could not. This
+//! never prompts or fails, because a user who unlocks with a private key needs no access to a KMS.
 
 use keyhost_config::reference::Address;
 use keyhost_secrets::shown_text::sanitize;
@@ -36,7 +41,8 @@ pub struct MemberVersion {
     pub current: Option<String>,
     /// Why the two were not compared. `None` if they were, or if the KMS keeps all its versions.
     pub unchecked: Option<String>,
-    /// Whether the block is known to have changed, so that `team rotate` would refuse it.
+    /// Whether the block names another version, or is opaque and has changed. The advice is then
+    /// `team add`, because `team rotate` would refuse the block.
     #[doc(hidden)]
     #[serde(skip)]
     pub has_changed_block: bool,
@@ -74,7 +80,6 @@ impl MemberVersion {
 }
 
 /// Lists the KMS keys that the members' entries need, and asks each for its current version.
-/// This neither prompts nor fails, because a member with a private key needs no KMS.
 pub(crate) fn member_versions(
     team: &Team,
     providers: &KeyProviders<'_>,
@@ -92,7 +97,8 @@ pub(crate) fn member_versions(
     versions.into_iter().flatten().collect()
 }
 
-/// Returns `None` if the metadata called `name` does not belong to a key service.
+/// Checks one block in the chain of the member `key`: the one whose metadata is stored as `name`.
+/// Returns `None` if that block uses no key service.
 fn member_version(
     team: &Team,
     providers: &KeyProviders<'_>,
@@ -101,13 +107,16 @@ fn member_version(
     name: &str,
 ) -> Option<MemberVersion> {
     let chain = providers.config.providers_behind(&key.address);
+    // This configuration may lack the block, or be unable to load its component.
     let block = providers.blocks.owner(name, &chain);
     let class = block.and_then(|block| providers.blocks.class(block));
     let stored = KeyVersion::of(&key.metadata[name], class);
 
     let has_service = match class {
+        // These components derive their keys locally.
         Some(Class::Recipe | Class::Revealing) => false,
         Some(Class::Kms | Class::Network | Class::Program) => true,
+        // This class has both `openbao` and `age`, so the metadata decides.
         Some(Class::Native) => stored != KeyVersion::Absent,
         None => stored != KeyVersion::Absent || records_service(key, name),
     };
@@ -115,21 +124,28 @@ fn member_version(
         return None;
     }
 
-    let version = stored.recorded();
-    let configured = block
+    // Some KMS blocks name the version to encrypt with. If that is not the entry's, the block was
+    // edited, and no request is needed.
+    let edited_version = block
         .filter(|block| !has_sourced_settings(providers, block))
         .and_then(|block| VersionChange::of(providers, block, &key.metadata[name]))
         .map(|change| change.configured);
-    let current = match (&version, block) {
-        _ if configured.is_some() => Ok(configured.map(|number| number.to_string())),
-        (_, Some(block)) if class.is_some_and(Class::is_opaque) => {
-            Err(opaque_reason(providers, key, block))
+
+    let version = stored.recorded();
+    let current = if let Some(edited) = edited_version {
+        Ok(Some(edited.to_string()))
+    } else if let Some(block) = block
+        && class.is_some_and(Class::is_opaque)
+    {
+        Err(opaque_reason(providers, key, block))
+    } else {
+        match (&version, block) {
+            // AWS rotates transparently, so there is no version to retire.
+            (None, Some(block)) if block.kind() == "aws_kms" => Ok(None),
+            (None, _) => Err(Unchecked::Unrecorded),
+            (Some(_), None) => Err(Unchecked::Undeclared),
+            (Some(_), Some(block)) => current_version(providers, answers, key, block).map(Some),
         }
-        // AWS rotates transparently, so there is no version to retire.
-        (None, Some(block)) if block.kind() == "aws_kms" => Ok(None),
-        (None, _) => Err(Unchecked::Unrecorded),
-        (Some(_), None) => Err(Unchecked::Undeclared),
-        (Some(_), Some(block)) => current_version(providers, answers, key, block).map(Some),
     };
 
     Some(MemberVersion {
@@ -141,7 +157,8 @@ fn member_version(
             .as_ref()
             .err()
             .map(|reason| sanitize(&reason.to_string())),
-        has_changed_block: configured.is_some() || matches!(current, Err(Unchecked::OpaqueChanged)),
+        has_changed_block: edited_version.is_some()
+            || matches!(current, Err(Unchecked::OpaqueChanged)),
         current: current.ok().flatten(),
     })
 }
@@ -149,15 +166,20 @@ fn member_version(
 /// Whether the key file shows that the block at `address` uses a key service. This serves if the
 /// block or its component is missing here.
 fn records_service(key: &ProviderKey, address: &str) -> bool {
-    !address.starts_with("key_provider.age.")
-        && key
-            .services
-            .iter()
-            .filter_map(|service| service.split_once(' '))
-            .any(|(block, service)| block == address && service != NO_SERVICE)
+    // An `age` block records its recipients' fingerprints in place of a service.
+    if address.starts_with("key_provider.age.") {
+        return false;
+    }
+
+    // Each line is a block's address, a space, and a description of its service.
+    key.services
+        .iter()
+        .filter_map(|line| line.split_once(' '))
+        .any(|(block, service)| block == address && service != NO_SERVICE)
 }
 
 /// Whether a setting that is not secret comes from a file or from a command, which may prompt.
+/// Such a block must not be evaluated just to see whether it was edited.
 fn has_sourced_settings(providers: &KeyProviders<'_>, block: &Address) -> bool {
     let has_source = |name: &str| providers.config.variable_source(name).is_some();
     providers
@@ -167,7 +189,9 @@ fn has_sourced_settings(providers: &KeyProviders<'_>, block: &Address) -> bool {
         .any(has_source)
 }
 
-/// Why the entry of an opaque block is not checked. This reads no secret, and runs no command.
+/// Why the entry of an *opaque* block is not checked. That is an `external` program or a network
+/// component, whose master key keyhost cannot identify. It can only tell whether the block has
+/// changed since the entry was written. This reads no secret, and runs no command.
 fn opaque_reason(providers: &KeyProviders<'_>, key: &ProviderKey, block: &Address) -> Unchecked {
     let blocks = &providers.blocks;
     if has_sourced_settings(providers, block) {
@@ -175,6 +199,7 @@ fn opaque_reason(providers: &KeyProviders<'_>, key: &ProviderKey, block: &Addres
     }
 
     let services = match blocks.class(block) {
+        // `describe_services` would evaluate a component's secret attributes too.
         Some(Class::Network) => blocks
             .without_secrets(block)
             .map(|provider| vec![describe_service(block, &provider)]),
@@ -186,6 +211,7 @@ fn opaque_reason(providers: &KeyProviders<'_>, key: &ProviderKey, block: &Addres
     }
 }
 
+/// Asks the block's KMS which version it encrypts with, unless that could prompt.
 fn current_version(
     providers: &KeyProviders<'_>,
     answers: &CurrentVersions,
