@@ -1,4 +1,12 @@
-//! How the key of stored data differs from one that the configuration would create now.
+//! Finds *drift*: how the key of stored data differs from one that the configuration would create.
+//!
+//! Decryption takes its parameters from the stored metadata, so data stays readable after its block
+//! is edited. A recipient who was removed from the block, for example, can read a state until it is
+//! rewritten. So `status` and `state rotate --check` compare the metadata with the configuration:
+//!
+//! - the [`Readers`], including the *generation* of a team key, which is the version of its secret;
+//! - the *settings*: the costs of a key derivation, and the version of a KMS key;
+//! - the *contexts*: values that a KMS binds to the wrapped key.
 
 use std::collections::BTreeSet;
 
@@ -13,6 +21,7 @@ use crate::keys::key_provider::metadata::{Purpose, StoredMetadata};
 use crate::keys::key_provider::{KeyProviders, costs};
 use crate::keys::readers::Readers;
 use crate::keys::recovery;
+use crate::keys::team::contents::Contents;
 use crate::keys::team::error::TeamError;
 use crate::keys::team::{self, Team};
 
@@ -68,19 +77,22 @@ impl Drift {
         Ok(drift)
     }
 
-    /// Compares only the readers.
+    /// Compares only the readers, so `settings` and `contexts` stay empty.
     pub(super) fn of_readers(
         providers: &KeyProviders<'_>,
         address: &Address,
         stored: Readers,
     ) -> Result<Self> {
         let team = providers.blocks.team_behind(address);
-        let new = new_recipients(providers, address, &stored)?;
+        let new = new_metadata_with_recipients(providers, address, &stored)?;
 
         let configured = match team {
             Some(team) => {
                 let team = Team::load(providers, &team)?;
+                // No new key can be created while the `recovery` block has a key that the key file
+                // lacks, so fail as a write would.
                 team::recovery::check_block(providers.config, &team)?;
+                // The chain may combine the team key with `age` blocks, whose recipients count too.
                 team.file
                     .contents
                     .readers()
@@ -113,19 +125,22 @@ impl Drift {
             || !self.contexts.is_empty()
     }
 
-    /// Describes every difference.
+    /// Describes the differences, one in each line.
     pub(crate) fn describe(&self) -> Vec<String> {
         [&self.settings[..], &self.describe_readers(), &self.contexts].concat()
     }
 
     fn describe_readers(&self) -> Vec<String> {
         let Some((stored, current)) = self.stored.generation.zip(self.configured.generation) else {
+            // At least one side has no team key, so all readers are compared directly.
             return describe_recipients(&self.stored, &self.configured);
         };
 
         let mut lines = Vec::new();
         let (members, others) = self.stored.split_team();
         let (configured_members, configured_others) = self.configured.split_team();
+        // A stored generation that is neither the current nor an earlier one is not in the key
+        // file. It gets no line, because the team key refuses to decrypt such data.
         if stored == current {
             for reader in self.stored.unlisted(&self.configured) {
                 lines.push(TeamError::UnlistedReader(reader).to_string());
@@ -148,48 +163,69 @@ impl Drift {
 }
 
 impl KeyProviders<'_> {
-    /// Like [`Readers::changes`], but takes a team's members from its key file. The old metadata lacks
-    /// those who joined after the last write, although they can read the data.
+    /// Describes who gained or lost access when data was rewritten.
+    ///
+    /// This is like [`Readers::changes`], but also consults a team's key file. The old metadata
+    /// lacks the members who joined after the last write, although they could read the data.
     #[doc(hidden)]
     pub fn reader_changes(&self, before: &Readers, after: &Readers) -> Vec<String> {
-        let team = [TargetName::State, TargetName::Plan]
+        let writing_team = [TargetName::State, TargetName::Plan]
             .iter()
             .filter_map(|name| Team::load(self, &self.blocks.team_of(name)?).ok())
             .find(|team| after.generation == Some(team.file.contents.current().reference));
-        let Some((team, old)) = team.zip(before.generation) else {
+        let Some((team, old_generation)) = writing_team.zip(before.generation) else {
             return before.changes(after);
         };
 
         let contents = &team.file.contents;
-        let Some(position) = contents.position(&old) else {
+        let Some(old_position) = contents.position(&old_generation) else {
+            // The data had another team's key, so this file cannot say who could read it.
             let mut lines = vec![format!("changed the team key to {}", team.block.name())];
             lines.extend(before.changes_outside_team(after));
             return lines;
         };
 
-        let mut known = before.clone();
+        // The current members could already read the data, so none is reported as added.
+        let mut could_read = before.clone();
         let (members, _) = after.split_team();
-        known.recipients.extend(members.without(before).recipients);
-        let mut lines = known.changes(after);
+        could_read
+            .recipients
+            .extend(members.without(before).recipients);
 
-        let mut seen: BTreeSet<_> = contents.ids().collect();
-        let listed = before.recipients.iter().chain(&before.recovery);
-        seen.extend(listed.filter_map(|key| key.fingerprint.clone()));
-        for generation in &contents.generations[position + 1..] {
-            for removal in &generation.removed {
-                if seen.insert(removal.id.clone()) {
-                    lines.push(format!("removed {}", sanitize(&removal.name)));
-                }
-            }
-        }
+        let mut lines = could_read.changes(after);
+        lines.extend(describe_unlisted_removals(contents, old_position, before));
         lines
     }
+}
+
+/// Describes the removals since the generation at `position` that a comparison of public keys
+/// misses: those of a provider, and of someone who both joined and left since the last write.
+fn describe_unlisted_removals(
+    contents: &Contents,
+    position: usize,
+    before: &Readers,
+) -> Vec<String> {
+    // Skip whoever is in the team again, and whoever `before` lists, which the comparison covers. A
+    // public key's ID is its fingerprint.
+    let mut skipped_ids: BTreeSet<_> = contents.ids().collect();
+    let listed = before.recipients.iter().chain(&before.recovery);
+    skipped_ids.extend(listed.filter_map(|key| key.fingerprint.clone()));
+
+    let mut lines = Vec::new();
+    for generation in &contents.generations[position + 1..] {
+        for removal in &generation.removed {
+            if skipped_ids.insert(removal.id.clone()) {
+                lines.push(format!("removed {}", sanitize(&removal.name)));
+            }
+        }
+    }
+    lines
 }
 
 /// The metadata of a new key from each block that lists recipients, if the stored key has any
 /// outside a team key. No other block is asked, because this user may lack the permission to create
 /// a KMS key.
-fn new_recipients(
+fn new_metadata_with_recipients(
     providers: &KeyProviders<'_>,
     address: &Address,
     stored: &Readers,
@@ -202,7 +238,8 @@ fn new_recipients(
 
     for block in providers.config.providers_behind(address) {
         let name = providers.config.metadata_key(&block)?;
-        if providers.blocks.is_age(&block) || outside_team.providers.iter().any(|key| key == name) {
+        let had_recipients = outside_team.providers.iter().any(|key| key == name);
+        if providers.blocks.is_age(&block) || had_recipients {
             new.extend(providers.provide(&block, &Purpose::Encrypt)?.metadata);
         }
     }
@@ -211,6 +248,8 @@ fn new_recipients(
 
 fn describe_recipients(stored: &Readers, configured: &Readers) -> Vec<String> {
     let extra = stored.without(configured).labels();
+    // Older metadata only counts its age keys. They then match no configured key, but are not known
+    // to differ either.
     if !extra.is_empty() && !stored.differs_from(configured) {
         return vec!["the metadata does not identify its age recipients".to_owned()];
     }
@@ -233,12 +272,14 @@ pub(crate) fn changed_context(
     metadata: &StoredMetadata,
 ) -> Option<&'static str> {
     let (_, field) = CONTEXTS.iter().find(|(kind, _)| *kind == address.kind())?;
+    // `CONTEXTS` describes the built-in types, and not a component that has taken such a name.
     providers.blocks.registered(address)?;
 
     let key = providers.config.metadata_key(address).ok()?;
     let stored: Value = serde_json::from_str(metadata.get(key)?).ok()?;
     let block = providers.blocks.plain_attributes(address).ok()?;
 
+    // A missing context equals an empty one.
     let is_set = |value: &&Value| ![json!(null), json!(""), json!({})].contains(value);
     (stored.get(field).filter(is_set) != block.get(*field).filter(is_set)).then_some(field)
 }

@@ -1,7 +1,9 @@
-//! Reads the unencrypted parts of an envelope.
+//! Reads what a state or plan shows without a key, for `keyhost state inspect`.
 //!
-//! All of this data is untrusted and unauthenticated. Long strings are truncated, but the caller
-//! must still sanitize them before display.
+//! An encrypted file is an *envelope*: the ciphertext, with the serial, the lineage and the key
+//! providers' metadata beside it. All of this is untrusted and unauthenticated. So the number of
+//! entries and values is limited and long strings are truncated, but the caller must still sanitize
+//! them before display.
 
 use keyhost_policy::limits::Limits;
 use keyhost_secrets::shown_text::cut;
@@ -21,7 +23,7 @@ const MAXIMUM_VALUES: usize = 100;
 
 /// The maximum total size of an envelope's metadata, in bytes, up to which a copy is made to
 /// extract the entries inside `external_data` wrappers.
-const MAXIMUM_UNWRAPPED: u64 = 4 << 20;
+const MAXIMUM_UNWRAPPED_SIZE: u64 = 4 << 20;
 
 /// The information about a file that is available without a key.
 #[derive(Clone, Debug, PartialEq)]
@@ -67,19 +69,29 @@ pub struct Parameters {
     pub more: usize,
 }
 
+/// What to do with the entry [`COMMON_KEY`] in a file where it is keyhost's only wrapper. That is
+/// the entry of a module's own `key_provider "external" "keyhost"` block.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum CommonEntry {
+    /// Show it as it is stored.
+    Shown,
+    /// Treat it as a copy if there are recipients inside it, so that those can be listed.
+    OpenedForRecipients,
+}
+
 impl Inspection {
     /// Inspects a file's contents.
     pub fn of(contents: &Contents) -> Result<Self, EnvelopeError> {
-        Self::read(contents, false)
+        Self::read(contents, CommonEntry::Shown)
     }
 
-    /// Like [`Inspection::of`], but an `external` entry that holds age recipients is replaced
-    /// by the entries inside it.
+    /// Like [`Inspection::of`], but if keyhost's `external` entry holds age recipients, it is
+    /// omitted. If no other entry remains, the entries inside it are shown instead.
     pub fn with_recipients(contents: &Contents) -> Result<Self, EnvelopeError> {
-        Self::read(contents, true)
+        Self::read(contents, CommonEntry::OpenedForRecipients)
     }
 
-    fn read(contents: &Contents, unwraps_recipients: bool) -> Result<Self, EnvelopeError> {
+    fn read(contents: &Contents, common: CommonEntry) -> Result<Self, EnvelopeError> {
         Ok(match contents {
             Contents::Plain(Kind::Plan, _) => Self {
                 kind: Kind::Plan,
@@ -91,18 +103,18 @@ impl Inspection {
                 identity: Some(truncated(&Identity::of_state(plaintext.expose())?)),
                 envelope: None,
             },
-            Contents::Encrypted(envelope) => Self::of_envelope(envelope, unwraps_recipients),
+            Contents::Encrypted(envelope) => Self::of_envelope(envelope, common),
         })
     }
 
-    fn of_envelope(envelope: &Envelope, unwraps_recipients: bool) -> Self {
+    fn of_envelope(envelope: &Envelope, common: CommonEntry) -> Self {
         let size: u64 = envelope
             .metadata
             .values()
             .map(|text| text.len() as u64)
             .sum();
-        let unwrapped = (size <= MAXIMUM_UNWRAPPED).then(|| unwrap(envelope.metadata.clone()));
-        let entries = without_copies(&envelope.metadata, unwrapped.as_ref(), unwraps_recipients);
+        let unwrapped = (size <= MAXIMUM_UNWRAPPED_SIZE).then(|| unwrap(envelope.metadata.clone()));
+        let entries = without_copies(&envelope.metadata, unwrapped.as_ref(), common);
 
         let more = entries.len().saturating_sub(MAXIMUM_ENTRIES);
         let metadata = entries
@@ -130,30 +142,38 @@ impl Inspection {
     }
 }
 
-/// The entries to show. The agent's entries contain the key providers' metadata, which is usually
-/// also stored in other entries. Such copies are hidden.
+/// The entries to show, without keyhost's copies of the providers' metadata.
+///
+/// For `tofu`, keyhost stores all providers' metadata in an `external_data` *wrapper*: under a
+/// [key for the method](is_method_key), and again under [`COMMON_KEY`]. `unwrapped` is the result
+/// of [`unwrap`], which replaces those wrappers by their contents, or `None` above the size limit.
 fn without_copies<'a>(
     stored: &'a StoredMetadata,
     unwrapped: Option<&'a (StoredMetadata, Wrapping)>,
-    unwraps_recipients: bool,
+    common: CommonEntry,
 ) -> Vec<(&'a String, &'a String)> {
-    let inner = unwrapped.map(|(inner, _)| inner);
-    let is_altered = unwrapped.is_some_and(|(_, wrapping)| wrapping.is_altered);
-    let has_recipients =
-        unwraps_recipients && inner.is_some_and(|inner| Readers::of(inner) != Readers::default());
-    let skips_common = has_recipients || stored.keys().any(|key| is_method_key(key));
+    // Copies that disagree are a sign of tampering, so nothing is hidden.
+    if unwrapped.is_some_and(|(_, wrapping)| wrapping.is_altered) {
+        return stored.iter().collect();
+    }
 
-    let is_copy = |key: &str| is_method_key(key) || key == COMMON_KEY && skips_common;
-    // Another program can write an entry under a metadata key that the agent also uses. Such
-    // an entry duplicates nothing, so it is shown.
-    let is_foreign = |key: &str| inner.is_some_and(|inner| inner.contains_key(key));
+    let flattened = unwrapped.map(|(flattened, _)| flattened);
+    let opens_common = common == CommonEntry::OpenedForRecipients
+        && flattened.is_some_and(|metadata| Readers::of(metadata) != Readers::default());
+    let hides_common = opens_common || stored.keys().any(|key| is_method_key(key));
+
+    let has_name_of_copy = |key: &str| is_method_key(key) || (key == COMMON_KEY && hides_common);
+    // Another program can write an entry under such a name. `unwrap` keeps that entry, whereas it
+    // removes keyhost's own.
+    let is_foreign = |key: &str| flattened.is_some_and(|metadata| metadata.contains_key(key));
 
     let entries: Vec<_> = stored
         .iter()
-        .filter(|(key, _)| is_altered || !is_copy(key) || is_foreign(key))
+        .filter(|(key, _)| !has_name_of_copy(key) || is_foreign(key))
         .collect();
+    // A file that `tofu` wrote under `keyhost exec` has only wrappers, so show their contents.
     if entries.is_empty() {
-        return inner.unwrap_or(stored).iter().collect();
+        return flattened.unwrap_or(stored).iter().collect();
     }
     entries
 }
@@ -166,6 +186,8 @@ fn truncated(identity: &Identity) -> Identity {
 }
 
 fn parameters(key: &str, text: &str) -> Result<Parameters, String> {
+    // A key that is wrapped with age grows with its recipients, so `recipients_of` has its own size
+    // limit. Any other entry must be within the default limits for a provider's metadata.
     let recipients = readers::recipients_of(text);
     if recipients.is_none() {
         metadata::check(key, text, &Limits::default()).map_err(|error| error.to_string())?;
@@ -174,10 +196,11 @@ fn parameters(key: &str, text: &str) -> Result<Parameters, String> {
         return Err("not a JSON object".to_owned());
     };
 
-    let mut budget = Budget {
+    let mut budget = ValueBudget {
         remaining: MAXIMUM_VALUES,
         more: 0,
     };
+    // The parsed recipients replace the stored field, and are exempt from the budget.
     if recipients.is_some() {
         fields.remove("recipients");
     }
@@ -193,12 +216,12 @@ fn parameters(key: &str, text: &str) -> Result<Parameters, String> {
 }
 
 /// Counts how many more values may be shown, and how many were omitted.
-struct Budget {
+struct ValueBudget {
     remaining: usize,
     more: usize,
 }
 
-impl Budget {
+impl ValueBudget {
     fn fields(&mut self, fields: Map<String, Value>) -> Map<String, Value> {
         fields
             .into_iter()
@@ -207,7 +230,7 @@ impl Budget {
     }
 
     /// Truncates a value, or omits it if the budget is used up. The recursion is bounded, because
-    /// the metadata's depth has been checked.
+    /// each level of nesting uses up some of the budget.
     fn value(&mut self, value: Value) -> Option<Value> {
         if self.remaining == 0 {
             self.more += 1;
