@@ -1,5 +1,19 @@
-//! The metadata that OpenTofu stores for an `external` provider: the program's own metadata,
-//! wrapped as `{"external_data":…}`.
+//! Converts between each key provider's own metadata and the entries of an encrypted file's `meta`.
+//!
+//! OpenTofu stores the metadata of an `external` provider in a *wrapper*, `{"external_data":…}`.
+//! Under `keyhost exec`, `tofu` gets its keys from keyhost's *agent* through such a provider, so
+//! the real providers' metadata is nested in a wrapper. A file can have these entries:
+//!
+//! | Key | Value | Read by |
+//! |---|---|---|
+//! | A provider's address or alias | Its metadata, *bare* | OpenTofu's built-in provider |
+//! | The same, for another program | That program's metadata, wrapped | That program |
+//! | A *method key*, `….external.keyhost_METHOD` | All providers' metadata, wrapped | The agent |
+//! | `COMMON_KEY`, `….external.keyhost` | The same | The agent, after a method is renamed |
+//!
+//! [`unwrap`] flattens them into one entry for each provider, and records the layout in a
+//! [`Wrapping`]. To decrypt, follow it with `Wrapping::restore`. To rewrite the file with new
+//! metadata in the same layout, call `Wrapping::with_external` and then `Wrapping::wrap`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,12 +28,12 @@ use crate::keys::key_provider::metadata::StoredMetadata;
 /// The version of [`ExternalData`].
 pub(super) const FORMAT_VERSION: u64 = 1;
 
-/// The total size of the keyhost metadata that is parsed from `external_data` wrappers, in bytes.
+/// The maximum total size of the keyhost metadata that is parsed from wrappers, in bytes.
 /// It bounds memory use, because small JSON values take many times the memory of their source once
 /// parsed.
 const MAXIMUM_WRAPPED_SIZE: usize = 1 << 20;
 
-/// The number of `external_data` wrappers whose keyhost metadata is parsed.
+/// The maximum number of wrappers whose keyhost metadata is parsed.
 const MAXIMUM_WRAPPED_ENTRIES: usize = 100;
 
 /// The metadata that keyhost returns to OpenTofu. Each provider's metadata is a string, so that
@@ -38,7 +52,7 @@ pub(super) fn wrapped(metadata: &StoredMetadata) -> Value {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Stored<T> {
+struct Wrapper<T> {
     external_data: T,
 }
 
@@ -48,10 +62,11 @@ struct Stored<T> {
 pub struct Wrapping {
     /// The entries that wrap keyhost's metadata, each with the metadata keys inside it.
     keyhost: Vec<(String, BTreeSet<String>)>,
-    /// The entries of other external programs.
+    /// The other wrapped entries: those of other programs, and any of keyhost's that is over a
+    /// limit or has another format version.
     others: BTreeSet<String>,
-    /// The entries of OpenTofu's built-in providers.
-    unwrapped: BTreeSet<String>,
+    /// The entries without a wrapper.
+    bare: BTreeSet<String>,
     /// Whether copies of a provider's metadata differ, so that some clients can decrypt the file
     /// and others cannot. Also set if the limit on wrapped entries is reached.
     pub(crate) is_altered: bool,
@@ -61,37 +76,25 @@ pub struct Wrapping {
 pub fn unwrap(stored: StoredMetadata) -> (StoredMetadata, Wrapping) {
     let mut wrapping = Wrapping::default();
     let mut metadata = StoredMetadata::new();
-    let mut inner = StoredMetadata::new();
-    let mut remaining_bytes = MAXIMUM_WRAPPED_SIZE;
-    let mut counted = BTreeSet::new();
+    let mut nested = StoredMetadata::new();
+    let mut budget = ParseBudget::default();
 
     for (key, text) in stored {
-        let Ok(Stored { external_data }) = serde_json::from_str::<Stored<&RawValue>>(&text) else {
-            wrapping.unwrapped.insert(key.clone());
+        let Ok(Wrapper { external_data }) = serde_json::from_str::<Wrapper<&RawValue>>(&text)
+        else {
+            wrapping.bare.insert(key.clone());
             metadata.insert(key, text);
             continue;
         };
 
-        // Identical copies count only once towards the size limit.
-        let digest = Digest::of(external_data.get().as_bytes());
-        let length = if counted.contains(&digest) {
-            0
-        } else {
-            external_data.get().len()
-        };
-
-        if length <= remaining_bytes
-            && wrapping.keyhost.len() < MAXIMUM_WRAPPED_ENTRIES
-            && let Ok(data) = serde_json::from_str::<ExternalData>(external_data.get())
-            && data.format_version == FORMAT_VERSION
+        if wrapping.keyhost.len() < MAXIMUM_WRAPPED_ENTRIES
+            && let Some(data) = budget.parse(external_data.get())
         {
-            remaining_bytes -= length;
-            counted.insert(digest);
             let keys = data.metadata.keys().cloned().collect();
             wrapping.keyhost.push((key, keys));
             for (key, text) in data.metadata {
-                wrapping.is_altered |= inner.get(&key).is_some_and(|other| *other != text);
-                inner.insert(key, text);
+                wrapping.is_altered |= nested.get(&key).is_some_and(|other| *other != text);
+                nested.insert(key, text);
             }
         } else {
             wrapping.others.insert(key.clone());
@@ -100,21 +103,49 @@ pub fn unwrap(stored: StoredMetadata) -> (StoredMetadata, Wrapping) {
     }
 
     if wrapping.keyhost.len() == MAXIMUM_WRAPPED_ENTRIES {
-        // No legitimate file has this many entries, so forget them all: they are not restored when
-        // the file is rewritten.
+        // No legitimate file has this many entries, so forget the layout, or a rewrite would keep
+        // them all. `with_external` adds the configured `external` providers again.
         wrapping = Wrapping {
             is_altered: true,
             ..Wrapping::default()
         };
     }
 
-    for (key, text) in inner {
-        wrapping.is_altered |= metadata
-            .get(&key)
-            .is_some_and(|unwrapped| *unwrapped != text);
+    // An entry that is directly in `meta` wins over a nested copy.
+    for (key, text) in nested {
+        wrapping.is_altered |= metadata.get(&key).is_some_and(|direct| *direct != text);
         metadata.entry(key).or_insert(text);
     }
     (metadata, wrapping)
+}
+
+/// Enforces [`MAXIMUM_WRAPPED_SIZE`] across the wrappers of one file.
+#[derive(Default)]
+struct ParseBudget {
+    used_bytes: usize,
+    /// The contents parsed so far. Identical copies count only once.
+    counted: BTreeSet<Digest>,
+}
+
+impl ParseBudget {
+    /// Parses a wrapper's contents, if they fit the budget and are in keyhost's current format.
+    fn parse(&mut self, text: &str) -> Option<ExternalData> {
+        let digest = Digest::of(text.as_bytes());
+        let is_counted = self.counted.contains(&digest);
+        let cost = if is_counted { 0 } else { text.len() };
+        if self.used_bytes + cost > MAXIMUM_WRAPPED_SIZE {
+            return None;
+        }
+
+        let data: ExternalData = serde_json::from_str(text).ok()?;
+        if data.format_version != FORMAT_VERSION {
+            return None;
+        }
+
+        self.used_bytes += cost;
+        self.counted.insert(digest);
+        Some(data)
+    }
 }
 
 impl Wrapping {
@@ -142,30 +173,41 @@ impl Wrapping {
         }
     }
 
-    /// Makes [`Wrapping::wrap`] store the entries of `external` providers as OpenTofu does.
+    /// Makes [`Wrapping::wrap`] store the entries of the configured `external` providers as
+    /// OpenTofu does: each has its own metadata in a wrapper, even if its program is keyhost.
     pub(crate) fn with_external(mut self, external: Vec<String>) -> Self {
         self.keyhost.retain(|(name, _)| !external.contains(name));
         self.others.extend(external);
         self
     }
 
-    /// Whether the agent, which reads the entry `agent_key`, can find the metadata of `provider`.
-    /// Returns `false` if only other clients can find it.
+    /// Returns `false` if other clients can find the metadata of `provider`, but the agent cannot.
+    /// `agent_key` is the method key of the method that decrypted the file.
+    ///
+    /// Whoever can write the file could cause that, by altering only the agent's entry. So can
+    /// renaming the method.
     pub(crate) fn agent_finds_metadata(&self, agent_key: &str, provider: &str) -> bool {
-        let is_unwrapped = self.unwrapped.contains(provider);
+        let has_bare_entry = self.bare.contains(provider);
+
+        // The agent's entry must have the provider's metadata if other clients have it.
         if let Some((_, keys)) = self.keyhost.iter().find(|(key, _)| key == agent_key) {
-            return keys.contains(provider) || !is_unwrapped;
+            return keys.contains(provider) || !has_bare_entry;
         }
 
-        // After a method is renamed, the agent finds the metadata only if there is a copy under
-        // `COMMON_KEY`.
-        let has_copy = self
+        // Something other than keyhost's metadata has taken the place of the agent's entry.
+        let is_replaced = self.others.contains(agent_key) || self.bare.contains(agent_key);
+        if is_replaced && has_bare_entry {
+            return false;
+        }
+
+        // Another method key shows that the method was renamed, and the agent then needs the copy
+        // under `COMMON_KEY`. A file with no method key, as OpenTofu's own providers write, passes.
+        let was_renamed = self.keyhost.iter().any(|(key, _)| is_method_key(key));
+        let has_common_copy = self
             .keyhost
             .iter()
             .any(|(key, keys)| key == COMMON_KEY && !keys.is_empty());
-        let was_renamed = !has_copy && self.keyhost.iter().any(|(key, _)| is_method_key(key));
-        let is_replaced = self.others.contains(agent_key) || self.unwrapped.contains(agent_key);
-        !(was_renamed || is_unwrapped && is_replaced)
+        !was_renamed || has_common_copy
     }
 
     /// Returns the entries to store, so that every client finds the new metadata. OpenTofu's
