@@ -210,8 +210,9 @@ impl<'a> Credentials<'a> {
     /// plugin contract. `from` is the name of the legacy helper's `component` block.
     ///
     /// `key` selects the old key provider, and trusts it even if its stored metadata is weak. The
-    /// result for a host is `false` if it already has a newer token, which is kept. A token that
-    /// fails to migrate stays in the legacy bucket.
+    /// result for a host is `false` if it already has a newer token, which is kept, or if its
+    /// legacy token has disappeared meanwhile. A token that fails to migrate stays in the legacy
+    /// bucket.
     ///
     /// # Errors
     /// [`Error`] if the store or an old key is unavailable.

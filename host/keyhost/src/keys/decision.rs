@@ -1,5 +1,13 @@
 //! Decides which key writes a target, which keys read it, and whether it may be unencrypted.
 //!
+//! A *target* is the state, the plan or a remote state. Its readers come from three places:
+//!
+//! 1. The methods that the module's own configuration lists for it.
+//! 2. The methods of *relatives*, such as a parent directory's configuration. A module that has
+//!    just got its own key can then still read its state. But whoever has a relative's key can
+//!    forge that state, so a team key or `enforced = true` shuts relatives out.
+//! 3. The method that `--migrate-from` or `--migrate-to` names.
+//!
 //! The agent, the generated encryption settings, `status` and `retire` all ask [`decide`], so that
 //! the checks examine exactly the keys that decryption tries. `TABLE` in this module's tests lists
 //! the cases.
@@ -18,7 +26,8 @@ use super::migration::{Migration, OtherMethod};
 pub(crate) struct Circumstances<'a> {
     /// The other configurations that may have encrypted the data, nearest first.
     pub(crate) relatives: &'a [Relative<'a>],
-    /// Whether the module is a Terragrunt dependency whose own configuration is unknown.
+    /// Whether the module is a Terragrunt dependency whose own configuration is unknown. The
+    /// relatives are then the candidates for that configuration.
     pub(crate) is_dependency: bool,
     /// Whether a saved plan may belong to another backend location. Only decryption with this
     /// location's own key proves that it does not.
@@ -42,7 +51,7 @@ pub(crate) enum Key {
     Own(NamedMethod),
     /// A method of the relative at this position.
     Relative(usize, NamedMethod),
-    /// A method that no configuration names.
+    /// A method that no configuration names: that of a migration, or implied plaintext.
     Other(OtherMethod),
 }
 
@@ -50,7 +59,7 @@ pub(crate) enum Key {
 #[derive(Clone, Debug)]
 pub(crate) struct Decision {
     /// The keys that read, in the order in which they are tried. The first one also writes, unless
-    /// the target is a remote state.
+    /// the target is a remote state. The list is never empty.
     pub(crate) readers: Vec<Key>,
     /// Whether the methods come from a target that is `enforced`.
     pub(crate) enforced: bool,
@@ -67,70 +76,45 @@ pub(crate) struct Decision {
 pub(crate) fn decide(
     providers: &KeyProviders<'_>,
     name: &TargetName,
-    unit: &Circumstances<'_>,
+    circumstances: &Circumstances<'_>,
     migration: &Migration,
 ) -> Result<Decision, ConfigError> {
-    let mut decision = configured(providers, name, unit.needs_key)?;
-    if !unit.may_be_elsewhere {
-        add_relatives(&mut decision, providers, name, unit, migration);
+    let mut decision = decide_alone(providers, name, circumstances.needs_key)?;
+    if !circumstances.may_be_elsewhere {
+        add_relatives(&mut decision, providers, name, circumstances, migration);
     }
 
-    match (migration, name) {
-        (Migration::To(_), TargetName::Plan) => {
+    let is_plan = *name == TargetName::Plan;
+    match migration {
+        // `--migrate-from parent` only admits relatives, which is done above.
+        Migration::None | Migration::From(OtherMethod::Parent) => {}
+        // Any other migration moves states. `--migrate-from` leaves the keys of plans as they are,
+        // and `--migrate-to` leaves plans unencrypted, whichever method it names.
+        Migration::From(_) if is_plan => {}
+        Migration::To(_) if is_plan => {
             decision.readers = vec![Key::Other(OtherMethod::Unencrypted)];
         }
-        (Migration::None | Migration::From(OtherMethod::Parent), _) | (_, TargetName::Plan) => {}
-        (Migration::From(method), _) => decision.readers.push(Key::Other(method.clone())),
-        (Migration::To(method), _) => decision.readers.insert(0, Key::Other(method.clone())),
+        Migration::From(method) => decision.readers.push(Key::Other(method.clone())),
+        Migration::To(method) => decision.readers.insert(0, Key::Other(method.clone())),
     }
     Ok(decision)
 }
 
-/// Adds the keys of the relatives that may read the target, and records the others as excluded.
-fn add_relatives(
-    decision: &mut Decision,
-    providers: &KeyProviders<'_>,
-    name: &TargetName,
-    unit: &Circumstances<'_>,
-    migration: &Migration,
-) {
-    // Outsiders can forge data for a parent's key if it is, say, a list of public keys. An earlier
-    // load of a team's configuration may still accept a retired generation.
-    let uses_team = decision.team.is_some() || has_team(providers);
-
-    for (position, relative) in unit.relatives.iter().enumerate() {
-        let is_admitted = if matches!(migration, Migration::From(OtherMethod::Parent)) {
-            true
-        } else if uses_team {
-            unit.is_dependency && !relative.is_own && has_team(relative.providers)
-        } else {
-            !decision.enforced || unit.is_dependency
-        };
-
-        if !is_admitted {
-            decision.excluded.push(position);
-        } else if let Ok(theirs) = configured(relative.providers, name, true) {
-            let ciphers = theirs
-                .own()
-                .filter(|named| matches!(named.method, Method::AesGcm { .. }))
-                .map(|named| Key::Relative(position, named.clone()));
-            decision.readers.extend(ciphers);
-        }
-    }
-}
-
-/// The decision from one configuration alone.
-fn configured(
+/// The decision from one configuration, without relatives or a migration.
+fn decide_alone(
     providers: &KeyProviders<'_>,
     name: &TargetName,
     needs_key: bool,
 ) -> Result<Decision, ConfigError> {
     let config = providers.config;
-    let is_remote = matches!(name, TargetName::Remote(_));
     let has_block = config.has_target(name);
+    let is_undeclared_remote = matches!(name, TargetName::Remote(_)) && !has_block;
+
+    // A target without a block borrows the `state` block: always if it needs a key, and for a
+    // remote state if there is such a block.
     let target = if has_block {
         Some(config.target(name)?)
-    } else if needs_key || is_remote && config.has_target(&TargetName::State) {
+    } else if needs_key || (is_undeclared_remote && config.has_target(&TargetName::State)) {
         Some(config.target(&TargetName::State)?)
     } else {
         None
@@ -142,8 +126,9 @@ fn configured(
         .first()
         .and_then(|method| providers.blocks.team_of_method(method));
 
-    // Without a block, OpenTofu reads unencrypted remote states. Only a team key changes that.
-    let is_plaintext_implied = methods.is_empty() || is_remote && !has_block && team.is_none();
+    // OpenTofu reads a remote state unencrypted if no block names it, and so does keyhost. The
+    // exception is a team key, which prevents forgery only if all other data is rejected.
+    let is_plaintext_implied = methods.is_empty() || (is_undeclared_remote && team.is_none());
     let mut readers: Vec<_> = methods.into_iter().map(Key::Own).collect();
     if is_plaintext_implied {
         readers.push(Key::Other(OtherMethod::Unencrypted));
@@ -157,6 +142,52 @@ fn configured(
     })
 }
 
+/// Adds the keys of the relatives that may read the target, and records the others as excluded.
+fn add_relatives(
+    decision: &mut Decision,
+    providers: &KeyProviders<'_>,
+    name: &TargetName,
+    circumstances: &Circumstances<'_>,
+    migration: &Migration,
+) {
+    let uses_team = decision.team.is_some() || has_team(providers);
+
+    for (position, relative) in circumstances.relatives.iter().enumerate() {
+        let is_admitted = if matches!(migration, Migration::From(OtherMethod::Parent)) {
+            true
+        } else if !circumstances.is_dependency {
+            !uses_team && !decision.enforced
+        } else if uses_team {
+            // A team's dependency must have a team key too, because outsiders can forge data for,
+            // say, a list of public keys. An earlier load of the team's own configuration does not
+            // count, because it may still accept a retired generation.
+            !relative.is_own && has_team(relative.providers)
+        } else {
+            // Any relative may be the dependency's real configuration, even under `enforced`.
+            true
+        };
+        if !is_admitted {
+            decision.excluded.push(position);
+            continue;
+        }
+
+        // A relative with no block for this target offers the keys of its `state` block. An invalid
+        // one offers none. It is not recorded as excluded, because admitting it would not help.
+        let needs_key = true;
+        let Ok(theirs) = decide_alone(relative.providers, name, needs_key) else {
+            continue;
+        };
+
+        // A relative lends only `aes_gcm` keys, so it never makes the module accept plaintext.
+        let ciphers = theirs
+            .own()
+            .filter(|named| matches!(named.method, Method::AesGcm { .. }))
+            .map(|named| Key::Relative(position, named.clone()));
+        decision.readers.extend(ciphers);
+    }
+}
+
+/// Whether a configuration encrypts its states with a team key.
 fn has_team(providers: &KeyProviders<'_>) -> bool {
     providers.blocks.team_of(&TargetName::State).is_some()
 }

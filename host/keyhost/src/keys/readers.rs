@@ -1,4 +1,10 @@
-//! Determines from a state's metadata who can decrypt it.
+//! Determines from a state's metadata who can decrypt it, and compares such lists of *readers*.
+//!
+//! Only a data key that is wrapped with age shows its readers. Two kinds of entry hold one:
+//!
+//! - The entry of an `age` provider lists that provider's *recipients*.
+//! - The *recovery entry*, [`RECOVERY_KEY`], lists the *recovery keys*. With a team key, it first
+//!   lists the *members* that have a public key, so that they can decrypt without keyhost.
 //!
 //! Metadata is unauthenticated. Use this module for reports, never to choose recipients.
 
@@ -17,8 +23,12 @@ use super::team::trace::Trace;
 
 pub use keyhost_native::Recipient;
 
-/// The name of the metadata entry that holds the data key, encrypted to the recovery recipients.
+/// The name of the metadata entry that holds the data key, encrypted to the recovery recipients
+/// and to the public keys of a team's members.
 pub const RECOVERY_KEY: &str = "keyhost.recovery";
+
+/// Stands for the provider of a team's member, whose public key is listed in the recovery entry.
+const TEAM: &str = RECOVERY_KEY;
 
 /// The maximum number of metadata entries whose recipients are collected. This bounds the output
 /// that untrusted metadata can cause.
@@ -38,11 +48,13 @@ pub struct Readers {
     /// The generation of a team key. The team's key file determines who else can read the data.
     #[serde(skip)]
     pub(crate) generation: Option<GenerationRef>,
-    /// The members of a team key that are key providers.
+    /// The members of a team key that are key providers, and so have no public key to list.
     #[serde(skip)]
     pub(crate) team_providers: Vec<Trace>,
-    /// For each of `recipients`, the metadata key of its provider. A missing entry stands for a
-    /// member of a team key.
+    /// For each of `recipients`, the metadata key of its provider, or [`TEAM`].
+    ///
+    /// This list may be shorter: code that takes members from a key file appends them only to
+    /// `recipients`, and they count as [`TEAM`]. Removing or reordering `recipients` is not safe.
     #[serde(skip)]
     pub(crate) providers: Vec<String>,
     /// Whether labels name each recipient's provider, because there are several.
@@ -50,7 +62,7 @@ pub struct Readers {
     pub(crate) names_providers: bool,
 }
 
-/// The names of the providers do not count.
+/// Compares the public keys and the generation, but neither `providers` nor `team_providers`.
 impl PartialEq for Readers {
     fn eq(&self, other: &Self) -> bool {
         self.recipients == other.recipients
@@ -73,9 +85,10 @@ impl Readers {
         let entries = metadata
             .iter()
             .filter_map(|(key, text)| Some((key, parse(text)?)));
-        for (key, (mut found, members)) in entries.take(MAXIMUM_ENTRIES) {
+        for (key, (mut found, member_count)) in entries.take(MAXIMUM_ENTRIES) {
             if key == RECOVERY_KEY {
-                readers.recovery = found.split_off(members.min(found.len()));
+                // The members come first. Their count is untrusted, and may be too high.
+                readers.recovery = found.split_off(member_count.min(found.len()));
             }
             readers.extend(key, found);
         }
@@ -93,8 +106,9 @@ impl Readers {
 
     /// Adds the recipients of the provider whose metadata has the name `provider`.
     fn extend(&mut self, provider: &str, recipients: impl IntoIterator<Item = Recipient>) {
+        // Fill in any members that were appended directly, so that the two lists line up.
         self.providers
-            .resize(self.recipients.len(), RECOVERY_KEY.to_owned());
+            .resize(self.recipients.len(), TEAM.to_owned());
         self.recipients.extend(recipients);
         self.providers
             .resize(self.recipients.len(), provider.to_owned());
@@ -105,7 +119,7 @@ impl Readers {
         self.providers
             .iter()
             .map(String::as_str)
-            .chain(iter::repeat(RECOVERY_KEY))
+            .chain(iter::repeat(TEAM))
             .zip(&self.recipients)
     }
 
@@ -114,14 +128,15 @@ impl Readers {
         self.by_provider().map(|(provider, _)| provider).collect()
     }
 
-    /// Separates the readers that a team key file lists from the recipients of `age` providers.
+    /// Returns the members and recovery keys, and then the recipients of `age` providers. Neither
+    /// part has a generation. One key can have both, as when `xor` combines a team key with `age`.
     pub(crate) fn split_team(&self) -> (Self, Self) {
         let mut team = Self::default();
         let mut others = Self::default();
         team.recovery.clone_from(&self.recovery);
 
         for (provider, recipient) in self.by_provider() {
-            let part = if provider == RECOVERY_KEY {
+            let part = if provider == TEAM {
                 &mut team
             } else {
                 &mut others
@@ -132,7 +147,7 @@ impl Readers {
     }
 
     /// Describes the members and recovery keys of a team key that `listed` lacks, although it has
-    /// the same generation.
+    /// the same generation. Someone who was added on an unmerged branch shows up this way.
     pub(crate) fn unlisted(&self, listed: &Self) -> Vec<String> {
         if self.generation != listed.generation {
             return Vec::new();
@@ -164,6 +179,7 @@ impl Readers {
         let ours = self.provider_keys();
         let theirs = other.provider_keys();
         // Providers that only one side has are paired, so that a new name alone changes nothing.
+        // The metadata does not record renames, so several are paired in alphabetical order.
         let renamed: BTreeMap<_, _> = ours
             .difference(&theirs)
             .zip(theirs.difference(&ours))
@@ -204,7 +220,7 @@ impl Readers {
     /// Describes each reader, such as `member bob (ssh-ed25519 SHA256:…)`.
     pub fn labels(&self) -> Vec<String> {
         let recipients = self.by_provider().map(|(provider, recipient)| {
-            if self.names_providers && provider != RECOVERY_KEY {
+            if self.names_providers && provider != TEAM {
                 format!("recipient {recipient} of {}", sanitize(provider))
             } else {
                 format!("{} {recipient}", role(provider))
@@ -238,9 +254,10 @@ impl Readers {
     }
 
     /// Whether `new` is known to have different readers. Older metadata records only how many age
-    /// keys it has, so those are compared by count. If both sides have a team key, its
-    /// members differ only if the generations do.
+    /// keys it has, so those are compared by count.
     pub fn differs_from(&self, new: &Self) -> bool {
+        // Whoever joins a team can read all data of its current generation, and whoever leaves
+        // starts a new one. So the generations are compared, and not the members.
         if let Some(old) = self.generation
             && let Some(current) = new.generation
         {
@@ -251,16 +268,10 @@ impl Readers {
 
         let removed = self.without(new);
         let added = new.without(self);
-        let may_be_same = removed.recipients.len() == added.recipients.len()
-            && removed
-                .recipients
-                .iter()
-                .all(|recipient| recipient.fingerprint.is_none())
-            && added
-                .recipients
-                .iter()
-                .all(|recipient| !recipient.key.starts_with("ssh-"));
-        !(may_be_same && removed.recovery.is_empty() && added.recovery.is_empty())
+        if !removed.recovery.is_empty() || !added.recovery.is_empty() {
+            return true;
+        }
+        !may_be_same_keys(&removed.recipients, &added.recipients)
     }
 
     /// One line for each reader that `new` adds or removes.
@@ -282,10 +293,11 @@ impl Readers {
         added.chain(removed).collect()
     }
 
-    /// Like [`Self::changes`], without the members of a team key that both have. That key itself
+    /// Like [`Self::changes`], but ignores the members and recovery keys if both sides have a team
+    /// key. An old checkout cannot bring a member back unnoticed, because the team key itself
     /// refuses a state that is newer than its key file.
     pub(crate) fn changes_outside_team(&self, new: &Self) -> Vec<String> {
-        if self.generation.and(new.generation).is_none() {
+        if self.generation.is_none() || new.generation.is_none() {
             return self.changes(new);
         }
 
@@ -295,10 +307,21 @@ impl Readers {
     }
 }
 
+/// Whether the recipients that seem to be removed may be those that seem to be added. That is also
+/// true if there are none.
+///
+/// Older metadata has only the age header, where a recipient has no fingerprint and an age key is
+/// anonymous. Such a recipient may be any age key, but no SSH key, which the header identifies.
+fn may_be_same_keys(removed: &[Recipient], added: &[Recipient]) -> bool {
+    removed.len() == added.len()
+        && removed.iter().all(|old| old.fingerprint.is_none())
+        && added.iter().all(|new| !new.key.starts_with("ssh-"))
+}
+
 /// The word for a reader whose provider has this metadata key.
 fn role(provider: &str) -> &'static str {
     match provider {
-        RECOVERY_KEY => "member",
+        TEAM => "member",
         _ => "recipient",
     }
 }

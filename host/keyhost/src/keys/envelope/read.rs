@@ -22,7 +22,8 @@ use super::{
 use crate::keys::key_provider::metadata::StoredMetadata;
 
 /// The maximum size of a value that is copied out of the file, in bytes: the metadata, or a string
-/// with escapes. OpenTofu writes far smaller ones.
+/// with escapes. OpenTofu writes far smaller ones. For `encrypted_data`, the parser has already
+/// unescaped the string into its own buffer, so the limit prevents only a second copy.
 const MAXIMUM_COPY_SIZE: usize = 16 << 20;
 
 /// The first bytes of a file that git-crypt has encrypted.
