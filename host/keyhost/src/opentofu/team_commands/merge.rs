@@ -1,5 +1,12 @@
-//! Merges two versions of a key file. `plan` decides the result, and this module carries it out
-//! with the user's credentials, or refuses.
+//! `keyhost team merge`, which merges two versions of a key file because Git cannot.
+//!
+//! [`Plan`] decides the result from the two files alone. This module carries it out with the user's
+//! credentials. It may refuse, but it never changes who is in the result.
+//!
+//! A *generation* is one version of the team's secret, and a member's *entry* is the current secret
+//! encrypted for that member. A member is a public key or a key provider, such as a passphrase. If
+//! the plan needs a new generation, every member gets a new entry. Otherwise the later version's
+//! generation stays current, and only the members who lack its secret get one.
 
 mod generations;
 pub(super) mod plan;
@@ -18,6 +25,10 @@ use crate::keys::team::file::KeyFile;
 use crate::keys::team::member::Member;
 use plan::Plan;
 
+/// The stages of Git's index that hold the two sides of a conflict.
+const OUR_STAGE: u8 = 2;
+const THEIR_STAGE: u8 = 3;
+
 impl TeamKey<'_> {
     /// Merges another version into the file, and starts a generation if the result needs one.
     /// `other` has that version's contents and its name for messages. With `None`, both versions
@@ -33,7 +44,10 @@ impl TeamKey<'_> {
                 self.read(&lock).map_err(with_conflict_help)?,
                 KeyFile::parse(bytes, name)?,
             ),
-            None => (self.staged(2, "our")?, self.staged(3, "their")?),
+            None => (
+                self.staged(OUR_STAGE, "our")?,
+                self.staged(THEIR_STAGE, "their")?,
+            ),
         };
 
         // Anyone can create a file that these members can unlock, so require a shared history.
@@ -50,41 +64,41 @@ impl TeamKey<'_> {
         let draft = self.carry_out(&plan, [&ours, &theirs], confirm)?;
         let mut outcome = outcome(&ours, &theirs, &plan, &draft.contents);
 
-        let is_ours = changes::describe(&ours.contents, &draft.contents).is_empty()
+        // During a conflict, the file on disk is not `ours`, so it has to be written in any case.
+        let is_conflict = other.is_none();
+        let equals_ours = changes::describe(&ours.contents, &draft.contents).is_empty()
             && ours.contents.generations == draft.contents.generations;
-        if other.is_none() || !is_ours {
-            outcome.warnings = self.write(&lock, &[&ours.contents, &theirs.contents], &draft)?;
-            if outcome.changes.is_empty() {
+        if equals_ours && !is_conflict {
+            // There may still be lines about what `theirs` gains or loses.
+            if !outcome.changes.is_empty() {
                 outcome
                     .changes
-                    .push("both versions have the same keys".to_owned());
+                    .insert(0, format!("{} needs no change", ours.name));
             }
-        } else if !outcome.changes.is_empty() {
+            return Ok(outcome);
+        }
+
+        outcome.warnings = self.write(&lock, &[&ours.contents, &theirs.contents], &draft)?;
+        // An outcome without changes would tell the caller that nothing was written.
+        if outcome.changes.is_empty() {
             outcome
                 .changes
-                .insert(0, format!("{} needs no change", ours.name));
+                .push("both versions have the same keys".to_owned());
         }
         Ok(outcome)
     }
 
+    /// Builds the merged file. Each check comes before a secret is encrypted for anyone.
     fn carry_out(&self, plan: &Plan, sides: [&KeyFile; 2], confirm: Confirm<'_>) -> Result<Draft> {
         let mut draft = self.draft_of(plan, sides)?;
         self.check_limits(&draft.contents)?;
-
-        for entry in &plan.undecided {
-            if let Some(cause) = self.mismatch(entry, &draft.secrets) {
-                let side = if has_entry(&sides[0].contents, entry) {
-                    sides[0]
-                } else {
-                    sides[1]
-                };
-                return Err(undecided(entry, &side.name, cause));
-            }
-        }
+        self.check_undecided(plan, &draft, sides)?;
+        // A key that a `recovery` block lists must stay in the file.
         self.check_recovery_blocks(&sides.map(|side| &side.contents), &draft.contents)?;
 
         match &plan.new_generation {
             Some(removed) => {
+                // As in `team remove`, a member who leaves must not learn the new secret.
                 let departure = self.departure(&plan.leaving, &draft.contents, confirm)?;
                 self.check_receivers(plan.contents.members.iter(), &draft, sides)?;
                 departure.start_generation(&mut draft, removed.clone())?;
@@ -94,10 +108,32 @@ impl TeamKey<'_> {
         Ok(draft)
     }
 
+    /// The versions may have different entries for a provider, and not show which is newer. If this
+    /// user's key for the provider decrypts both, they have the same key, and either will do.
+    fn check_undecided(
+        &self,
+        plan: &Plan,
+        draft: &Draft,
+        [ours, theirs]: [&KeyFile; 2],
+    ) -> Result<()> {
+        for entry in &plan.undecided {
+            if let Some(cause) = self.mismatch(entry, &draft.secrets) {
+                let side = if has_entry(&ours.contents, entry) {
+                    ours
+                } else {
+                    theirs
+                };
+                return Err(undecided(entry, &side.name, cause));
+            }
+        }
+        Ok(())
+    }
+
     /// The planned contents, with each generation's secret from a version that has it.
     fn draft_of(&self, plan: &Plan, [ours, theirs]: [&KeyFile; 2]) -> Result<Draft> {
         let (one, two) = self.unlock_both(ours, theirs)?;
 
+        // Each planned generation comes from one of the versions, so none is filtered out.
         let secrets = plan.contents.generations.iter().filter_map(|generation| {
             let find = |side: &Draft| {
                 Some(side.secrets[side.contents.position(&generation.reference)?].clone())
@@ -110,7 +146,8 @@ impl TeamKey<'_> {
         })
     }
 
-    /// Gives the current secret to the members that only an ancestor lists.
+    /// Gives the current secret to the members who lack it, such as one that a branch added while
+    /// the other branch started a generation.
     fn share_current_secret(
         &self,
         draft: &mut Draft,
@@ -131,6 +168,7 @@ impl TeamKey<'_> {
             .iter()
             .filter(|member| lacks_secret(member))
             .collect();
+        // A member who leaves could get the secret through a provider that joins, such as a KMS.
         confirm_revoked(&plan.leaving, &joining, confirm)?;
         self.check_receivers(joining.into_iter(), draft, sides)?;
 
@@ -143,8 +181,9 @@ impl TeamKey<'_> {
         Ok(())
     }
 
-    /// Refuses if the user's credentials do not fit a provider that gets a new secret. The usual
-    /// advice is to add it again, which cannot be done in a conflict, and may restore an old key.
+    /// Refuses if this user's configuration does not fit the entry of a provider that gets a new
+    /// secret. Starting a generation checks that too, but advises adding the provider again, which
+    /// cannot be done in a conflict, and may restore an old key.
     fn check_receivers<'a>(
         &self,
         mut members: impl Iterator<Item = &'a Member>,
@@ -160,10 +199,11 @@ impl TeamKey<'_> {
         let one = &one.contents;
         let two = &two.contents;
         let removals = [one.removals_since(two), two.removals_since(one)].concat();
-        let help = if removals
+        // Replacing a provider's key is recorded as a removal of that provider.
+        let is_replaced = removals
             .iter()
-            .any(|(_, removal)| removal.id == member.holder.id())
-        {
+            .any(|(_, removal)| removal.id == member.holder.id());
+        let help = if is_replaced {
             "one version has replaced its passphrase or key; merge with the new one, and with that version's configuration"
         } else {
             "merge with its current passphrase or credentials; if it has changed or is gone, first add or remove it on each branch that lists it"
@@ -179,6 +219,7 @@ impl TeamKey<'_> {
     /// Unlocks both versions. If one is an ancestor of the other, the descendant already has its
     /// secret, so this user need not be a member of the ancestor.
     fn unlock_both(&self, ours: &KeyFile, theirs: &KeyFile) -> Result<(Draft, Draft)> {
+        // `file` is an ancestor of a version that has its current generation.
         let ancestor_position =
             |file: &KeyFile, of: &Contents| of.position(&file.contents.current().reference);
         let open = |file: &KeyFile, known: &Draft| match ancestor_position(file, &known.contents) {
@@ -189,13 +230,14 @@ impl TeamKey<'_> {
             }),
         };
 
+        // `theirs` has a generation that ours lacks, so it needs this user's credentials.
         if ancestor_position(theirs, &ours.contents).is_none() {
             let two = self.draft(theirs)?;
             return Ok((open(ours, &two)?, two));
         }
 
-        // If both versions have the same current generation, this user may be a member of only one.
-        // So try theirs if ours cannot be unlocked.
+        // Otherwise ours opens both. But if they have the same current generation, this user may be
+        // a member of only theirs, which then opens ours.
         let one = self.draft(ours).or_else(|error| match self.draft(theirs) {
             Ok(two) if ancestor_position(ours, &two.contents).is_some() => open(ours, &two),
             _ => Err(error),
@@ -208,8 +250,7 @@ impl TeamKey<'_> {
     fn staged(&self, stage: u8, side: &str) -> Result<KeyFile> {
         let name = self.block.name();
 
-        // Refuse during `git revert`, because merging would keep the member whose addition is being
-        // reverted.
+        // During `git revert`, a merge would keep the member whose addition is being reverted.
         if git::is_reverting(self.path()) {
             return Err(refused(message!(
                 "a revert cannot undo a change of {name}",
@@ -248,6 +289,8 @@ fn with_conflict_help(error: Error) -> Error {
     }
 }
 
+/// Whether a version has this very entry. `secret` is the ciphertext, which tells apart two entries
+/// for the same member.
 fn has_entry(side: &Contents, entry: &Member) -> bool {
     side.members
         .iter()
@@ -264,7 +307,8 @@ fn undecided(entry: &Member, side: &str, cause: Message) -> Error {
     ))
 }
 
-/// `result` is the plan's result, with its new generation.
+/// Describes the merge from the point of view of each version. `result` is the plan's result, with
+/// its new generation.
 fn outcome(ours: &KeyFile, theirs: &KeyFile, plan: &Plan, result: &Contents) -> Outcome {
     let mut lines = changes::describe(&ours.contents, result);
     let other: Vec<_> = changes::of_access(&theirs.contents, result)
@@ -290,18 +334,21 @@ fn outcome(ours: &KeyFile, theirs: &KeyFile, plan: &Plan, result: &Contents) -> 
 
     let sides = [&ours.contents, &theirs.contents];
     let has_moved = |side: &&Contents| side.current().reference != result.current().reference;
+    // A plain `rekey` moves only the states whose generation is still accepted.
+    let accepts_earlier_generation = result.accepted().next().is_some();
     Outcome {
         changes: lines,
-        needs_rekey: sides.iter().any(has_moved) && result.accepted().next().is_some(),
+        needs_rekey: sides.iter().any(has_moved) && accepts_earlier_generation,
         retires_states: sides
             .iter()
             .any(|side| retirements(side, result).next().is_some()),
-        // The `team add` on either branch has reported that.
+        // Any new key came from a `team add` on one of the branches, which has reported it.
         adds_public_key: false,
         warnings: Vec::new(),
     }
 }
 
+/// One line for each generation that `side` accepts and `result` retires.
 fn retirements<'a>(side: &'a Contents, result: &'a Contents) -> impl Iterator<Item = String> + 'a {
     let is_retired = |own: &&Generation| {
         let merged = result.position(&own.reference);

@@ -1,4 +1,14 @@
-//! Checks that a key file is authentic, and a valid successor of an earlier version.
+//! `keyhost team verify`, which checks that a key file is authentic, and a valid successor of a
+//! trusted earlier version, the *base*.
+//!
+//! Reverting the key file, or resolving a conflict by picking one side, gives an authentic file
+//! that can let a former member back in, or lose a secret that states need. So a successor must:
+//!
+//! - keep each *generation* (version of the secret) of the base, with its records of removals;
+//! - accept no generation that the base has *retired* (stopped accepting), or that a merge with the
+//!   base would retire;
+//! - start a generation when it drops a *holder* (a member or recovery key), changes a provider's
+//!   key or adds a recovery key.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +20,7 @@ use crate::error::{Error, Result};
 use crate::keys::team::contents::Contents;
 use crate::keys::team::error::{TeamError, refused};
 use crate::keys::team::file::KeyFile;
-use crate::keys::team::member::Holder;
+use crate::keys::team::member::{Holder, Member};
 
 /// The maximum number of violations that an error lists.
 const MAXIMUM_CAUSES: usize = 10;
@@ -33,44 +43,63 @@ impl TeamKey<'_> {
             return unlock().map(|()| Vec::new());
         };
 
-        let mut causes = violations(&base.contents, &file.contents);
-        let is_unrelated = !file.contents.is_related_to(&base.contents);
-        // An invalid update may have dropped this user's key. That must not hide the cause.
-        if !is_unrelated {
-            match unlock() {
-                Err(Error::Team(TeamError::Locked { .. })) if !causes.is_empty() => {}
-                result => result?,
-            }
+        let refuse = |causes, help| Err(invalid_update(&file, &base, causes, help));
+
+        // An unrelated file lacks every generation of the base, so it always has violations.
+        let causes = violations(&base.contents, &file.contents);
+        if !file.contents.is_related_to(&base.contents) {
+            return refuse(
+                causes,
+                "the two files have no generation in common and cannot be merged; restore the key file from the base branch, or review its members if you recreated the file on purpose",
+            );
         }
 
-        let mut help = "merge the base branch, and resolve a conflict with `keyhost team merge`; if it is merged already, pass the base to `keyhost team merge FILE`";
-        if is_unrelated {
-            help = "the two files have no generation in common and cannot be merged; restore the key file from the base branch, or review its members if you recreated the file on purpose";
-        } else if !unrecorded_removals(&base.contents, &file.contents).is_empty()
-            && file.contents.has(&base.contents.current().reference)
-        {
-            help = "the base added a key that this branch has reverted or not merged; pass the base to `keyhost team merge FILE`, and if the key should go, run `keyhost team remove`";
-        } else if causes.is_empty() {
-            causes = exposures(&base.contents, &file.contents);
-            help = "pass the base to `keyhost team merge FILE`, which retires such generations";
+        match unlock() {
+            // An invalid update may have dropped this user's key. That must not hide the cause.
+            Err(Error::Team(TeamError::Locked { .. })) if !causes.is_empty() => {}
+            result => result?,
         }
-        if causes.is_empty() {
-            return Ok(changes::describe(&base.contents, &file.contents));
+        if !causes.is_empty() {
+            return refuse(causes, help_for_violations(&base.contents, &file.contents));
         }
 
-        causes.truncate(MAXIMUM_CAUSES);
-        Err(refused(message!(
-            "{} is not a valid update of the base key file ({})",
-            file.name,
-            base.name,
-            causes = causes,
-            help = "{help}"
-        )))
+        // This check comes last, because it needs a file that has all of the base's generations.
+        let causes = exposures(&base.contents, &file.contents);
+        if !causes.is_empty() {
+            return refuse(
+                causes,
+                "pass the base to `keyhost team merge FILE`, which retires such generations",
+            );
+        }
+        Ok(changes::describe(&base.contents, &file.contents))
     }
 }
 
-/// The generations that a merge with the base would retire, and that the file gives no reason to
-/// accept. The file must have all of the base's generations.
+fn invalid_update(file: &KeyFile, base: &KeyFile, mut causes: Vec<String>, help: &str) -> Error {
+    causes.truncate(MAXIMUM_CAUSES);
+    refused(message!(
+        "{} is not a valid update of the base key file ({})",
+        file.name,
+        base.name,
+        causes = causes,
+        help = "{help}"
+    ))
+}
+
+fn help_for_violations(base: &Contents, file: &Contents) -> &'static str {
+    // Adding a member starts no generation, so a file can have the base's generation without them.
+    let lacks_holder = !unrecorded_removals(base, file).is_empty();
+    if lacks_holder && file.has(&base.current().reference) {
+        "the base added a key that this branch has reverted or not merged; pass the base to `keyhost team merge FILE`, and if the key should go, run `keyhost team remove`"
+    } else {
+        "merge the base branch, and resolve a conflict with `keyhost team merge`; if it is merged already, pass the base to `keyhost team merge FILE`"
+    }
+}
+
+/// Describes the generations that the file accepts, but that a merge with the base would retire.
+///
+/// For example, the base has removed Bob and run `team retire`, after which he must be unable to
+/// forge a state. But the file also has a generation from an old branch, which Bob knows.
 pub(super) fn exposures(base: &Contents, file: &Contents) -> Vec<String> {
     let mut causes = Vec::new();
     for exposure in Plan::new(base, file).exposures {
@@ -79,16 +108,20 @@ pub(super) fn exposures(base: &Contents, file: &Contents) -> Vec<String> {
         let cause = format!(
             "it accepts generation {number}, which {names} may know, after that removal was retired"
         );
-        if !causes.contains(&cause)
-            && !history::unknown_to(&file.generations, &exposure.removal)
+
+        // The file's own history may show that the removed holders never got that secret.
+        let is_safe = || {
+            history::unknown_to(&file.generations, &exposure.removal_id)
                 .contains(&exposure.generation.id)
-        {
+        };
+        if !causes.contains(&cause) && !is_safe() {
             causes.push(cause);
         }
     }
     causes
 }
 
+/// Describes how the file breaks the rules above, apart from [`exposures`].
 pub(super) fn violations(base: &Contents, file: &Contents) -> Vec<String> {
     let mut causes = changed_generations(base, file);
     for holder in unrecorded_removals(base, file) {
@@ -96,7 +129,10 @@ pub(super) fn violations(base: &Contents, file: &Contents) -> Vec<String> {
             "it lacks {holder}, but no new generation records the removal"
         ));
     }
-    if base.has(&file.current().reference) && file.has(&base.current().reference) {
+
+    let is_same_generation =
+        base.has(&file.current().reference) && file.has(&base.current().reference);
+    if is_same_generation {
         causes.extend(changes_without_generation(base, file));
     }
     causes
@@ -107,10 +143,8 @@ fn changed_generations(base: &Contents, file: &Contents) -> Vec<String> {
     let mut causes = Vec::new();
     for old in &base.generations {
         let number = old.reference.number;
-        match file
-            .position(&old.reference)
-            .map(|index| &file.generations[index])
-        {
+        let position = file.position(&old.reference);
+        match position.map(|index| &file.generations[index]) {
             None => causes.push(format!("it lacks the secret of generation {number}")),
             Some(new) if old.is_retired && !new.is_retired => {
                 causes.push(format!("it accepts the retired generation {number}"));
@@ -118,7 +152,11 @@ fn changed_generations(base: &Contents, file: &Contents) -> Vec<String> {
             Some(new) if old.removed != new.removed => {
                 causes.push(format!("it changes the removals of generation {number}"));
             }
-            Some(new) if new.notes.is_pending && history::is_retired(&base.generations, old) => {
+            // `is_pending` claims that `team retire` has not run since this generation's removals.
+            // A later merge would then keep accepting generations that the removed holders know.
+            Some(new)
+                if new.notes.is_pending && history::is_removal_retired(&base.generations, old) =>
+            {
                 causes.push(format!(
                     "it undoes the retirement of the removals of generation {number}"
                 ));
@@ -145,17 +183,14 @@ fn unrecorded_removals(base: &Contents, file: &Contents) -> Vec<Holder> {
 /// Describes the changes that need a new generation, in a file that has started none.
 fn changes_without_generation(base: &Contents, file: &Contents) -> Vec<String> {
     let mut causes = Vec::new();
-    for old in base
-        .members
-        .iter()
-        .filter(|member| matches!(member.holder, Holder::Provider(_)))
-    {
+
+    // `secret` is the secret as encrypted for the member. For a provider, a change of that
+    // ciphertext is the only sign of another passphrase or key.
+    let is_provider = |member: &&Member| matches!(member.holder, Holder::Provider(_));
+    for old in base.members.iter().filter(is_provider) {
         let id = old.holder.id();
-        if file
-            .members
-            .iter()
-            .any(|new| new.holder.id() == id && new.secret != old.secret)
-        {
+        let has_changed = |new: &Member| new.holder.id() == id && new.secret != old.secret;
+        if file.members.iter().any(has_changed) {
             causes.push(format!(
                 "it changes the key of {} without a new generation",
                 old.holder

@@ -1,12 +1,15 @@
-//! Decides the result of a merge.
+//! Decides the result of merging two versions of a team key file, such as those of two branches.
 //!
-//! This module and `generations` see neither secrets nor key providers, so the result cannot
-//! depend on who runs the merge.
+//! The result depends only on the two files. This module and `generations` see neither secrets nor
+//! key providers, so it cannot matter who runs the merge.
 //!
-//! If the versions have different entries for a key provider, the result has that of the version
-//! that started a generation. If both or neither did, both entries must decrypt with the provider's
-//! current key, and the merge starts a generation. It also starts one if each version has started
-//! its own, or if a removal drops a key that the other version added under the same name.
+//! A *generation* is one version of the team's secret. A *holder* is a member (a public key or a
+//! key provider) or a recovery key. A member's *entry* is the current secret, encrypted for it.
+//! Removing a holder starts a generation, which records the holder's ID and name.
+//!
+//! The result has the holders of both versions, but a removal wins. If one branch removes Bob while
+//! the other adds Carol and a second key named `bob`, Carol stays and both of Bob's keys go.
+//! Replacing a provider's key is recorded as a removal, so the same rule picks the new key.
 
 use std::cmp::Reverse;
 
@@ -18,7 +21,7 @@ use crate::keys::team::member::{Holder, Member};
 pub(crate) struct Plan {
     /// The result, without the new generation. Each member has the entry of one of the versions.
     pub(crate) contents: Contents,
-    /// The removals to record, if a generation has to be started.
+    /// `Some` if a generation has to be started, with the removals that it has to record, if any.
     pub(crate) new_generation: Option<Vec<Removal>>,
     /// The entries of providers for which the files do not show which one is newer. They can be
     /// merged only if they have the same key.
@@ -28,7 +31,7 @@ pub(crate) struct Plan {
     pub(super) superseded: Vec<String>,
     /// The members of either version that are not members of the result.
     pub(crate) leaving: Vec<Member>,
-    /// The generations that neither version has retired, but the result does.
+    /// The generations that the result retires (stops accepting), although neither version has.
     pub(crate) exposures: Vec<Exposure>,
 }
 
@@ -37,43 +40,50 @@ impl Plan {
     pub(crate) fn new(one: &Contents, two: &Contents) -> Self {
         let mut sides = [one, two];
         sides.sort_by_cached_key(|side| Reverse(rank(side)));
-        let [first, second] = sides;
 
-        let Holders {
-            mut contents,
-            dropped,
-            undecided,
-            superseded,
-            leaving,
-            unrecorded,
-        } = merge_holders(sides);
+        let holders = merge_holders(sides);
+        let starts_generation = needs_new_generation(sides, &holders);
 
-        // The first version's current generation can stay if its secret opens both histories, and
-        // nobody who has it loses access.
-        let is_same = second.has(&first.current().reference);
-        let starts_generation = !first.has(&second.current().reference)
-            || !dropped[0].is_empty()
-            || is_same && !dropped[1].is_empty()
-            || !undecided.is_empty()
-            || !unrecorded.is_empty()
-            || contents.recovery.len() != first.recovery.len();
-
-        let (merged, exposures) = generations::merge(sides, &dropped, &contents, starts_generation);
+        let mut contents = holders.contents;
+        let (merged, exposures) =
+            generations::merge(sides, &holders.dropped, &contents, starts_generation);
         contents.generations = merged;
 
         Self {
             contents,
-            new_generation: starts_generation.then_some(unrecorded),
-            undecided,
-            superseded,
-            leaving,
+            new_generation: starts_generation.then_some(holders.unrecorded),
+            undecided: holders.undecided,
+            superseded: holders.superseded,
+            leaving: holders.leaving,
             exposures,
         }
     }
 }
 
-/// Orders the versions by their contents. One that contains the other ranks higher. The higher one
-/// decides what the files leave open: the order of the members, and the name of a renamed key.
+/// Whether the result cannot keep the current generation of `first`, which ranks higher.
+fn needs_new_generation([first, second]: [&Contents; 2], holders: &MergedHolders) -> bool {
+    // Each branch has started its own generation, so neither secret opens both histories.
+    let has_diverged = !first.has(&second.current().reference);
+
+    // A holder who leaves must not have the current secret. The holders of `second` have it only
+    // if that version has the same generation.
+    let [dropped_from_first, dropped_from_second] = &holders.dropped;
+    let is_secret_shared = second.has(&first.current().reference);
+    let leaver_has_secret =
+        !dropped_from_first.is_empty() || is_secret_shared && !dropped_from_second.is_empty();
+
+    // Only a new generation may change a provider's entry, record a removal or add a recovery key.
+    // `team verify --base` refuses each of these without one.
+    let changes_entry = !holders.undecided.is_empty();
+    let records_removal = !holders.unrecorded.is_empty();
+    let changes_recovery_keys = holders.contents.recovery.len() != first.recovery.len();
+
+    has_diverged || leaver_has_secret || changes_entry || records_removal || changes_recovery_keys
+}
+
+/// Orders the versions by their contents. One whose generation is later ranks higher. The other
+/// fields only break ties. The higher version decides what the files leave open: the order of the
+/// members, and the name of a renamed key.
 fn rank(side: &Contents) -> impl Ord + use<> {
     let current = side.current().reference;
     let names: Vec<_> = side.holders().map(|holder| holder.name()).collect();
@@ -86,8 +96,9 @@ fn rank(side: &Contents) -> impl Ord + use<> {
     (current.number, names.len(), names, ids, current.id, entries)
 }
 
+/// The merged holders. The fields without a comment are those of [`Plan`].
 #[derive(Default)]
-struct Holders {
+struct MergedHolders {
     /// The members and recovery keys of the result.
     contents: Contents,
     /// For each version, its holders that lose their role, or whose key was replaced.
@@ -99,39 +110,39 @@ struct Holders {
     unrecorded: Vec<Removal>,
 }
 
-/// The second version must not be a descendant of the first.
-///
-/// A holder stays unless the other version has removed it in a generation that its own version
-/// lacks. Replacing a provider's key is recorded as a removal, so that rule also picks the new key.
-fn merge_holders(sides: [&Contents; 2]) -> Holders {
-    let unseen = [0, 1].map(|side| sides[1 - side].removals_since(sides[side]));
+/// Keeps each holder, unless the other version has removed it in a generation that its own version
+/// lacks. `sides` is ordered by [`rank`]. A *side* is an index into it, so `1 - side` is the other.
+fn merge_holders(sides: [&Contents; 2]) -> MergedHolders {
+    let removed_by_other = [0, 1].map(|side| sides[1 - side].removals_since(sides[side]));
     let is_removed = |holder: &Holder, side: usize| {
         let holder = holder.removal();
-        unseen[side]
+        removed_by_other[side]
             .iter()
             .any(|(_, removal)| covers(removal, sides[1 - side], &holder))
     };
 
-    let mut result = Holders::default();
+    let mut result = MergedHolders::default();
     result.add_members(sides, is_removed);
     result.add_recovery_keys(sides, is_removed);
 
-    for (dropped, unseen) in result.dropped.iter().zip(&unseen) {
+    // A dropped holder that is still a member, with another role or entry, needs no record.
+    for (dropped, removals) in result.dropped.iter().zip(&removed_by_other) {
         let unrecorded = dropped.iter().filter(|holder| {
-            unseen.iter().all(|(_, removal)| removal.id != holder.id)
-                && result.contents.member(&holder.id).is_none()
+            let is_recorded = removals.iter().any(|(_, removal)| removal.id == holder.id);
+            !is_recorded && result.contents.member(&holder.id).is_none()
         });
         result.unrecorded.extend(unrecorded.cloned());
     }
     result
 }
 
-impl Holders {
+impl MergedHolders {
     /// `is_removed` says whether the other version has removed a holder of the given side.
     fn add_members(&mut self, sides: [&Contents; 2], is_removed: impl Fn(&Holder, usize) -> bool) {
         for (side, contents) in sides.into_iter().enumerate() {
             for member in &contents.members {
                 let id = member.holder.id();
+                // A twin is the same holder in the other version.
                 let twin = sides[1 - side].member(&id);
                 let is_outdated = is_removed(&member.holder, side);
 
@@ -143,8 +154,9 @@ impl Holders {
                     None => self.contents.members.push(member.clone()),
                     Some(twin) if side == 0 => {
                         let outdated = [is_outdated, is_removed(&twin.holder, 1)];
-                        self.choose(sides, [member, twin], outdated);
+                        self.choose_entry(sides, [member, twin], outdated);
                     }
+                    // The pass over side 0 has chosen between the twins.
                     Some(_) => {}
                 }
             }
@@ -162,8 +174,10 @@ impl Holders {
                 let holder = Holder::Key(key.clone());
                 let id = key.id();
                 let has_twin = sides[1 - side].recovery.iter().any(|twin| twin.id() == id);
+                let is_member = self.contents.member(&id).is_some();
 
-                if self.contents.member(&id).is_some() || !has_twin && is_removed(&holder, side) {
+                // A version that lists a key after removing it has added that key again.
+                if is_member || !has_twin && is_removed(&holder, side) {
                     self.dropped[side].push(holder.removal());
                 } else if side == 0 || !has_twin {
                     self.contents.recovery.push(key.clone());
@@ -173,28 +187,36 @@ impl Holders {
     }
 
     /// Keeps one entry of a member that both versions list. An entry is `outdated` if the other
-    /// version has removed it.
-    fn choose(&mut self, sides: [&Contents; 2], entries: [&Member; 2], outdated: [bool; 2]) {
-        let kept = usize::from(outdated == [true, false]);
+    /// version has removed that member and added it again, or has replaced its key.
+    fn choose_entry(&mut self, sides: [&Contents; 2], entries: [&Member; 2], outdated: [bool; 2]) {
+        let kept = if outdated == [true, false] { 1 } else { 0 };
         self.contents.members.push(entries[kept].clone());
+
+        // A public key is identified by its fingerprint, so both entries are for the same key. But
+        // a provider is identified by its address, and may have another key in each version.
         if matches!(entries[0].holder, Holder::Key(_)) || entries[0].secret == entries[1].secret {
             return;
         }
 
         let [first, second] = sides.map(|side| side.current().reference);
+        let is_first_descendant = first != second && sides[0].has(&second);
         if outdated[0] != outdated[1] {
+            // One version has replaced the key, so the old key loses access.
             self.dropped[1 - kept].push(entries[1 - kept].holder.removal());
-        } else if first != second && sides[0].has(&second) {
-            // Even release 0.2.0, which recorded no replacement, started a generation for it.
+        } else if is_first_descendant {
+            // Replacing a key starts a generation, even in release 0.2.0, which did not record the
+            // replacement. So if the keys differ, the descendant has the newer one.
             self.superseded.push(entries[0].holder.id());
         } else {
+            // Both versions have replaced the key, or neither shows that it has.
             self.undecided.extend(entries.map(Member::clone));
         }
     }
 }
 
 /// Whether a removal in the version `remover` applies to `holder`: it names that key, or it names
-/// the holder and no key with that name is left.
+/// the holder and no key with that name is left. If one is left, only a key was removed, and not
+/// the person.
 pub(super) fn covers(removal: &Removal, remover: &Contents, holder: &Removal) -> bool {
     removal.id == holder.id
         || removal.name == holder.name
