@@ -1,7 +1,15 @@
-//! Checks that a person can neither decrypt nor forge a state.
+//! Collects everything that gives access to a repository's states, for `status --check --without`.
 //!
-//! [`Access`] collects the key files, recipient lists and states without regard to that person,
-//! because only all key files together say which keys a name stands for.
+//! That command checks that a person can neither decrypt nor forge a state. It has three steps:
+//!
+//! 1. [`Module::access`] describes each state and its configurations, and [`Access::add`] combines
+//!    the results.
+//! 2. [`Access::search`] adds the key files and configurations that no state has led to.
+//! 3. [`Access::report`], in the `report` module, looks for the person in all of that.
+//!
+//! The first two steps ignore the person, because only all key files together say which keys a name
+//! stands for. Whatever they fail to examine is a *gap*, which fails the check. What keyhost can
+//! never judge, such as who knows a passphrase, is a *limit*, which is only listed.
 
 mod person;
 mod report;
@@ -34,6 +42,7 @@ use crate::opentofu::state_resolution::environment::Environment;
 use crate::opentofu::state_resolution::gap::Sign;
 use crate::opentofu::state_resolution::lookup::Lookup;
 use crate::opentofu::state_resolution::neighbour::is_neighbour;
+use crate::opentofu::state_resolution::resolver::Unit;
 use crate::opentofu::state_resolution::site::StateVariables;
 use crate::opentofu::status::Status;
 use crate::paths::{canonical, directory_of, identity, repository, shown};
@@ -44,18 +53,17 @@ pub use report::{AccessReport, Step};
 /// Everything that gives access to some states.
 #[derive(Default)]
 pub struct Access {
-    /// The key files that a search found.
+    /// The key files that [`Access::search`] found.
     found: BTreeSet<PathBuf>,
     /// The `team` blocks, once for each state.
     teams: Vec<TeamUse>,
     /// The `age` and `recovery` blocks, once for each state.
-    lists: Vec<List>,
-    /// The other providers and methods that decrypt data, by configuration.
+    lists: Vec<RecipientList>,
+    /// The other providers and methods that decrypt data, such as a passphrase or a KMS. Every
+    /// configuration that was examined has an entry, even if it is empty.
     shared: BTreeMap<PathBuf, BTreeSet<String>>,
     states: Vec<State>,
-    /// What this check cannot judge.
     limits: BTreeSet<String>,
-    /// Why the collection is incomplete.
     gaps: Vec<Message>,
 }
 
@@ -65,12 +73,12 @@ struct TeamUse {
     selector: Selector,
     /// Whether the configuration's states get this key.
     is_for_states: bool,
-    /// Describes the fallbacks that bypass it.
+    /// Describes the fallbacks that bypass this key by accepting data from outside the team.
     fallbacks: Vec<String>,
 }
 
 /// The public keys of an `age` or `recovery` block.
-struct List {
+struct RecipientList {
     /// The block and its configuration, for messages.
     name: String,
     keys: Vec<Recipient>,
@@ -81,10 +89,19 @@ struct List {
 struct State {
     name: String,
     directory: PathBuf,
-    /// The key file that is configured for it.
+    /// The team key file that is configured for it.
     file: Option<PathBuf>,
     is_meant_to_be_plaintext: bool,
     status: Status,
+}
+
+/// What is known about the variables and workspace with which a configuration was evaluated.
+#[derive(Clone, Copy, PartialEq)]
+enum Variant {
+    /// They are those of an existing state of this configuration.
+    InUse,
+    /// No state shows that anyone uses the configuration with these values.
+    Assumed,
 }
 
 impl Module<'_> {
@@ -99,10 +116,16 @@ impl Module<'_> {
         let session = agent.session(&unit.loaded);
 
         let mut access = Access::default();
-        access.add_config(agent, &session, status.exists);
+        let variant = if status.exists {
+            Variant::InUse
+        } else {
+            Variant::Assumed
+        };
+        access.add_config(agent, &session, variant);
 
         let team = access.teams.iter().find(|team| team.is_for_states);
         let decision = session.providers().decide(&TargetName::State)?;
+        // `Access::add` fills in the name and the directory.
         access.states.push(State {
             name: String::new(),
             directory: PathBuf::new(),
@@ -111,20 +134,9 @@ impl Module<'_> {
             status: status.clone(),
         });
 
-        // A parent's key may be accepted too, even if it is above the searched directories.
-        let parents = agent.resolver.predecessors(&agent.resolver.lookup, &unit);
-        for target in [
-            TargetName::State,
-            TargetName::Plan,
-            TargetName::Remote(String::new()),
-        ] {
-            let relatives =
-                relatives_among(agent, &parents, &unit, &target, &Migration::None, false);
-            for (parent, _) in relatives.admitted {
-                access.add_config(agent, &parent, false);
-            }
-        }
+        access.add_parent_configs(agent, &unit);
 
+        // `TF_ENCRYPTION` has replaced settings of the configuration, so those were not examined.
         if session.config().is_overridden() {
             access
                 .gaps
@@ -136,7 +148,8 @@ impl Module<'_> {
 
 impl Access {
     /// The directories that a check of the repository at `top` should cover: `top` itself, unless
-    /// some of its modules do not use keyhost.
+    /// it has *neighbours*, which are modules that do not use keyhost. The result is then the
+    /// outermost directories that have a configuration or one of the other modules.
     pub fn directories(top: &Path) -> Vec<PathBuf> {
         let lookup = Lookup::new(Environment::current(), None, true);
         let source = canonical(top);
@@ -170,6 +183,7 @@ impl Access {
             });
         }
 
+        // `other.found` is empty, because only `search` fills it.
         self.teams.extend(other.teams);
         self.lists.extend(other.lists);
         self.shared.extend(other.shared);
@@ -203,15 +217,38 @@ impl Access {
             ));
         }
 
+        // If the user has named a configuration, it applies to every module, and no other counts.
         if !lookup.is_enabled {
             return;
         }
         for path in &found.configs {
-            if !self.shared.contains_key(&identity(path))
-                && let Err(error) = self.add_unused_config(inventory, path)
-            {
+            let is_examined = self.shared.contains_key(&identity(path));
+            if !is_examined && let Err(error) = self.add_unused_config(inventory, path) {
                 self.gaps
                     .push(message!("cannot examine {}", shown(path), cause = error));
+            }
+        }
+    }
+
+    /// Adds the other configurations whose keys a module accepts without `--migrate-from`, such as
+    /// that of a parent directory. They count even if they are above the searched directories.
+    fn add_parent_configs(&mut self, agent: &Agent, unit: &Unit) {
+        let parents = agent.resolver.predecessors(&agent.resolver.lookup, unit);
+        let default_remote_state = TargetName::Remote(String::new());
+        // This flag is for a saved plan that may belong to another backend location.
+        let may_be_elsewhere = false;
+
+        for target in [TargetName::State, TargetName::Plan, default_remote_state] {
+            let relatives = relatives_among(
+                agent,
+                &parents,
+                unit,
+                &target,
+                &Migration::None,
+                may_be_elsewhere,
+            );
+            for (parent, _) in relatives.admitted {
+                self.add_config(agent, &parent, Variant::Assumed);
             }
         }
     }
@@ -220,7 +257,7 @@ impl Access {
         let directory = directory_of(path);
         let agent = inventory.agent(&relative(&directory))?;
 
-        // The lookup refuses a file that another user owns.
+        // The path comes from the lookup again, so that a file that another user owns is refused.
         let candidates = agent.resolver.lookup.candidates(&directory);
         let Some(path) = candidates.into_iter().next() else {
             return Ok(());
@@ -231,19 +268,22 @@ impl Access {
             .resolver
             .loader
             .load(&path?, workspace::DEFAULT, &variables)?;
-        self.add_config(agent, &agent.session(&loaded), false);
+        self.add_config(agent, &agent.session(&loaded), Variant::Assumed);
         Ok(())
     }
 
-    fn add_config(&mut self, agent: &Agent, session: &Session, has_state: bool) {
+    fn add_config(&mut self, agent: &Agent, session: &Session, variant: Variant) {
         let config = session.config();
         let name = shown(session.identity());
 
         for address in config.addresses(PluginKind::KeyProvider) {
             match self.add_block(agent, session, address) {
                 Ok(()) => {}
-                // Nothing says that these variables and this workspace are ever used.
-                Err(_) if !has_state && !config.varying_attributes(address).is_empty() => {}
+                // A block that depends on a variable or the workspace need not be valid for values
+                // that nobody uses, such as the `default` workspace.
+                Err(_)
+                    if variant == Variant::Assumed
+                        && !config.varying_attributes(address).is_empty() => {}
                 Err(error) => {
                     self.gaps.push(message!(
                         "cannot examine {address} in {name}",
@@ -254,7 +294,7 @@ impl Access {
         }
 
         match recovery::recipients(config) {
-            Ok(keys) => self.lists.push(List {
+            Ok(keys) => self.lists.push(RecipientList {
                 name: format!("the `recovery` block in {name}"),
                 keys,
                 is_obsolete: false,
@@ -265,6 +305,7 @@ impl Access {
         self.add_methods(session);
     }
 
+    /// Records a `team` or `age` block. [`Self::add_methods`] covers the other providers.
     fn add_block(&mut self, agent: &Agent, session: &Session, address: &Address) -> Result<()> {
         let providers = session.providers();
         let config = session.config();
@@ -282,17 +323,17 @@ impl Access {
             });
         } else if providers.blocks.is_age(address) {
             let name = format!("{address} in {}", shown(session.identity()));
-            if config
+            let has_varying_recipients = config
                 .varying_attributes(address)
                 .iter()
-                .any(|attribute| attribute.starts_with("recipients"))
-            {
+                .any(|attribute| attribute.starts_with("recipients"));
+            if has_varying_recipients {
                 self.limits.insert(format!(
                     "{name}, for variables and workspaces without a state"
                 ));
             }
 
-            self.lists.push(List {
+            self.lists.push(RecipientList {
                 name,
                 keys: recipients(providers, address)?
                     .into_iter()
@@ -311,17 +352,21 @@ impl Access {
         let name = shown(session.identity());
 
         let mut shared = BTreeSet::new();
-        let targets = config.targets().filter(|name| *name != TargetName::Storage);
-        for named in targets
-            .flat_map(|name| config.target(&name))
-            .flat_map(|target| target.methods)
-        {
+        // `storage` protects tokens, not states. An invalid target accepts nothing.
+        let methods = config
+            .targets()
+            .filter(|name| *name != TargetName::Storage)
+            .filter_map(|name| config.target(&name).ok())
+            .flat_map(|target| target.methods);
+        for named in methods {
+            // The method's provider, and those from which that one takes its input.
             let chain: Vec<_> = named
                 .method
                 .key_provider()
                 .into_iter()
                 .flat_map(|address| config.providers_behind(address))
                 .collect();
+            // Such a key needs the team's secret, so the key file says who can have it.
             if chain.iter().any(|address| blocks.is_team(address)) {
                 continue;
             }
@@ -329,11 +374,13 @@ impl Access {
             let (age, others): (Vec<_>, Vec<_>) =
                 chain.iter().partition(|address| blocks.is_age(address));
             if !age.is_empty() || matches!(named.method, Method::Unencrypted) {
+                // Encrypting for an `age` block takes only its public keys.
                 let block = age.first().map_or(named.address, ToString::to_string);
                 self.limits.insert(format!(
                     "data for {block} in {name}, which anyone can forge"
                 ));
             } else if others.is_empty() {
+                // The method has no key provider, so it is listed itself.
                 shared.insert(named.address);
             }
             shared.extend(others.iter().map(ToString::to_string));

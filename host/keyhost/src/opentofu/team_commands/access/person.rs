@@ -1,4 +1,12 @@
-//! Which keys a person has, and which generations those keys may know.
+//! Works out which keys belong to the person in `status --without`, and which secrets they may
+//! know.
+//!
+//! One person can have several keys, and different names in different key files. If one file calls
+//! a key `bob` and another calls it `robert`, the second file's other keys named `robert` are Bob's
+//! too. Former keys count as well, because Git keeps the files that they unlock.
+//!
+//! A *holder* is a member or recovery key of a key file, and a *generation* is one version of its
+//! secret. Where a file leaves it open, the person is assumed to know a generation.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -39,13 +47,14 @@ pub(super) struct Person {
 }
 
 impl Person {
-    /// Resolves names in all `versions` of the key files, and among the comments of `recipients`.
+    /// Resolves `who` in `versions`, which has each key file and its versions in Git. `recipients`
+    /// has the public keys of the `age` and `recovery` blocks.
     pub(super) fn find(
         who: &[Who],
         versions: &[&Contents],
         recipients: &[&Recipient],
     ) -> Result<Self> {
-        let files: Vec<_> = versions.iter().copied().map(records).collect();
+        let files: Vec<_> = versions.iter().copied().map(holder_records).collect();
 
         let mut ids = BTreeSet::new();
         for who in who {
@@ -53,6 +62,7 @@ impl Person {
                 Who::Key(id) => {
                     ids.insert(id.clone());
                 }
+                // A fingerprint or a provider's address stands only for itself.
                 Who::Name(id) if files.iter().flatten().any(|record| record.id == *id) => {
                     ids.insert(id.clone());
                 }
@@ -78,7 +88,10 @@ impl Person {
         self.keys.contains_key(id)
     }
 
+    /// Whether a recipient is one of this person's keys.
     pub(super) fn is(&self, recipient: &Recipient) -> bool {
+        // A fingerprint may be abbreviated, so `==` will not do. `has_same_key` allows for that,
+        // and looks at no other field.
         let mut own = recipient.clone();
         self.keys.keys().any(|id| {
             own.fingerprint = Some(id.clone());
@@ -86,7 +99,7 @@ impl Person {
         })
     }
 
-    /// Whether a provider member has an `age` block with this person among its recipients.
+    /// Whether a member that is a key provider has an `age` block with this person as a recipient.
     pub(super) fn is_behind(&self, provider: &ProviderKey) -> bool {
         Readers::of(&provider.metadata)
             .recipients
@@ -101,6 +114,7 @@ impl Person {
             .iter()
             .map(|generation| generation.reference.id)
             .collect();
+        // A member knows every generation. A recovery key gets only data keys, and no secret.
         let is_member = contents.members.iter().any(|member| match &member.holder {
             Holder::Provider(provider) if self.is_behind(provider) => true,
             holder => self.has(&holder.id()),
@@ -109,21 +123,27 @@ impl Person {
             return all;
         }
 
-        // A provider's passphrase or key may have been replaced because this person had it.
-        let counts =
+        // The file does not say who had a provider's passphrase or key, and it may have been
+        // replaced because this person did. So the removal of a provider counts for everyone.
+        let may_be_this_person =
             |removal: &Removal| self.has(&removal.id) || removal.id.starts_with("key_provider.");
-        generations
-            .iter()
-            .filter(|generation| generation.removed.iter().any(counts))
-            .flat_map(|generation| {
-                &all - &history::unknown_to(generations, &generation.reference.id)
-            })
-            .collect()
+
+        // A generation lists the holders whose removal started it. They may know any generation
+        // that the file's history does not rule out.
+        let mut known = BTreeSet::new();
+        for generation in generations {
+            if generation.removed.iter().any(may_be_this_person) {
+                let unknown = history::unknown_to(generations, &generation.reference.id);
+                known.extend(all.difference(&unknown));
+            }
+        }
+        known
     }
 }
 
-/// The present and former holders in a key file.
-fn records(contents: &Contents) -> Vec<Removal> {
+/// The present and former holders in a key file. [`Removal`] serves for both, as it is only an ID
+/// and a name.
+fn holder_records(contents: &Contents) -> Vec<Removal> {
     let removed = contents
         .generations
         .iter()
@@ -135,8 +155,8 @@ fn records(contents: &Contents) -> Vec<Removal> {
         .collect()
 }
 
-/// The keys with this name. If a file has another name for one of them, that name's keys in the
-/// same file count too.
+/// The IDs of the keys that a name stands for. Some key file must have recorded the name. A
+/// recipient whose comment is that name then counts too.
 fn keys_of(
     name: &str,
     files: &[Vec<Removal>],
@@ -150,6 +170,7 @@ fn keys_of(
         .collect();
     if ids.is_empty() {
         let known = files.iter().flatten().map(|record| record.name.as_str());
+        // `shown_text::path` hides a private key or token that was passed by mistake.
         let message = message!(
             "no key file has recorded a member or recovery key {}",
             shown_text::path(name.as_ref())
@@ -164,6 +185,13 @@ fn keys_of(
         .filter(|recipient| recipient.comment.as_deref() == Some(name));
     ids.extend(commented.filter_map(|recipient| recipient.fingerprint.clone()));
 
+    add_keys_under_other_names(&mut ids, files);
+    Ok(ids)
+}
+
+/// If a file has a name for one of the `ids`, adds that file's other keys of that name. Those may
+/// have further names in other files, so this repeats until it finds no more.
+fn add_keys_under_other_names(ids: &mut BTreeSet<String>, files: &[Vec<Removal>]) {
     loop {
         let count = ids.len();
         for file in files {
@@ -176,7 +204,7 @@ fn keys_of(
             ids.extend(others.map(|record| record.id.clone()));
         }
         if ids.len() == count {
-            return Ok(ids);
+            return;
         }
     }
 }

@@ -1,4 +1,17 @@
-//! Finds one person's access in what was collected, and the steps that end it.
+//! Finds one person's access in what [`Access`] has collected, and the steps that end it.
+//!
+//! A person has access if a key file or a block lists one of their keys, or if they may know a
+//! *generation* (a version of a team key's secret) that a state uses or a key file still accepts.
+//! Each such fact is a *finding*. A *gap* is something that could not be examined, and a *limit* is
+//! something that keyhost can never judge, such as who knows a passphrase.
+//!
+//! The steps are printed as a script, so their order matters:
+//!
+//! 1. Edit the configurations, and start a generation that the person does not know.
+//! 2. Commit, because a checkout with the old key file cannot read states of the new generation.
+//! 3. `rekey` the states, so that the person cannot read them.
+//! 4. `team retire` the earlier generations, so that the person cannot forge a state.
+//! 5. Commit again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -18,6 +31,10 @@ use crate::keys::team::member::Holder;
 use crate::keys::team::metadata::Id;
 use crate::opentofu::team_commands::Selector;
 use crate::paths::{repository, shown};
+
+/// The option of `team remove` which confirms that those who leave have lost access to the key
+/// providers that remain members, such as a KMS.
+const REVOKED: &str = "--revoked";
 
 /// What a person can still do. It proves something only if every state also matches its
 /// configuration, and the search for states had no gap.
@@ -92,16 +109,16 @@ impl Access {
             report,
             rekeys: Vec::new(),
             retirements: Vec::new(),
-            rotated: BTreeSet::new(),
-            retired: BTreeSet::new(),
+            commit_before_rekey: BTreeSet::new(),
+            commit_after_retire: BTreeSet::new(),
         };
 
-        check.configurations();
+        check.check_configurations();
         for (path, contents) in &files {
-            check.key_file(path, contents);
+            check.check_key_file(path, contents);
         }
         for state in &self.states {
-            check.state(state);
+            check.check_state(state);
         }
         Ok(check.finish())
     }
@@ -162,7 +179,7 @@ fn committed_versions(
     let suffixes: BTreeSet<_> = names.chain([".team"]).map(str::to_owned).collect();
     let roots: BTreeSet<_> = files.keys().filter_map(|path| repository(path)).collect();
 
-    // Other programs may have `*.team` files too.
+    // Other programs may have `*.team` files too, so only a key file's own name has to parse.
     let is_key_file = |path: &Path| files.keys().any(|own| own.file_name() == path.file_name());
 
     let mut committed = Vec::new();
@@ -192,6 +209,7 @@ fn committed_versions(
     committed
 }
 
+/// The search for one person's access, which sorts the remedies into the five steps above.
 struct Check<'a> {
     who: &'a str,
     access: &'a Access,
@@ -201,36 +219,43 @@ struct Check<'a> {
     person: Person,
     /// The generations that the person may know.
     known: BTreeSet<Id>,
-    /// Its steps are those that have to be committed before `rekeys`.
+    /// Until [`Check::finish`], its `steps` are only those of step 1.
     report: AccessReport,
+    /// The files of step 2.
+    commit_before_rekey: BTreeSet<String>,
     rekeys: Vec<Step>,
     retirements: Vec<Step>,
-    /// The files to commit before `rekeys`.
-    rotated: BTreeSet<String>,
-    /// The files to commit after `retirements`.
-    retired: BTreeSet<String>,
+    /// The files of step 5.
+    commit_after_retire: BTreeSet<String>,
 }
 
 impl Check<'_> {
-    fn configurations(&mut self) {
+    /// Looks for the person in the blocks other than team keys.
+    fn check_configurations(&mut self) {
         for list in &self.access.lists {
             for key in &list.keys {
                 if !self.person.is(key) {
                     continue;
                 }
 
-                self.find(format!("{} lists {key}", list.name));
+                self.add_finding(format!("{} lists {key}", list.name));
+                // An obsolete block needs no edit, because `retire --remove-fallbacks` deletes it.
                 if !list.is_obsolete {
-                    self.advise(format!("Remove {key} from {}, and commit that.", list.name));
+                    self.add_manual_step(format!(
+                        "Remove {key} from {}, and commit that.",
+                        list.name
+                    ));
                 }
             }
         }
 
+        // These blocks, such as a passphrase, list nobody. One counts only if the check is for its
+        // address.
         for (config, blocks) in &self.access.shared {
             let config = shown(config);
             for block in blocks {
                 if self.person.has(block) {
-                    self.find(format!("{config} accepts data for {block}"));
+                    self.add_finding(format!("{config} accepts data for {block}"));
                 } else {
                     self.cannot_judge(block, &config);
                 }
@@ -238,25 +263,22 @@ impl Check<'_> {
         }
     }
 
-    fn key_file(&mut self, path: &Path, contents: &Contents) {
+    fn check_key_file(&mut self, path: &Path, contents: &Contents) {
         let name = shown(path);
-        let mut changes = self.holders(&name, contents);
-        let mut is_exposed = !changes.is_empty() || self.accepted_generations(&name, contents);
+        let mut commands = self.check_holders(&name, contents);
 
-        // `rekey` refuses a state that lists someone from another branch, whoever that is, as long
-        // as they know the current secret.
-        let listed = contents.readers();
-        let has_unlisted = |State { status, .. }: &State| {
-            status.method.is_some() && !status.readers.unlisted(&listed).is_empty()
-        };
-        if changes.is_empty() && self.access.states.iter().any(has_unlisted) {
-            changes.push(vec!["rotate".to_owned()]);
+        // A file is exposed if it needs a new generation, or still accepts an old one that the
+        // person may know. In the first case, `check_holders` has already reported the access.
+        let mut is_exposed =
+            !commands.is_empty() || self.check_accepted_generations(&name, contents);
+        if commands.is_empty() && self.has_unlisted_reader(contents) {
+            commands.push(vec!["rotate".to_owned()]);
             is_exposed = true;
         }
 
         let head = git::key_file::committed(path).and_then(|bytes| KeyFile::parse(&bytes, "").ok());
         let head = head.as_ref().map(|file| &file.contents);
-        self.key_file_limits(path, contents, head);
+        self.add_key_file_limits(path, contents, head);
 
         let users: Vec<_> = self
             .access
@@ -264,12 +286,13 @@ impl Check<'_> {
             .iter()
             .filter(|team| team.file == path)
             .collect();
-        let is_bypassed = self.fallbacks(&users);
+        let is_bypassed = self.check_fallbacks(&users);
 
-        // Without its states, changing a key file could strand them, or fork another team's file.
+        // If no configuration here encrypts states with the file, its states are elsewhere.
+        // Changing it could strand them, or fork another team's file, so no command is advised.
         let Some(user) = users.iter().find(|team| team.is_for_states) else {
             if is_exposed {
-                self.advise(if users.is_empty() {
+                self.add_manual_step(if users.is_empty() {
                     format!("Declare the states of {name} in a `states` block. If it has none, exclude the file there.")
                 } else {
                     format!("Repeat this check where the states of {name} are, then update any copy of that file.")
@@ -278,31 +301,44 @@ impl Check<'_> {
             return;
         };
 
+        // The user may have started the new generation already, but not committed it.
         let is_uncommitted = head.is_some_and(|head| !head.has(&contents.current().reference));
-        if !changes.is_empty() || is_exposed && is_uncommitted {
-            self.rotated.insert(name.clone());
+        if !commands.is_empty() || is_exposed && is_uncommitted {
+            self.commit_before_rekey.insert(name.clone());
         }
-        if is_exposed || is_bypassed && contents.accepted().next().is_some() {
-            self.retired.insert(name);
-        }
-
-        for arguments in changes {
+        for arguments in commands {
             self.add_team_step(user, contents, arguments);
         }
+
+        // A bypassed file already has the step `retire --remove-fallbacks`, which also retires its
+        // earlier generations. That changes the file only if it has one left to retire.
         if is_exposed && !is_bypassed {
             self.retirements
                 .push(Step::Retire(user.selector.clone(), &[]));
         }
+        if is_exposed || is_bypassed && contents.accepted().next().is_some() {
+            self.commit_after_retire.insert(name);
+        }
     }
 
-    /// Finds the accepted generations that the person may know. Returns whether there are any.
-    fn accepted_generations(&mut self, name: &str, contents: &Contents) -> bool {
+    /// Whether a state of this file's current generation has a reader that the file lacks, such as
+    /// a member from another branch. Whoever that is, `rekey` refuses the state until a rotation.
+    fn has_unlisted_reader(&self, contents: &Contents) -> bool {
+        let listed = contents.readers();
+        self.access.states.iter().any(|state| {
+            state.was_decrypted() && !state.status.readers.unlisted(&listed).is_empty()
+        })
+    }
+
+    /// Reports the earlier generations that the file accepts and the person may know. Returns
+    /// whether there are any.
+    fn check_accepted_generations(&mut self, name: &str, contents: &Contents) -> bool {
         let who = self.who;
         let mut is_exposed = false;
         for generation in contents.accepted().map(|generation| generation.reference) {
             if self.known.contains(&generation.id) {
                 let number = generation.number;
-                self.find(format!(
+                self.add_finding(format!(
                     "{name} accepts generation {number}, whose secret {who} may know"
                 ));
                 is_exposed = true;
@@ -311,18 +347,18 @@ impl Check<'_> {
         is_exposed
     }
 
-    /// Finds the fallbacks with which a key file's `users` bypass it. Returns whether there are
-    /// any.
-    fn fallbacks(&mut self, users: &[&TeamUse]) -> bool {
+    /// Reports the fallbacks with which a key file's `users` *bypass* it, by accepting data from
+    /// outside the team, and adds a step that removes them. Returns whether there are any.
+    fn check_fallbacks(&mut self, users: &[&TeamUse]) -> bool {
         let mut bypassed = BTreeSet::new();
         for other in users.iter().filter(|team| !team.fallbacks.is_empty()) {
             let config = &other.selector.config;
             for fallback in &other.fallbacks {
-                self.find(format!("{}: {fallback}", shown(config)));
+                self.add_finding(format!("{}: {fallback}", shown(config)));
             }
 
             if bypassed.insert(config) {
-                self.retired.insert(shown(config));
+                self.commit_after_retire.insert(shown(config));
                 self.retirements.push(Step::Retire(
                     other.selector.clone(),
                     &["--remove-fallbacks"],
@@ -337,13 +373,14 @@ impl Check<'_> {
         let who = self.who;
         let path = user.file.as_path();
 
-        if arguments.iter().any(|argument| argument == "--revoked") {
+        // The user has to make the option true first. It is there only if some provider stays.
+        if arguments.iter().any(|argument| argument == REVOKED) {
             let shared: Vec<_> = contents
                 .providers()
                 .map(|provider| provider.address.to_string())
                 .filter(|address| !self.person.has(address))
                 .collect();
-            self.advise(format!(
+            self.add_manual_step(format!(
                 "Revoke any access that {who} has to {}.",
                 shared.join(" and ")
             ));
@@ -352,19 +389,15 @@ impl Check<'_> {
             .steps
             .push(Step::Team(user.selector.clone(), arguments));
 
-        if self
-            .access
-            .states
-            .iter()
-            .any(|state| state.file.as_deref() == Some(path))
-        {
+        let uses_file = |state: &State| state.file.as_deref() == Some(path);
+        if self.access.states.iter().any(uses_file) {
             push_new(&mut self.rekeys, Step::RekeyFile(path.to_owned()));
         }
     }
 
     /// Names the places where the person's earlier access to a key file may live on. `head` is the
     /// file's version in the current commit.
-    fn key_file_limits(&mut self, path: &Path, contents: &Contents, head: Option<&Contents>) {
+    fn add_key_file_limits(&mut self, path: &Path, contents: &Contents, head: Option<&Contents>) {
         let name = shown(path);
         let is_known = |generation: &Generation| self.known.contains(&generation.reference.id);
         let was_read = |state: &State| state.status.exists && state.file.as_deref() == Some(path);
@@ -374,12 +407,12 @@ impl Check<'_> {
                 .push(format!("the states of {name}, of which none was found"));
         }
 
-        let is_open = |all: &Contents| {
+        let accepts_known = |all: &Contents| {
             all.generations
                 .iter()
                 .any(|generation| !generation.is_retired && is_known(generation))
         };
-        if !is_open(contents) && head.is_some_and(is_open) {
+        if !accepts_known(contents) && head.is_some_and(accepts_known) {
             self.report.limits.push(format!(
                 "other checkouts, which accept states that {} forges until you commit {name}",
                 self.who
@@ -387,9 +420,9 @@ impl Check<'_> {
         }
     }
 
-    /// Finds the person among a file's holders. Returns the arguments of the `team` commands that
-    /// lead to a generation without them.
-    fn holders(&mut self, file: &str, contents: &Contents) -> Vec<Vec<String>> {
+    /// Looks for the person among a file's *holders*: its members and recovery keys. Returns the
+    /// arguments of the `team` commands that lead to a generation that the person does not know.
+    fn check_holders(&mut self, file: &str, contents: &Contents) -> Vec<Vec<String>> {
         let who = self.who;
         let mut add = vec!["add".to_owned()];
         let mut remove = vec!["remove".to_owned()];
@@ -398,7 +431,8 @@ impl Check<'_> {
             .partition(|holder| self.person.has(&holder.id()));
 
         for holder in &own {
-            self.find(format!("{file} lists {holder}"));
+            self.add_finding(format!("{file} lists {holder}"));
+            // `remove NAME` would also drop a key of that name that is not to be removed.
             let is_ambiguous = others.iter().any(|other| other.name() == holder.name());
             let word = if is_ambiguous {
                 holder.id()
@@ -408,51 +442,55 @@ impl Check<'_> {
             push_new(&mut remove, word);
         }
 
+        let removes_member = own
+            .iter()
+            .any(|holder| contents.member(&holder.id()).is_some());
         for holder in &others {
             let Holder::Provider(provider) = holder else {
                 continue;
             };
             if self.person.is_behind(provider) {
-                self.find(format!(
+                self.add_finding(format!(
                     "{file} lists {holder}, which has {who} as a recipient"
                 ));
+                // Step 1 removes the person from the `age` block. Adding the provider again then
+                // replaces its key in the file, and starts a generation.
                 add.push(holder.id());
             } else {
                 self.cannot_judge(&holder.id(), file);
             }
-            if own
-                .iter()
-                .any(|holder| contents.member(&holder.id()).is_some())
-            {
-                push_new(&mut remove, "--revoked".to_owned());
+            if removes_member {
+                push_new(&mut remove, REVOKED.to_owned());
             }
         }
 
-        if contents
+        // Only a member who stays can run `remove`.
+        let is_only_member = contents
             .members
             .iter()
-            .all(|member| self.person.has(&member.holder.id()))
-        {
-            self.advise(format!(
+            .all(|member| self.person.has(&member.holder.id()));
+        if is_only_member {
+            self.add_manual_step(format!(
                 "Have {who} add another member to {file}, or replace it like a lost key file."
             ));
         }
 
-        // `remove` fails while a provider's block differs from its entry.
-        let mut changes: Vec<_> = [add, remove]
+        // `add` comes first, because `remove` fails while a provider's block differs from what the
+        // key file has recorded. A command without operands is left out.
+        let mut commands: Vec<_> = [add, remove]
             .into_iter()
             .filter(|arguments| arguments.len() > 1)
             .collect();
-        if changes.is_empty() && self.known.contains(&contents.current().reference.id) {
-            self.find(format!(
+        if commands.is_empty() && self.known.contains(&contents.current().reference.id) {
+            self.add_finding(format!(
                 "{who} may know the current secret of {file}, from another branch, commit or copy of it"
             ));
-            changes.push(vec!["rotate".to_owned()]);
+            commands.push(vec!["rotate".to_owned()]);
         }
-        changes
+        commands
     }
 
-    fn state(&mut self, state: &State) {
+    fn check_state(&mut self, state: &State) {
         let who = self.who;
         let name = &state.name;
         let status = &state.status;
@@ -464,7 +502,7 @@ impl Check<'_> {
                 .push(format!("{name}, which has no state"));
             return;
         }
-        if status.method.is_some() {
+        if state.was_decrypted() {
             self.report.states += 1;
         }
 
@@ -478,7 +516,7 @@ impl Check<'_> {
                 .generation
                 .is_some_and(|generation| self.known.contains(&generation.id));
         if is_readable {
-            self.find(format!("{who} can read the state of {name}"));
+            self.add_finding(format!("{who} can read the state of {name}"));
         }
 
         let Some(options) = self.rekey_options(state) else {
@@ -487,8 +525,9 @@ impl Check<'_> {
 
         let module = Step::RekeyModule(state.directory.clone(), options);
         if !options.is_empty() {
-            // A plain `rekey` fails for this state, so this one comes first.
-            self.advise(format!(
+            // Each of the options admits a state that its own key does not authenticate. A plain
+            // `rekey` of the key file's states would fail on it, so this step comes first.
+            self.add_manual_step(format!(
                 "Review the state of {name}, which {who} could have forged."
             ));
             self.rekeys.retain(|step| *step != module);
@@ -514,12 +553,13 @@ impl Check<'_> {
         let lacks_generation = !own.is_some_and(has_generation);
 
         if state.is_meant_to_be_plaintext {
-            self.advise(format!(
+            self.add_manual_step(format!(
                 "Encrypt the state of {name}, or exclude its module."
             ));
             None
         } else if status.is_foreign {
-            self.advise(format!(
+            // The module shares the repository, but does not use keyhost.
+            self.add_manual_step(format!(
                 "Set up keyhost for {name}, or repeat this check with only the directories that use keyhost."
             ));
             None
@@ -527,18 +567,20 @@ impl Check<'_> {
             Some(&["--migrate-from", "unencrypted"])
         } else if status.is_retired() {
             Some(&["--allow-retired"])
-        } else if status.method.is_some() {
+        } else if state.was_decrypted() {
             Some(&[])
         } else if lacks_generation && self.files.values().any(has_generation) {
+            // Another key file has the generation, as after the module got a key of its own.
             Some(&["--migrate-from", "parent"])
         } else if lacks_generation && self.committed.iter().any(has_generation) {
-            // Until then, `rekey` and `retire` fail, and the merge may make other steps needless.
+            // Only a version in Git has the generation. The merge comes before every other step,
+            // because `rekey` and `retire` fail without it, and it may make other steps needless.
             let text =
                 format!("Merge the branch that has the key of {name}, then repeat this check.");
             self.report.steps.insert(0, Step::Manual(text));
             None
         } else {
-            self.advise(format!(
+            self.add_manual_step(format!(
                 "Get the key of {name}, or have someone who has it do this."
             ));
             None
@@ -553,10 +595,10 @@ impl Check<'_> {
 
         let mut report = self.report;
         report.who = self.who.to_owned();
-        report.steps.extend(commit(self.rotated));
+        report.steps.extend(commit(self.commit_before_rekey));
         report.steps.extend(self.rekeys);
         report.steps.extend(self.retirements);
-        report.steps.extend(commit(self.retired));
+        report.steps.extend(commit(self.commit_after_retire));
         report.limits.extend(self.access.limits.iter().cloned());
 
         for (id, names) in self.person.keys {
@@ -572,17 +614,24 @@ impl Check<'_> {
         report
     }
 
-    fn find(&mut self, finding: String) {
+    fn add_finding(&mut self, finding: String) {
         push_new(&mut self.report.findings, finding);
     }
 
-    fn advise(&mut self, text: String) {
+    fn add_manual_step(&mut self, text: String) {
         push_new(&mut self.report.steps, Step::Manual(text));
     }
 
     fn cannot_judge(&mut self, block: &str, file: &str) {
         let limit = format!("who has the passphrase or permissions for {block} in {file}");
         self.report.limits.push(limit);
+    }
+}
+
+impl State {
+    /// Whether this user could decrypt the state.
+    fn was_decrypted(&self) -> bool {
+        self.status.method.is_some()
     }
 }
 
