@@ -1,4 +1,12 @@
-//! The steps of changing a key file: locking it, starting a generation, and writing it atomically.
+//! The steps that every change of a team key file goes through.
+//!
+//! A command [locks](TeamKey::lock) the file, [reads](TeamKey::read) it, decrypts it into a
+//! [`Draft`], edits that, and [commits](TeamKey::commit) it. A bad write could lock the team out of
+//! its states, so the new version is checked first, and then replaces the file atomically.
+//!
+//! A *generation* is one version of the team's secret. A member is a public key or a key provider,
+//! such as a KMS, and its *entry* is the current secret encrypted for it. A *holder* is a member or
+//! a recovery key.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File, TryLockError};
@@ -21,8 +29,8 @@ use crate::keys::team::secrets::{self, Secrets};
 use crate::keys::team::{Effort, copies};
 use crate::paths::canonical;
 
-/// A bound on how much two recovery entries for the same keys differ, in bytes. age adds a stanza of
-/// random length to each.
+/// A bound on how much two recovery entries for the same keys differ, in bytes. age adds a stanza
+/// of random length to each.
 const SIZE_VARIATION: usize = 512;
 
 /// Keeps other `keyhost team` commands from writing the file.
@@ -38,6 +46,7 @@ pub(super) struct Lock {
 #[derive(Default)]
 pub(super) struct Draft {
     pub(super) contents: Contents,
+    /// The secret of each generation, in the same order.
     pub(super) secrets: Secrets,
 }
 
@@ -78,7 +87,8 @@ impl TeamKey<'_> {
         Ok(KeyFile::parse(&bytes, &self.block.name())?)
     }
 
-    /// Unlocks and authenticates a key file, and returns an editable copy.
+    /// Unlocks and authenticates a key file, and returns an editable copy. Unlocking may prompt or
+    /// call a KMS.
     pub(super) fn draft(&self, file: &KeyFile) -> Result<Draft> {
         Ok(Draft {
             secrets: self.block.unlock(self.providers, file, Effort::Any)?,
@@ -97,8 +107,9 @@ impl TeamKey<'_> {
         };
         history::append(&mut draft.contents.generations, reference, removed);
 
+        // These checks follow `append`, because they look at the new generation and its removals.
         self.check_limits(&draft.contents)?;
-        self.check_all_unchanged(draft)?;
+        self.check_providers_unchanged(draft)?;
 
         for member in &mut draft.contents.members {
             *member = self.rewrap(member, &secret)?;
@@ -113,7 +124,7 @@ impl TeamKey<'_> {
         match &member.holder {
             Holder::Key(key) => self.wrap_for_key(key.clone(), secret),
             Holder::Provider(key) => Member::for_provider(self.providers, &key.address, secret)
-                .map_err(|error| unusable(&[(member, error.explain())], &[])),
+                .map_err(|error| unusable_providers(&[(member, error.explain())], &[])),
         }
     }
 
@@ -131,7 +142,7 @@ impl TeamKey<'_> {
     /// Refuses a member that is a key provider if its block was edited, since the edit could send
     /// the team's next secret to an attacker. A changed service no longer matches the description
     /// in the key file, and a changed passphrase fails to decrypt the member's copy of the secret.
-    fn check_all_unchanged(&self, draft: &Draft) -> Result<()> {
+    fn check_providers_unchanged(&self, draft: &Draft) -> Result<()> {
         let members = &draft.contents.members;
         let changed: Vec<_> = members
             .iter()
@@ -141,17 +152,20 @@ impl TeamKey<'_> {
             return Ok(());
         }
 
-        // A provider that the new generation both removes and lists is being added with a new key.
+        // `team add` replaces a provider's key by recording its removal while it stays a member.
+        // This refusal cancels such replacements, so the advice has to repeat them.
         let removed = &draft.contents.current().removed;
         let replaced: Vec<_> = members
             .iter()
             .map(|member| member.holder.id())
             .filter(|id| removed.iter().any(|removal| removal.id == *id))
             .collect();
-        Err(unusable(&changed, &replaced))
+        Err(unusable_providers(&changed, &replaced))
     }
 
     /// Why a provider's entry does not work with this user's configuration, if it does not.
+    ///
+    /// The entry may hold any of `secrets`, because in a merge it can come from either version.
     pub(super) fn mismatch(&self, member: &Member, secrets: &[Secret]) -> Option<Message> {
         let Holder::Provider(key) = &member.holder else {
             return None;
@@ -197,8 +211,8 @@ impl TeamKey<'_> {
         Ok(outcome)
     }
 
-    /// Replaces the file, after checking that this user can unlock the new version. `earlier` has
-    /// the versions that the draft is based on.
+    /// Checks the draft, and replaces the file with it. `earlier` has the version that the draft is
+    /// based on, or both versions in a merge.
     pub(super) fn write(
         &self,
         lock: &Lock,
@@ -209,27 +223,25 @@ impl TeamKey<'_> {
         let name = self.block.name();
         let file = KeyFile::parse(text.as_bytes(), &format!("the new {name}"))?;
 
-        let has_grown = earlier
+        // Creating a recovery entry shows that later state writes can do so too. Its size matters
+        // only if a holder is new, so keys can still be removed from a file that has too many.
+        let entry_size = self.recovery_entry_size(&file.contents)?;
+        let has_new_holder = earlier
             .iter()
             .any(|old| file.contents.new_holder(old).is_some());
-        self.check_recovery_entry(&file.contents, has_grown)?;
-        // A provider that is added again may have other recipients.
-        let upgrade = if has_grown || file.contents.providers().next().is_some() {
+        if has_new_holder {
+            self.check_recovery_entry_size(entry_size)?;
+        }
+
+        // A post-quantum team must not get a classical key by accident, and some key types need a
+        // newer keyhost. A provider can bring such keys without being new, as its `age` recipients.
+        let has_provider = file.contents.providers().next().is_some();
+        let upgrade_warning = if has_new_holder || has_provider {
             self.check_key_types(earlier, &file.contents)?
         } else {
             None
         };
-
-        match self.block.unlock(self.providers, &file, Effort::Any) {
-            Err(Error::Team(TeamError::Locked { causes, .. })) => {
-                return Err(refused(message!(
-                    "refusing to write a {name} that you could not unlock",
-                    causes = causes,
-                    help = "include your own public key as a member"
-                )));
-            }
-            result => result?,
-        };
+        self.check_user_can_unlock(&file, &name)?;
 
         let content = |writer: &mut dyn io::Write| writer.write_all(text.as_bytes());
         let written = match &lock.file {
@@ -238,24 +250,41 @@ impl TeamKey<'_> {
         };
         let mut warnings = written.map_err(|error| self.io_error("write", &error))?;
 
-        // The copy comes second, so that restoring it never applies a change that failed.
+        // Until it is committed, the file has the only copy of a new secret, so a spare goes to the
+        // user's data directory. It comes second, so that a user who restores it never applies a
+        // change that failed.
         if let Err(error) = copies::keep(self.path(), &draft.contents.current().reference, &content)
         {
             warnings.push(Warning::NotCopied(error));
         }
-        if let Some(upgrade) = upgrade {
-            self.providers.user.warn_once(&upgrade);
+        if let Some(warning) = upgrade_warning {
+            self.providers.user.warn_once(&warning);
         }
         Ok(warnings)
     }
 
-    /// Every later state write needs a recovery entry, so checks that one can be created.
-    fn check_recovery_entry(&self, contents: &Contents, has_grown: bool) -> Result<()> {
-        let prompter = self.providers.user.prompter();
-        let entry = contents.recovery_entry(&secrets::generate()?, true, &prompter)?;
+    fn check_user_can_unlock(&self, file: &KeyFile, name: &str) -> Result<()> {
+        match self.block.unlock(self.providers, file, Effort::Any) {
+            Err(Error::Team(TeamError::Locked { causes, .. })) => Err(refused(message!(
+                "refusing to write a {name} that you could not unlock",
+                causes = causes,
+                help = "include your own public key as a member"
+            ))),
+            result => result.map(drop),
+        }
+    }
 
-        let size = entry.map_or(0, |entry| entry.len());
-        if has_grown && size + SIZE_VARIATION > recovery::MAXIMUM_SIZE {
+    /// Creates a sample *recovery entry*, and returns its size. Every state has such an entry: a
+    /// copy of its data key, encrypted to the recovery keys and the members' public keys.
+    fn recovery_entry_size(&self, contents: &Contents) -> Result<usize> {
+        let prompter = self.providers.user.prompter();
+        let include_members = true;
+        let entry = contents.recovery_entry(&secrets::generate()?, include_members, &prompter)?;
+        Ok(entry.map_or(0, |entry| entry.len()))
+    }
+
+    fn check_recovery_entry_size(&self, size: usize) -> Result<()> {
+        if size + SIZE_VARIATION > recovery::MAXIMUM_SIZE {
             return Err(refused(message!(
                 "{} would have too many keys",
                 self.block.name(),
@@ -280,9 +309,11 @@ impl Lock {
     }
 }
 
-/// Each of these providers blocks a command that names only another, so the advice names them all,
-/// together with those that this command would have `replaced`.
-fn unusable(changed: &[(&Member, Message)], replaced: &[String]) -> Error {
+/// The error for the providers that cannot get a new secret.
+///
+/// Adding or removing one of them starts a generation, which would fail because of the others. So
+/// the advice names them all in one command, with those that the refused command had `replaced`.
+fn unusable_providers(changed: &[(&Member, Message)], replaced: &[String]) -> Error {
     let addresses: Vec<_> = changed
         .iter()
         .map(|(member, _)| member.holder.id())

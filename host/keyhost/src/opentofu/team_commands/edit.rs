@@ -1,4 +1,11 @@
-//! Creates a key file, adds members and rotates the secret.
+//! `keyhost team init`, `add` and `rotate`: creates a key file, adds to it and renews its secret.
+//!
+//! A member is a public key or a key provider, such as a passphrase or KMS. Its *entry* is the
+//! team's current secret, encrypted for it. A *recovery key* has no entry. Instead, each state has
+//! a copy of its data key for the recovery keys.
+//!
+//! Adding a member only adds an entry. A rotation, a new recovery key and a provider's new key each
+//! start a *generation*: a new secret, with a new entry for every member.
 
 use std::collections::BTreeSet;
 use std::mem;
@@ -47,6 +54,7 @@ impl TeamKey<'_> {
                     help = "change its members with `keyhost team add` and `keyhost team remove`"
                 )));
             }
+            // Nothing is written, but `draft` checks that this user can unlock the file.
             return self.commit(&lock, &file.contents, &self.draft(&file)?);
         }
 
@@ -112,6 +120,8 @@ impl TeamKey<'_> {
         self.commit(&lock, &file.contents, &draft)
     }
 
+    /// Gives the current secret to new members. For a listed member, this renames a public key, or
+    /// replaces a provider's entry if its block has changed.
     fn add_members(&self, draft: &mut Draft, members: &[NewMember]) -> Result<()> {
         let contents = &mut draft.contents;
         let secret = &draft.secrets[draft.secrets.len() - 1];
@@ -124,31 +134,30 @@ impl TeamKey<'_> {
                 return Err(has_other_role(key, "a recovery key"));
             }
 
-            let existing = contents
+            let listed_at = contents
                 .members
                 .iter()
                 .position(|member| member.holder.id() == id);
-            match (&new.candidate, existing) {
-                (Candidate::Named(key), Some(existing)) => {
-                    contents.members[existing].holder = Holder::Key(key.clone());
+            match (&new.candidate, listed_at) {
+                (Candidate::Key(key) | Candidate::Named(key), None) => {
+                    let member = self.wrap_for_key(key.clone(), secret)?;
+                    contents.members.push(member);
                 }
-                (_, Some(existing))
-                    if self.is_current(&contents.members[existing], &draft.secrets) =>
+                // A listed key keeps its name, unless the user has given one with `--name`.
+                (Candidate::Key(_), Some(_)) => {}
+                (Candidate::Named(key), Some(index)) => {
+                    contents.members[index].holder = Holder::Key(key.clone());
+                }
+                (Candidate::Provider(address), Some(index))
+                    if self.matches_block(&contents.members[index], &draft.secrets) =>
                 {
-                    if let Candidate::Provider(address) = &new.candidate {
-                        unchanged.push(address);
-                    }
-                }
-                (Candidate::Key(key) | Candidate::Named(key), _) => {
-                    contents
-                        .members
-                        .push(self.wrap_for_key(key.clone(), secret)?);
+                    unchanged.push(address);
                 }
                 (Candidate::Provider(address), _) => {
                     self.refuse_team_member(address)?;
                     self.refuse_replaced_key(address, contents, &draft.secrets)?;
                     let member = Member::for_provider(self.providers, address, secret)?;
-                    match existing {
+                    match listed_at {
                         Some(index) => {
                             replaced.push(mem::replace(&mut contents.members[index], member))
                         }
@@ -158,25 +167,35 @@ impl TeamKey<'_> {
             }
             self.check_limits(contents)?;
         }
-        if replaced.is_empty() {
-            for address in unchanged {
-                self.warn_if_opaque(address);
-            }
-            return Ok(());
-        }
 
-        // A key leaves, not a person, so there is no access to other providers to revoke.
-        let departure = self.departure(&replaced, contents, &|_| true)?;
+        // A new generation renews the `unchanged` entries too, so they need no warning then.
+        if !replaced.is_empty() {
+            return self.remove_old_keys(draft, &replaced);
+        }
+        for address in unchanged {
+            self.warn_if_opaque(address);
+        }
+        Ok(())
+    }
+
+    /// Starts a generation that the keys of the `replaced` provider entries do not unlock.
+    fn remove_old_keys(&self, draft: &mut Draft, replaced: &[Member]) -> Result<()> {
+        // `team remove` asks whether those who leave have lost access to the remaining providers.
+        // Here a key leaves, not a person, so there is nothing to ask.
+        let confirm_revoked = |_: &[String]| true;
+        let departure = self.departure(replaced, &draft.contents, &confirm_revoked)?;
+
         let removed = replaced
             .iter()
             .map(|member| member.holder.removal())
             .collect();
         departure.start_generation(draft, removed)?;
-        self.warn_about_other_blocks(&replaced);
+        self.warn_about_other_blocks(replaced);
         Ok(())
     }
 
-    /// Names the master keys that have gained access. An alias names another key in each account.
+    /// Names the KMS keys that have gained access. A block may name its key by an alias, which
+    /// stands for another key in each account.
     fn with_resolved_keys(&self, mut outcome: Outcome, members: &[NewMember]) -> Outcome {
         if outcome.changes.is_empty() {
             return outcome;
@@ -195,7 +214,10 @@ impl TeamKey<'_> {
         outcome
     }
 
-    /// An entry with other costs is not renewed, because that would mark its passphrase as replaced.
+    /// Warns if a provider among `members` keeps an entry with other costs, such as `iterations`.
+    ///
+    /// `add` renews an entry only by recording its passphrase as replaced, after which that one is
+    /// refused. `rotate` renews every entry without such a record.
     fn warn_about_costs(&self, contents: &Contents, members: &[NewMember]) -> Result<()> {
         for key in contents.providers() {
             let address = &key.address;
@@ -215,7 +237,8 @@ impl TeamKey<'_> {
         Ok(())
     }
 
-    /// An opaque provider's master key can change while its block stays the same.
+    /// An *opaque* provider, such as an `external` program, does not show which master key it uses.
+    /// The user may have changed that key and expect a new entry, although the block is the same.
     fn warn_if_opaque(&self, address: &Address) {
         let opaque = self
             .providers
@@ -229,9 +252,9 @@ impl TeamKey<'_> {
         }
     }
 
-    /// Whether a member's entry has the configured key and context. An entry with another context
-    /// still works, because it is decrypted with the stored one.
-    fn is_current(&self, member: &Member, secrets: &[Secret]) -> bool {
+    /// Whether a provider's entry has the configured key and context, such as `encryption_context`.
+    /// Decrypting the entry does not test the context, because it uses the stored one.
+    fn matches_block(&self, member: &Member, secrets: &[Secret]) -> bool {
         let Holder::Provider(key) = &member.holder else {
             return true;
         };
@@ -243,6 +266,7 @@ impl TeamKey<'_> {
         !has_other_context && self.mismatch(member, secrets).is_none()
     }
 
+    /// Refuses an old passphrase, which a user who has missed its replacement would bring back.
     fn refuse_replaced_key(
         &self,
         address: &Address,
@@ -291,6 +315,7 @@ impl TeamKey<'_> {
                 .find(|listed| listed.id() == key.id())
             {
                 None => contents.recovery.push(key.clone()),
+                // As with a member, only `--name` renames a listed key.
                 Some(existing) if matches!(new.candidate, Candidate::Named(_)) => {
                     *existing = key.clone()
                 }
@@ -302,10 +327,11 @@ impl TeamKey<'_> {
     }
 }
 
-/// Refuses a key that was removed earlier, unless it is added alone or the user has named its owner.
-/// Among other keys, it may be left over in an outdated list or directory.
+/// Refuses a key that was removed earlier, unless it is added alone or with `--name`. Among other
+/// keys, it may be left over in an outdated list or directory.
 fn refuse_removed_keys(contents: &Contents, new: &[NewMember]) -> Result<()> {
-    if new.iter().all(|member| member.id() == new[0].id()) {
+    let is_alone = new.iter().all(|member| member.id() == new[0].id());
+    if is_alone {
         return Ok(());
     }
 

@@ -1,7 +1,13 @@
 //! Finds key files that share a secret, as they do after an environment's directory was copied.
 //!
-//! A member of one such file can decrypt the states of the other. The files are not authenticated,
-//! because this user need not be a member of both.
+//! Suppose that `staging/keyhost.team` is a copy of `prod/keyhost.team`, and Bob is added to it. He
+//! can then decrypt the states of `prod`, although its file does not list him. Removing him from
+//! the copy does not help, because he already knows the secret.
+//!
+//! A *generation* is one version of a key file's secret, and a file's members know all of its
+//! generations. So a file is *exposed* if another has its current generation, and has or had a
+//! member that the first file lacks. The files are not authenticated, because this user need not be
+//! a member of both.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -24,6 +30,7 @@ use crate::paths::{canonical, directory_of, shown};
 pub struct Exposures {
     /// The key files below each directory that was searched.
     searched: BTreeMap<PathBuf, Vec<(PathBuf, Contents)>>,
+    /// See [`Exposures::quick`].
     is_quick: bool,
 }
 
@@ -55,6 +62,7 @@ impl Exposures {
                 let ignored = self.is_quick.then(|| git::ignored_paths(top));
                 read_all(top, &ignored.unwrap_or_default(), warn)
             });
+        // `files` includes the state's own key file, which has no outsiders compared with itself.
         Ok(exposure(&team.path, &own, files))
     }
 }
@@ -81,8 +89,8 @@ impl TeamKey<'_> {
         Ok(warnings)
     }
 
-    /// A warning if the key file exists, and is a copy of another. [`TeamKey::create`] reports a file
-    /// that cannot be read.
+    /// A warning if the key file exists, and is a copy of another: they have any generation in
+    /// common, current or not. [`TeamKey::create`] reports a file that cannot be read.
     pub fn copy_warning(&self) -> Option<Message> {
         let own = KeyFile::read(self.path()).ok()?;
         let (other, _) = self
@@ -123,7 +131,8 @@ fn exposure(path: &Path, own: &Contents, others: &[(PathBuf, Contents)]) -> Opti
     ))
 }
 
-/// Describes each present or former member of `other` that `own` lacks.
+/// Describes each present or former member of `other` that `own` lacks. A key provider is listed by
+/// its address, so it is also an outsider if that address has another key in `other`.
 fn outsiders(own: &Contents, other: &Contents) -> BTreeSet<String> {
     let is_same_generation = own.current().reference == other.current().reference;
     let mut found: BTreeSet<String> = BTreeSet::new();
@@ -141,13 +150,18 @@ fn outsiders(own: &Contents, other: &Contents) -> BTreeSet<String> {
         }
     }
 
+    // These are the removals that `other` has made since the copy.
     for (_, removal) in other.removals_since(own) {
+        // Replacing a provider's key is recorded as a removal, while the provider stays listed.
         let is_replaced = other
             .providers()
             .any(|key| key.address.to_string() == removal.id);
+        // A key that `own` lists is no outsider. One that `other` lists again is no former member.
+        let is_listed = own.ids().chain(other.ids()).any(|id| id == removal.id);
+
         if is_replaced {
             found.insert(format!("has another key for the member {}", removal.name));
-        } else if own.ids().chain(other.ids()).all(|id| id != removal.id) {
+        } else if !is_listed {
             found.insert(format!("once listed the member {}", removal.name));
         }
     }
@@ -161,12 +175,17 @@ fn has_other_key(own: &Member, other: &Member, is_same_generation: bool) -> bool
         return false;
     };
 
-    // No service tells passphrases apart. But an entry does not change within a generation, so
-    // different ones were added after the copy.
+    // `services` says where each block of the provider gets its key, such as a KMS's URL and key.
+    if own_key.services != other_key.services {
+        return true;
+    }
+
+    // A passphrase has no service, which leaves only `secret`, the team's secret as encrypted for
+    // this member. That does not change within a generation. So if it differs, each file has added
+    // the provider separately after the copy, perhaps with another passphrase.
     let is_derived = own_key
         .services
         .iter()
         .any(|service| service.ends_with(NO_SERVICE));
-    own_key.services != other_key.services
-        || is_derived && is_same_generation && own.secret != other.secret
+    is_derived && is_same_generation && own.secret != other.secret
 }

@@ -1,4 +1,16 @@
-//! Reads and names the members that are to be added.
+//! Reads the public keys that are to be added to a team key file, and gives each a name.
+//!
+//! A name stands for a person, and `keyhost team remove NAME` removes all keys of that name. A key
+//! gets the first of these that applies:
+//!
+//! 1. The name that the user gives with `--name`.
+//! 2. The file's name, if the key is alone in a `.pub` file such as `alice.pub`.
+//! 3. The key's comment.
+//! 4. The file's name.
+//! 5. The start of the key's fingerprint.
+//!
+//! Two people must not get one name by accident, yet many have the comment `user@laptop` or a
+//! `key.pub`. So keys may share such a name only if they come from the same file.
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
@@ -22,13 +34,20 @@ const HELP: &str = "use an ssh-ed25519, ssh-rsa or age public key";
 #[derive(Clone, Debug)]
 pub struct NewMember {
     pub(super) candidate: Candidate,
-    /// If the user did not choose the name because it is the key's comment or a common file name, the
-    /// fingerprints of the keys in the same file. Those may have the same name.
-    siblings: Option<Arc<BTreeSet<String>>>,
+    namesakes: Namesakes,
+}
+
+/// Which other keys may have the same name as a new one.
+#[derive(Clone, Debug)]
+enum Namesakes {
+    Any,
+    /// Only the keys in the same file, whose fingerprints these are.
+    Siblings(Arc<BTreeSet<String>>),
 }
 
 #[derive(Clone, Debug)]
 pub(super) enum Candidate {
+    /// A key with a name that keyhost derived. If the file already lists the key, its name stays.
     Key(NamedKey),
     /// A key with a name that the user chose. If the file already lists the key, it is renamed.
     Named(NamedKey),
@@ -39,7 +58,7 @@ impl NewMember {
     fn new(candidate: Candidate) -> Self {
         Self {
             candidate,
-            siblings: None,
+            namesakes: Namesakes::Any,
         }
     }
 
@@ -62,7 +81,7 @@ impl NewMember {
         })?;
 
         let siblings = fingerprints(slice::from_ref(&key));
-        Ok(Self::of_given_key(key, "", &siblings))
+        Ok(Self::of_argument(key, "", &siblings))
     }
 
     /// The public keys in a file.
@@ -74,18 +93,15 @@ impl NewMember {
             .map_err(|error| refused(error.explain().help(HELP)))?;
 
         let stem = path.file_stem().and_then(OsStr::to_str).unwrap_or_default();
-        // These file names do not identify the key's owner, so they are not used as its name.
+        // A default name such as `id_ed25519.pub`, or a pipe, is never used as the key's name.
         let is_generic = stem.starts_with("id_") || stem == "-" || path.starts_with("/dev");
         let stem = if is_generic { "" } else { stem };
         let is_own_file = keys.len() == 1 && path.extension() == Some("pub".as_ref());
 
         let siblings = fingerprints(&keys);
         let name = |key: Key| match sanitize(stem) {
-            Some(name) if is_own_file => Self {
-                siblings: is_common_name(&name).then(|| Arc::clone(&siblings)),
-                ..Self::new(Candidate::Key(NamedKey::new(&name, key)))
-            },
-            _ => Self::of_given_key(key, stem, &siblings),
+            Some(name) if is_own_file => Self::of_own_file(key, &name, &siblings),
+            _ => Self::of_argument(key, stem, &siblings),
         };
         Ok(keys.into_iter().map(name).collect())
     }
@@ -110,16 +126,28 @@ impl NewMember {
         }
     }
 
-    /// Like [`Self::of_key`], for a key that the user could name instead.
-    fn of_given_key(key: Key, default: &str, siblings: &Arc<BTreeSet<String>>) -> Self {
-        let comment = key.description().comment.as_deref().and_then(sanitize);
-        Self {
-            siblings: comment.map(|_| Arc::clone(siblings)),
-            ..Self::of_key(key, default)
+    /// Names a key after the `.pub` file in which it is alone.
+    fn of_own_file(key: Key, name: &str, siblings: &Arc<BTreeSet<String>>) -> Self {
+        let mut member = Self::new(Candidate::Key(NamedKey::new(name, key)));
+        if is_common_name(name) {
+            member.namesakes = Namesakes::Siblings(Arc::clone(siblings));
         }
+        member
     }
 
-    /// Names a key after its comment, or else `default`, or else its fingerprint.
+    /// Like [`Self::of_key`], but a name that comes from the comment may be shared only with
+    /// `siblings`. This is for a key from the command line, where `--name` can resolve a clash.
+    fn of_argument(key: Key, default: &str, siblings: &Arc<BTreeSet<String>>) -> Self {
+        let comment = key.description().comment.as_deref().and_then(sanitize);
+        let mut member = Self::of_key(key, default);
+        if comment.is_some() {
+            member.namesakes = Namesakes::Siblings(Arc::clone(siblings));
+        }
+        member
+    }
+
+    /// Names a key after its comment, or else `default` unless that is empty, or else its
+    /// fingerprint. Other keys may have the same name.
     pub(super) fn of_key(key: Key, default: &str) -> Self {
         let description = key.description();
         let comment = description.comment.as_deref().and_then(sanitize);
@@ -145,8 +173,7 @@ impl NewMember {
     }
 }
 
-/// Refuses a new key that would get the name of another by accident, unless one file has both. Many
-/// people have the comment `user@laptop` or a `key.pub`, and `remove` drops all keys of a name.
+/// Refuses a new key that would get the name of a key that is not among its [`Namesakes`].
 pub(super) fn refuse_shared_names(contents: &Contents, new: &[NewMember]) -> Result<()> {
     let listed: Vec<_> = contents.member_keys().chain(&contents.recovery).collect();
 
@@ -167,20 +194,22 @@ pub(super) fn refuse_shared_names(contents: &Contents, new: &[NewMember]) -> Res
         let Candidate::Key(key) = &member.candidate else {
             continue;
         };
-        let Some(siblings) = &member.siblings else {
+        let Namesakes::Siblings(siblings) = &member.namesakes else {
             continue;
         };
 
         let name = key.name();
         let is_sibling = |other: &NamedKey| siblings.contains(&other.id());
-        let is_owner = listed
+        // If a key from the same file is already listed under this name, the name is this person's.
+        let owns_name = listed
             .iter()
             .any(|other| other.name() == name && is_sibling(other));
-        let is_other = |other: &&&NamedKey| other.name() == name && !is_sibling(other);
-        if is_new(key)
-            && !is_owner
-            && let Some(other) = listed.iter().chain(&added).find(is_other)
-        {
+        if !is_new(key) || owns_name {
+            continue;
+        }
+
+        let mut others = listed.iter().chain(&added);
+        if let Some(other) = others.find(|other| other.name() == name && !is_sibling(other)) {
             return Err(refused(message!(
                 "{key} would have the same name as {other}",
                 cause = "`keyhost team remove` removes all keys of a name",
@@ -201,6 +230,7 @@ fn is_common_name(name: &str) -> bool {
     })
 }
 
+/// The IDs of the keys, as [`NamedKey::id`] returns them.
 fn fingerprints(keys: &[Key]) -> Arc<BTreeSet<String>> {
     let id = |key: &Key| key.description().fingerprint.clone().unwrap_or_default();
     Arc::new(keys.iter().map(id).collect())

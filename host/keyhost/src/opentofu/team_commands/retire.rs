@@ -1,10 +1,24 @@
-//! Stops accepting earlier generations, once no state needs them.
+//! `keyhost team retire`, which stops accepting earlier generations once no state needs them.
 //!
-//! A repository may also have neighbours: modules with no configuration above them, no guard file
-//! and no committed block. One could still have been encrypted with this key, so its state is read
-//! too. An unencrypted state passes, and so does one whose metadata shows no team key. A neighbour
-//! blocks the retirement if its state cannot be reached, if the repository has several
-//! configurations, or if its state is encrypted and fallbacks are being removed.
+//! A *generation* is one version of a team key's secret. A former member can forge a state of a
+//! generation that they know, until it is *retired*. But retiring too early makes keyhost refuse
+//! real states. So every state that may use the key file is examined first, and these *block* the
+//! retirement:
+//!
+//! - a state that is not on the current generation, or cannot be read;
+//! - a [`Gap`], which is evidence that the search may have missed a state;
+//! - a fallback that accepts data from outside the team, with which forgery would stay possible.
+//!
+//! With `--remove-fallbacks`, the caller deletes such fallbacks from one configuration, the
+//! *edited* one. They then do not block, but any state that may still need them does.
+//!
+//! The caller passes each module to [`Retirement::examine`], and then calls
+//! [`Retirement::examine_files`], [`Retirement::check`] and [`Retirement::finish`].
+//!
+//! A *neighbour* is a module in the repository that does not use keyhost. Its state could still
+//! have been encrypted with this key from another directory, so it is examined too. If the
+//! repository has several configurations, the inventory cannot tell which one applies to it, and
+//! that error blocks like any other.
 
 use std::cell::LazyCell;
 use std::path::{Path, PathBuf};
@@ -18,14 +32,14 @@ use keyhost_secrets::shown_text::sanitize;
 use super::changes::Outcome;
 use super::draft::{Draft, Lock};
 use super::{TeamKey, history, key_files};
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::git;
 use crate::keys::state::fallbacks;
 use crate::keys::team::TeamBlock;
 use crate::keys::team::error::refused;
 use crate::keys::team::file::KeyFile;
 use crate::keys::team::metadata::GenerationRef;
-use crate::opentofu::agent::Session;
+use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::inventory::users::{SelectedFile, Use};
 use crate::opentofu::inventory::{Entry, Gap, Inventory, Location, Verdict};
 use crate::opentofu::runner::module::Module;
@@ -33,7 +47,7 @@ use crate::opentofu::state_resolution::environment::Environment;
 use crate::opentofu::state_resolution::gap::{Sign, Suggestion};
 use crate::opentofu::state_resolution::lookup::Lookup;
 use crate::opentofu::state_resolution::neighbour::is_neighbour;
-use crate::opentofu::state_resolution::resolver::file_metadata;
+use crate::opentofu::state_resolution::resolver::{Unit, file_metadata};
 use crate::opentofu::state_resolution::state_paths::StatePaths;
 use crate::opentofu::state_resolution::unreadable::Unreadable;
 use crate::opentofu::status::{Status, own_block};
@@ -52,10 +66,27 @@ pub struct Retirement<'a> {
     fallbacks: Vec<Message>,
     /// The texts of `fallbacks`, which [`Retirement::remaining_fallbacks`] lends out.
     fallback_texts: Vec<String>,
+    /// The number of existing states that are configured with this key file.
     states: usize,
-    absent: usize,
-    /// The local states that the key file's workspace would have. Not every module needs one.
-    unlisted: Vec<Message>,
+    empty_locations: usize,
+    /// If each workspace has its own key file, the local states that this file's workspace would
+    /// have, but that this checkout lacks.
+    absent_local_states: Vec<Message>,
+}
+
+/// Why a module's states could not all be examined.
+struct Obstacles {
+    gaps: Vec<Gap>,
+    failure: Option<Error>,
+}
+
+/// What [`Retirement::examine_workspace`] found.
+#[derive(PartialEq)]
+enum WorkspaceState {
+    /// The retirement does not affect the workspace.
+    Unaffected,
+    Absent,
+    Present,
 }
 
 impl<'a> TeamKey<'a> {
@@ -78,8 +109,8 @@ impl<'a> TeamKey<'a> {
             fallbacks: Vec::new(),
             fallback_texts: Vec::new(),
             states: 0,
-            absent: 0,
-            unlisted: Vec::new(),
+            empty_locations: 0,
+            absent_local_states: Vec::new(),
         })
     }
 }
@@ -114,8 +145,8 @@ impl Retirement<'_> {
         self.examine_with_advice(inventory, entry, str::to_owned)
     }
 
-    /// Like [`Retirement::examine`]. `complete` adapts each line of advice in the entry's error, whose
-    /// commands are meant for the module's directory.
+    /// Like [`Retirement::examine`]. `complete` adapts each line of advice in the entry's error,
+    /// whose commands are meant for the module's directory.
     #[doc(hidden)]
     pub fn examine_with_advice(
         &mut self,
@@ -129,63 +160,34 @@ impl Retirement<'_> {
 
         let source = canonical(&entry.directory);
         let name = module_name(&source);
-        let usage = inventory.use_of(&entry, self.file());
-        let mut gaps = entry.gaps;
-        let mut failure = None;
-        match entry.verdict {
-            _ if usage == Use::None => return None,
-            _ if usage == Use::Unseen => gaps = vec![Gap::new(&source, Sign::Overridden)],
-            Verdict::Skipped(_) => {}
-            Verdict::Covered(location) => {
-                match self.examine_location(inventory, &location, &name) {
-                    Ok(gap) => gaps.extend(gap),
-                    Err(error) => failure = Some(error),
-                }
+        let usage = inventory.use_of(&entry, self.selected_file());
+        let obstacles = match usage {
+            Use::None => return None,
+            // `TF_ENCRYPTION` has replaced the module's settings, which might use this key file.
+            // Its states cannot be judged without them.
+            Use::Unseen => Obstacles {
+                gaps: vec![Gap::new(&source, Sign::Overridden)],
+                failure: None,
+            },
+            Use::Own | Use::Inherited | Use::OnRequest | Use::Declared => {
+                self.examine_module(inventory, entry.verdict, entry.gaps, &name)
             }
-            Verdict::Unknown(error) => failure = Some(error),
+        };
+
+        // A state that was found to need an earlier generation has become a blocker in any case.
+        // What remains is whether those that could not be examined block too.
+        match usage {
+            Use::OnRequest => return self.own_key_warning(&name, obstacles),
+            Use::Declared => return self.plans_only_warning(&name, obstacles),
+            _ => {}
         }
 
-        // The module has its own key, and this user may have no access to another team's backend.
-        // So a failure is only a warning.
-        if usage == Use::OnRequest {
-            let failure = failure?.explain();
-            let file = self.key.block.name();
-            let warning = message!(
-                "cannot check whether {name} has moved from {file} to its own key",
-                cause = failure.summary()
-            );
-            return Some(warning.to_string());
-        }
-
-        // A team that encrypts only plans has never had to make its states reachable for keyhost.
-        if usage == Use::Declared {
-            let obstacle = match failure {
-                Some(error) => error.explain(),
-                None => gaps.first()?.explain(),
-            };
-            let file = self.key.block.name();
-            let warning = message!(
-                "cannot check whether {name} has a state that still uses {file}",
-                cause = obstacle.summary()
-            );
-            return Some(warning.to_string());
-        }
-
-        let mut blockers: Vec<_> = gaps.iter().map(Gap::explain).collect();
-        if let Some(error) = failure {
-            let plain = message!("{name}: ", then = error).or_help(error.help());
-            // The error may be about another key file than this command's options select.
-            let blocker = if error.may_suggest_team_command() {
-                let module = shell_word(&shown(&source));
-                plain.without_help().help(format!(
-                    "run `keyhost status {module}`, and follow its advice"
-                ))
-            } else {
-                plain.map_advice(complete)
-            };
-            blockers.push(blocker);
+        let mut blockers: Vec<_> = obstacles.gaps.iter().map(Gap::explain).collect();
+        if let Some(error) = obstacles.failure {
+            blockers.push(failure_blocker(&error, &name, &source, complete));
         }
         for mut blocker in blockers {
+            // The usual advice assumes that the module uses keyhost.
             if usage != Use::Unseen && is_neighbour(&inventory.lookup(&entry.directory), &source) {
                 blocker = blocker.without_help().help(self.neighbour_advice());
             }
@@ -194,10 +196,12 @@ impl Retirement<'_> {
         None
     }
 
-    /// Blocks the retirement with each state file in the `directories` that needs an earlier generation, such
-    /// as one that `tofu apply -state=FILE` wrote. Call this after [`Retirement::examine`].
+    /// Blocks the retirement with each state file in the `directories` that needs an earlier
+    /// generation, such as one that `tofu apply -state=FILE` wrote. Call this after
+    /// [`Retirement::examine`].
     pub fn examine_files(&mut self, inventory: &Inventory<'_>, directories: &[PathBuf]) {
-        // The files may still include modules' states, for which `rekey` is the remedy.
+        // While there are blockers, the files may include modules' own states. Those need a plain
+        // `rekey`, and not the advice below.
         if !self.blockers.is_empty() {
             return;
         }
@@ -225,7 +229,8 @@ impl Retirement<'_> {
                     .filter_map(|(site, workspace)| inventory.unit_at(site, &workspace))
                     .any(|unit| self.other_file_accepts(&unit.loaded.config, &generation));
                 if !has_own_key {
-                    let blocker = self.loose_file(&lookup, &states, path, generation.number);
+                    let blocker =
+                        self.loose_file_blocker(&lookup, &states, path, generation.number);
                     self.blockers.push(blocker);
                 }
             }
@@ -240,15 +245,17 @@ impl Retirement<'_> {
         if !self.blockers.is_empty() {
             return Err(self.refusal("cannot retire earlier keys for", &self.blockers));
         }
-        if self.states == 0 && !self.unlisted.is_empty() {
-            return Err(self.refusal("cannot retire earlier keys for", &self.unlisted));
+        // Not every module needs a state in this workspace. But if none has one, the states may all
+        // be in another checkout.
+        if self.states == 0 && !self.absent_local_states.is_empty() {
+            return Err(self.refusal("cannot retire earlier keys for", &self.absent_local_states));
         }
         Ok(self.states)
     }
 
     /// The number of the key file's locations in which no workspace has a state.
     pub fn empty_locations(&self) -> usize {
-        self.absent
+        self.empty_locations
     }
 
     /// Describes the fallbacks that still accept data from outside the team. Returns `None` if an
@@ -281,24 +288,25 @@ impl Retirement<'_> {
         self.key.commit(&self.lock, &old, &self.draft)
     }
 
-    fn file(&self) -> SelectedFile<'_> {
+    fn selected_file(&self) -> SelectedFile<'_> {
         SelectedFile {
             path: self.key.path(),
             edited: self.edited.as_deref(),
         }
     }
 
+    /// Whether a generation is an earlier one of this key file, and not retired yet.
     fn retires(&self, reference: &GenerationRef) -> bool {
         let mut accepted = self.draft.contents.accepted();
         accepted.any(|generation| generation.reference == *reference)
     }
 
-    /// Whether a configuration has another key file that accepts a generation, as a copy of this one
-    /// does. The retirement then does not affect its states.
+    /// Whether a configuration has another key file that accepts a generation, as a copy of this
+    /// one does. The retirement then does not affect its states.
     fn other_file_accepts(&self, config: &Config, reference: &GenerationRef) -> bool {
         self.key
             .file_of(config)
-            .filter(|path| !self.file().has_path(path))
+            .filter(|path| !self.selected_file().has_path(path))
             .and_then(|path| KeyFile::read(&path).ok())
             .iter()
             .flat_map(|file| &file.contents.generations)
@@ -318,7 +326,8 @@ impl Retirement<'_> {
             .then_some(module)
     }
 
-    /// Another team's state may be private, so it causes only a warning.
+    /// An unreadable state file blocks, unless its module has another configuration. Another team's
+    /// state may be private, so it causes only a warning.
     fn add_unreadable(&mut self, lookup: &Lookup, states: &StatePaths, file: &Unreadable) {
         let directory = directory_of(&file.path);
         let declared = lookup.declared(&directory).unwrap_or_default();
@@ -335,7 +344,7 @@ impl Retirement<'_> {
     }
 
     /// The blocker for a state file that no examined backend has.
-    fn loose_file(
+    fn loose_file_blocker(
         &self,
         lookup: &Lookup,
         states: &StatePaths,
@@ -357,7 +366,8 @@ impl Retirement<'_> {
             Suggestion::new(&declared, &directory).exclude_file(path)
         );
 
-        // In a module, `state rotate` takes the key of the initialized location.
+        // If the working directory is a module whose backend locations have their own variables,
+        // `state rotate` uses those of the initialized one, which may select another key file.
         let here = lookup
             .declared(&canonical(Path::new("")))
             .unwrap_or_default();
@@ -379,7 +389,7 @@ impl Retirement<'_> {
         )
     }
 
-    fn refusal(&self, summary: &str, causes: &[Message]) -> crate::Error {
+    fn refusal(&self, summary: &str, causes: &[Message]) -> Error {
         let causes = causes.iter().cloned().map(Message::nested);
         refused(message!(
             "{summary} {}",
@@ -388,6 +398,55 @@ impl Retirement<'_> {
         ))
     }
 
+    /// Examines a module's states if the inventory could tell where they are, and adds what went
+    /// wrong to the `gaps` that the inventory found.
+    fn examine_module(
+        &mut self,
+        inventory: &Inventory<'_>,
+        verdict: Verdict,
+        mut gaps: Vec<Gap>,
+        name: &str,
+    ) -> Obstacles {
+        let mut failure = None;
+        match verdict {
+            Verdict::Skipped(_) => {}
+            Verdict::Covered(location) => match self.examine_location(inventory, &location, name) {
+                Ok(gap) => gaps.extend(gap),
+                Err(error) => failure = Some(error),
+            },
+            Verdict::Unknown(error) => failure = Some(error),
+        }
+        Obstacles { gaps, failure }
+    }
+
+    /// For a module that reads this key only with `--migrate-from parent`. This user may have no
+    /// access to another team's backend, so a failure is only a warning, and gaps are ignored.
+    fn own_key_warning(&self, name: &str, obstacles: Obstacles) -> Option<String> {
+        let failure = obstacles.failure?.explain();
+        let file = self.key.block.name();
+        let warning = message!(
+            "cannot check whether {name} has moved from {file} to its own key",
+            cause = failure.summary()
+        );
+        Some(warning.to_string())
+    }
+
+    /// For a module that has this key, but not for states. A team that encrypts only plans has
+    /// never had to make its states reachable for keyhost, so an obstacle is only a warning.
+    fn plans_only_warning(&self, name: &str, obstacles: Obstacles) -> Option<String> {
+        let obstacle = match obstacles.failure {
+            Some(error) => error.explain(),
+            None => obstacles.gaps.first()?.explain(),
+        };
+        let file = self.key.block.name();
+        let warning = message!(
+            "cannot check whether {name} has a state that still uses {file}",
+            cause = obstacle.summary()
+        );
+        Some(warning.to_string())
+    }
+
+    /// Examines each workspace of a *location*, which is one set of backend settings.
     fn examine_location(
         &mut self,
         inventory: &Inventory<'_>,
@@ -396,6 +455,7 @@ impl Retirement<'_> {
     ) -> Result<Option<Gap>> {
         let module = inventory.open(location)?;
         let (workspaces, gap) = module.list_workspaces()?;
+        // A `*` in the declared settings that applies to none of the workspaces is a gap too.
         let gap = module.wildcard_gap(&workspaces).or(gap);
 
         let mut affected = Vec::new();
@@ -405,19 +465,21 @@ impl Retirement<'_> {
                 workspace::DEFAULT => name.to_owned(),
                 other => format!("{name} (workspace {})", sanitize(other)),
             };
-            if let Some(exists) = self.examine_state(&module, &workspace, &name)? {
-                has_state |= exists;
+            let state = self.examine_workspace(&module, &workspace, &name)?;
+            if state != WorkspaceState::Unaffected {
+                has_state |= state == WorkspaceState::Present;
                 affected.push(workspace);
             }
         }
 
-        // With a key file per workspace, this one's workspace may not be listed at all.
+        // With a key file per workspace, the backend may not list this file's workspace at all.
+        // That one then counts as affected, and as having no state.
         let site = module.unit(workspace::DEFAULT)?.site;
         let agent = module.runner.agent();
         let selected = agent
             .environment()
             .workspace(self.key.providers.config.directory());
-        let is_own = |unit| self.file().use_by(agent, &unit, false) == Use::Own;
+        let is_own = |unit| self.use_by(agent, &unit) == Use::Own;
         if affected.is_empty() && module.unit(&selected).is_ok_and(is_own) {
             module.note_empty(&selected);
             affected.push(selected.clone());
@@ -426,13 +488,16 @@ impl Retirement<'_> {
                 .backend
                 .state_path(&selected)
                 .and_then(|path| Gap::of_absent_state(&declared, site.source(), path));
-            self.unlisted.extend(gap.as_ref().map(Gap::explain));
+            self.absent_local_states
+                .extend(gap.as_ref().map(Gap::explain));
         }
 
         if !affected.is_empty() && !has_state {
-            self.absent += 1;
+            self.empty_locations += 1;
         }
 
+        // `module` remembers which workspaces had no state. If a declared location has none where
+        // it should, its settings may be wrong, or it may just not be deployed yet.
         match module.take_empty_gap(&module.telling_workspaces(&affected)) {
             Some(empty) if empty.may_be_undeployed() => {
                 self.key.providers.user.warn_once(&empty.explain());
@@ -442,73 +507,98 @@ impl Retirement<'_> {
         }
     }
 
-    /// Returns whether the state exists, or `None` if the retirement does not affect it.
-    fn examine_state(
+    /// How a state uses this key file with its own variables and workspace, and no others.
+    fn use_by(&self, agent: &Agent, unit: &Unit) -> Use {
+        let in_any_variant = false;
+        self.selected_file().use_by(agent, unit, in_any_variant)
+    }
+
+    /// Records the blockers and fallbacks of one workspace's state.
+    fn examine_workspace(
         &mut self,
         module: &Module<'_>,
         workspace: &str,
         name: &str,
-    ) -> Result<Option<bool>> {
+    ) -> Result<WorkspaceState> {
         let agent = module.runner.agent();
         let unit = module.unit(workspace)?;
-        let file = self.file();
-        let usage = file.use_by(agent, &unit, false);
+        let usage = self.use_by(agent, &unit);
         if usage == Use::None {
-            return Ok(None);
+            return Ok(WorkspaceState::Unaffected);
         }
 
         let session = agent.session(&unit.loaded);
         let status = module.compare(workspace, &session)?;
         if usage == Use::Declared {
-            if let Some(generation) = self.retiring_generation(&status, &session) {
-                self.blockers.push(message!(
-                    "{name}: its state uses generation {generation}, but {} no longer encrypts states with this key",
-                    shown(session.path()),
-                    help = "restore the `state` block that used this key, then run `keyhost rekey`"
-                ));
+            self.examine_without_state_block(name, &status, &session);
+        } else if status.is_foreign {
+            self.examine_neighbour(name, &status);
+        } else {
+            match team_of_states(&session)? {
+                Some(team) if self.selected_file().has_path(&team.path) => {
+                    self.examine_with_this_key(name, &status, &session, agent, &unit);
+                }
+                team => self.examine_with_other_key(name, &status, &session, team.as_ref())?,
             }
-            return Ok(Some(status.exists));
         }
 
-        if status.is_foreign {
-            if status.encrypted && self.edited.is_some() {
-                let blocker = message!("{name}: its state may need a fallback");
-                self.blockers.push(blocker.help(self.neighbour_advice()));
-            }
-            return Ok(Some(true));
+        Ok(if status.exists {
+            WorkspaceState::Present
+        } else {
+            WorkspaceState::Absent
+        })
+    }
+
+    /// The configuration has this key, but not for states. It may always have encrypted only plans,
+    /// or have lost its `state` block. Only the state can tell.
+    fn examine_without_state_block(&mut self, name: &str, status: &Status, session: &Session) {
+        if let Some(generation) = self.retiring_generation(status, session) {
+            self.blockers.push(message!(
+                "{name}: its state uses generation {generation}, but {} no longer encrypts states with this key",
+                shown(session.path()),
+                help = "restore the `state` block that used this key, then run `keyhost rekey`"
+            ));
         }
+    }
 
-        let providers = session.providers();
-        let team = providers
-            .decide(&TargetName::State)?
-            .team
-            .map(|address| TeamBlock::evaluate(&providers.blocks, &address))
-            .transpose()?;
-
-        if !team
-            .as_ref()
-            .is_some_and(|block| file.has_path(&block.path))
-        {
-            self.examine_with_other_key(name, &status, &session, team.as_ref())?;
-            return Ok(Some(status.exists));
+    /// A neighbour's state that shows no team key needs no generation. But if it is encrypted,
+    /// nothing shows that it does not need a fallback that is being removed.
+    fn examine_neighbour(&mut self, name: &str, status: &Status) {
+        if status.encrypted && self.edited.is_some() {
+            let blocker = message!("{name}: its state may need a fallback");
+            self.blockers.push(blocker.help(self.neighbour_advice()));
         }
+    }
 
+    /// A state that is configured with this key file must match its configuration, and its module
+    /// must accept no data from outside the team.
+    fn examine_with_this_key(
+        &mut self,
+        name: &str,
+        status: &Status,
+        session: &Session,
+        agent: &Agent,
+        unit: &Unit,
+    ) {
         if status.exists {
             self.states += 1;
         }
-        self.add_problems(name, &status, unit.site.source());
-        self.add_forgeable_fallbacks(&session);
-        if let Some(problem) = own_block::problem(agent, &unit) {
+        self.add_problems(name, status, unit.site.source());
+        self.add_forgeable_fallbacks(session);
+
+        // An `encryption` block in the module's `.tf` files can accept data that `keyhost.hcl`
+        // rejects, which bypasses the team key as a fallback does.
+        if let Some(problem) = own_block::problem(agent, unit) {
             self.add_fallback(message!(
                 "{}: ",
                 module_name(unit.site.source()),
                 then = problem
             ));
         }
-        Ok(Some(status.exists))
     }
 
-    /// For a state that is configured with another key, which may be that of `team`.
+    /// A state that is configured with another key must have moved to that key. `team` is its
+    /// block, if it is a team key too.
     fn examine_with_other_key(
         &mut self,
         name: &str,
@@ -516,13 +606,17 @@ impl Retirement<'_> {
         session: &Session,
         team: Option<&TeamBlock>,
     ) -> Result<()> {
-        if self.edited.as_deref() == Some(session.identity()) && may_need_fallback(status, team) {
+        // The edited configuration may select a key file per environment. Otherwise this is a
+        // module with its own key, whose state may still have that of a parent directory.
+        if self.is_edited(session) && may_not_have_moved_to(team, status) {
             self.blockers.push(message!(
-                    "{name}: the state in {} may still need a fallback",
-                    status.location,
-                    help = "all key files of a configuration share its fallbacks, so have a member of that state's team run `rekey` first"
-                ));
-        } else if self.needs_retiring_key(status, session)? {
+                "{name}: the state in {} may still need a fallback",
+                status.location,
+                help = "all key files of a configuration share its fallbacks, so have a member of that state's team run `rekey` first"
+            ));
+        } else if self.retiring_generation(status, session).is_some()
+            || self.may_use_removed_fallback(status, session)?
+        {
             self.blockers.push(message!(
                 "{name}: it has not moved to its own key",
                 help = "run `keyhost rekey --migrate-from parent` there"
@@ -531,27 +625,32 @@ impl Retirement<'_> {
         Ok(())
     }
 
-    /// For a module that is configured with another key: whether its state is still encrypted with
-    /// an earlier generation of this team key, or possibly with a fallback that is being removed.
-    fn needs_retiring_key(&self, status: &Status, session: &Session) -> Result<bool> {
-        if self.retiring_generation(status, session).is_some() {
-            return Ok(true);
-        }
+    fn is_edited(&self, session: &Session) -> bool {
+        self.edited.as_deref() == Some(session.identity())
+    }
 
-        let config = session.config();
-        let is_edited = self.edited.is_some();
-        if !is_edited || status.providers.is_empty() || status.readers.generation.is_some() {
+    /// Whether a state that is configured with another key may still be encrypted with one of the
+    /// fallbacks that are being removed.
+    fn may_use_removed_fallback(&self, status: &Status, session: &Session) -> Result<bool> {
+        let has_key_metadata = !status.providers.is_empty();
+        let has_team_key = status.readers.generation.is_some();
+        if self.edited.is_none() || !has_key_metadata || has_team_key {
             return Ok(false);
         }
 
+        // If this user could decrypt the state, `has_other_key` says whether that took a fallback
+        // or another configuration.
         let decision = session.providers().decide(&TargetName::State)?;
-        let own = decision
-            .writer()
-            .own_provider()
-            .map(|address| config.metadata_key(address));
-        let has_own_metadata = |key: &str| status.providers.iter().any(|stored| stored == key);
-        Ok(status.has_other_key
-            || status.method.is_none() && !own.transpose()?.is_some_and(has_own_metadata))
+        if status.method.is_some() {
+            return Ok(status.has_other_key);
+        }
+
+        // Otherwise the state counts as moved if it has metadata of the module's own key provider.
+        let Some(own) = decision.writer().own_provider() else {
+            return Ok(true);
+        };
+        let own = session.config().metadata_key(own)?;
+        Ok(!status.providers.iter().any(|stored| *stored == own))
     }
 
     /// The number of a state's generation, if no key file would accept it after the retirement.
@@ -578,17 +677,17 @@ impl Retirement<'_> {
 
     /// Records a configuration's forgeable fallbacks, unless the caller is going to remove them.
     fn add_forgeable_fallbacks(&mut self, session: &Session) {
-        if self.edited.as_deref() == Some(session.identity()) {
+        if self.is_edited(session) {
             return;
         }
 
         let config = shown(session.path());
         for fallback in fallbacks::forgeable(session.providers()) {
             self.add_fallback(message!(
-                    "{config}: {}",
-                    fallbacks::describe(&fallback),
-                    help = "remove the fallback, as `keyhost team retire --remove-fallbacks` does in that file's directory"
-                ));
+                "{config}: {}",
+                fallbacks::describe(&fallback),
+                help = "remove the fallback, as `keyhost team retire --remove-fallbacks` does in that file's directory"
+            ));
         }
     }
 
@@ -622,8 +721,40 @@ pub(super) fn incomplete_checkout(directory: &Path) -> Option<Message> {
     }
 }
 
-/// For a state that is configured for another key file, which this user may be unable to unlock.
-fn may_need_fallback(status: &Status, team: Option<&TeamBlock>) -> bool {
+/// The blocker for the module in `source`, which could not be examined because of `error`.
+fn failure_blocker(
+    error: &Error,
+    name: &str,
+    source: &Path,
+    complete: impl Fn(&str) -> String,
+) -> Message {
+    let plain = message!("{name}: ", then = error).or_help(error.help());
+    if !error.may_suggest_team_command() {
+        return plain.map_advice(complete);
+    }
+
+    // The error may be about another key file than the one that this command's options select, so
+    // a suggested `team` command could act on the wrong file.
+    let module = shell_word(&shown(source));
+    plain.without_help().help(format!(
+        "run `keyhost status {module}`, and follow its advice"
+    ))
+}
+
+/// The team key that a configuration encrypts states with, if any.
+fn team_of_states(session: &Session) -> Result<Option<TeamBlock>> {
+    let providers = session.providers();
+    providers
+        .decide(&TargetName::State)?
+        .team
+        .map(|address| TeamBlock::evaluate(&providers.blocks, &address))
+        .transpose()
+}
+
+/// Whether a state that is configured with a `team` key may not be encrypted with it yet. This user
+/// may be unable to unlock that key file, so it is enough that the file lists the state's
+/// generation.
+fn may_not_have_moved_to(team: Option<&TeamBlock>, status: &Status) -> bool {
     let Some(team) = team else {
         return false;
     };

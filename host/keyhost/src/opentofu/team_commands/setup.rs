@@ -1,4 +1,11 @@
-//! Adds a team key to the text of a configuration.
+//! Adds a team key to the text of a configuration, for `keyhost team init` and `team convert`.
+//!
+//! If the states already have a method, its readers become the team's first members. The method
+//! stays as a fallback, so that the states can be read until they are rekeyed.
+//!
+//! One key file has one set of members. So a configuration is refused if its key *varies*: if a
+//! variable or the workspace may select another key for each environment. With a single key file,
+//! the readers of one environment could read the states of the others.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -58,6 +65,8 @@ impl Setup {
         let old = state.as_ref().map(|target| &target.methods[0]);
         let provider = old.and_then(|named| named.method.key_provider());
 
+        // The key can vary in three places: the method's choice of a provider, the recovery keys,
+        // and the providers' attributes, which `initial_members` checks.
         let var_files = declared_var_files(config, text)?;
         if let Some(old) = old
             && provider.is_some()
@@ -68,7 +77,7 @@ impl Setup {
         if !is_fixed(config, config.recovery_variables(), &var_files) {
             return Err(several_keys("the `recovery` block"));
         }
-        let members = provider.map(|address| members(providers, address, &var_files));
+        let members = provider.map(|address| initial_members(providers, address, &var_files));
 
         let mut editor = EncryptionEditor::new(text);
         let method = add_blocks(&mut editor, providers, old, file)?;
@@ -120,6 +129,7 @@ fn use_in_targets(
     old: Option<&NamedMethod>,
     method: &str,
 ) -> Result<()> {
+    // A team key cannot protect the token store, because `rekey` re-encrypts only states.
     for name in config.targets().filter(|name| *name != TargetName::Storage) {
         let first = config.target(&name)?.methods.remove(0).address;
         let is_remote = matches!(name, TargetName::Remote(_));
@@ -128,6 +138,7 @@ fn use_in_targets(
         }
     }
 
+    // A new setup encrypts both. A conversion replaces the key, and adds no target.
     for name in [TargetName::State, TargetName::Plan] {
         if old.is_none() && !config.has_target(&name) {
             editor.add_block(&format!("{name} {{\n  method = {method}\n}}"))?;
@@ -151,7 +162,8 @@ pub fn is_convertible(providers: &KeyProviders<'_>) -> bool {
 /// Notes on how converting the configuration at `path` to a team key can affect the rest of the
 /// repository.
 pub fn consequences(path: &Path) -> Vec<&'static str> {
-    let tree = Lookup::new(Environment::current(), Some(path), true).tree();
+    let finds_other_configs = true;
+    let tree = Lookup::new(Environment::current(), Some(path), finds_other_configs).tree();
     let mut survey = Survey::default();
     for listing in &tree.listings {
         survey.add(listing);
@@ -163,6 +175,8 @@ pub fn consequences(path: &Path) -> Vec<&'static str> {
             "a terraform_remote_state that reads across configurations, or reads an unencrypted state, now needs a method in `remote_state_data_sources`",
         );
     }
+    // With `TG_DOWNLOAD_DIR`, Terragrunt does not name a dependency that is not initialized. It
+    // might have the team key, so keyhost refuses to read it with a configuration that has none.
     if tree.configs.len() > 1 && tree.listings.iter().any(Listing::is_unit) {
         notes.push(
             "with TG_DOWNLOAD_DIR, configurations without a team key now have to initialize their dependencies first",
@@ -172,7 +186,7 @@ pub fn consequences(path: &Path) -> Vec<&'static str> {
 }
 
 /// The members that replace a provider: the recipients of an `age` block, or else the provider.
-fn members(
+fn initial_members(
     providers: &KeyProviders<'_>,
     address: &Address,
     var_files: &[PathBuf],
@@ -238,9 +252,68 @@ fn declared_var_files(config: &Config, text: &str) -> Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-/// Whether one of the files gives a variable another value than it has now.
+/// Refuses a key provider block whose key may vary.
+fn refuse_varying(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+    var_files: &[PathBuf],
+) -> Result<()> {
+    let config = providers.config;
+    let descriptor = providers.blocks.descriptor(address)?;
+    let is_secret = |name: &str| {
+        descriptor
+            .attributes
+            .iter()
+            .any(|attribute| attribute.name == name && attribute.kind.is_hidden())
+    };
+
+    let selects_other_keys = |name: &str| {
+        if IDENTITY_ATTRIBUTES.contains(&name) {
+            return false;
+        }
+        if !is_secret(name) {
+            return true;
+        }
+
+        // Unless the provider derives its key from the secret, that is only a credential, such as a
+        // KMS token. And a passphrase has to come from a variable, so that alone is no evidence.
+        providers.blocks.derives_keys(address)
+            && !is_fixed(config, config.attribute_variables(address, name), var_files)
+    };
+
+    let varying = config
+        .varying_attributes(address)
+        .into_iter()
+        .find(|name| selects_other_keys(name));
+    match varying {
+        None => Ok(()),
+        Some(name) => Err(several_keys(&format!("{name} of {address}"))),
+    }
+}
+
+/// Whether keyhost gives every state the same value for an expression that depends on `variables`.
+/// `None` means that it may depend on the workspace too.
+///
+/// Only `var_files` count, because `--var` and the environment apply to all states of a command.
+fn is_fixed(config: &Config, variables: Option<BTreeSet<String>>, var_files: &[PathBuf]) -> bool {
+    let Some(variables) = variables else {
+        return false;
+    };
+    !variables
+        .iter()
+        .any(|variable| is_overridden(config, variable, var_files))
+}
+
+/// Whether one of the files gives a variable another value than it has in `config`. A file that
+/// cannot be read gives it no value.
 fn is_overridden(config: &Config, variable: &str, var_files: &[PathBuf]) -> bool {
+    // A variable with a `command` or `file` ignores these files.
+    if config.variable_source(variable).is_some() {
+        return false;
+    }
+
     let value = |config: &Config| config.read_variables().ok()?.remove(variable);
+    // A configuration that declares only this variable has no other source for it than the file.
     let value_in = |file: &PathBuf| {
         let source = Source::new(
             CONFIG.to_owned(),
@@ -253,53 +326,10 @@ fn is_overridden(config: &Config, variable: &str, var_files: &[PathBuf]) -> bool
         value(&Config::parse(source, Syntax::Hcl, config.directory(), &inputs).ok()?)
     };
 
-    // A variable with a `command` or `file` ignores these files.
-    config.variable_source(variable).is_none()
-        && var_files
-            .iter()
-            .filter_map(value_in)
-            .any(|other| Some(other) != value(config))
-}
-
-/// Refuses a key provider block that may select a different key for each deployment
-/// environment, through a variable or the workspace. With a single team key file, the
-/// readers of one environment could read the states of the others.
-fn refuse_varying(
-    providers: &KeyProviders<'_>,
-    address: &Address,
-    var_files: &[PathBuf],
-) -> Result<()> {
-    let descriptor = providers.blocks.descriptor(address)?;
-
-    // A secret has to come from variables. It is one key unless keyhost gives them other values for
-    // some states. Credentials may differ, because they are not part of the key.
-    let is_one_key = |name: &str| {
-        let config = providers.config;
-        descriptor
-            .attributes
-            .iter()
-            .any(|attribute| attribute.name == name && attribute.kind.is_hidden())
-            && (!providers.blocks.derives_keys(address)
-                || is_fixed(config, config.attribute_variables(address, name), var_files))
-    };
-
-    let varying = providers
-        .config
-        .varying_attributes(address)
-        .into_iter()
-        .find(|name| !is_one_key(name) && !IDENTITY_ATTRIBUTES.contains(name));
-    match varying {
-        None => Ok(()),
-        Some(name) => Err(several_keys(&format!("{name} of {address}"))),
-    }
-}
-
-/// Whether a value that depends only on `variables` is the same for every state.
-fn is_fixed(config: &Config, variables: Option<BTreeSet<String>>, var_files: &[PathBuf]) -> bool {
-    variables.is_some_and(|all| {
-        !all.iter()
-            .any(|variable| is_overridden(config, variable, var_files))
-    })
+    var_files
+        .iter()
+        .filter_map(value_in)
+        .any(|other| Some(other) != value(config))
 }
 
 fn several_keys(subject: &str) -> crate::Error {
