@@ -1,8 +1,14 @@
 //! `keyhost exec`: runs a command, and serves its requests, such as `tofu`'s requests for keys.
 //!
-//! Ephemeral values need two processes. This process runs the command. The lease supervisor, which
-//! is unlikely to be killed by accident, holds the leases and closes them when this process exits
-//! for any reason. If the supervisor exits first, this process takes over the leases.
+//! Up to three keyhost processes take part:
+//!
+//! - This process runs the command. It hosts the *agent*, which holds the keys and serves them on a
+//!   socket. Under another `exec` it is *nested*, and leaves the requests to the outer agent.
+//! - The [`SignalProbe`] shows whether a signal went to the whole process group. Such a signal must
+//!   not be forwarded, because `tofu` stops at once if it gets a signal twice.
+//! - The *lease supervisor* runs only if the user names ephemeral resources. It is unlikely to be
+//!   killed by accident, so it holds their leases, and closes them when this process exits for any
+//!   reason. If the supervisor exits first, this process takes over the leases.
 
 mod encryption;
 mod environment;
@@ -62,15 +68,21 @@ enum Event {
 }
 
 pub(crate) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
+    // The hidden option `--keep` makes this process the lease supervisor of its parent.
     if command.keep {
         return supervisor::run(global, command);
     }
+    // An earlier release starts its probe as `exec --witness -- SOCKET`, which gets here if keyhost
+    // was upgraded while that release ran. This release uses `PROBE_VARIABLE` instead.
     if command.witness {
-        return run_signal_probe(command.command.first().map(PathBuf::from));
+        let socket = command.command.first().map(PathBuf::from);
+        return run_signal_probe(socket);
     }
     check_usage(global, command)?;
 
-    // These options accept data that could be forged, so their warnings always matter.
+    // A tool that runs, say, `tofu output -json` may parse standard error along with the output, so
+    // warnings are held back. But the recovery options accept data that could be forged, so their
+    // warnings always matter.
     let is_recovery = global.recovery_identity.is_some() || global.allow_retired;
     if Invocation::new(&command.command).prints_for_program() && !is_recovery {
         return stderr::warning_only_on_failure(|| prepare_and_run(global, command));
@@ -78,6 +90,8 @@ pub(crate) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
     prepare_and_run(global, command)
 }
 
+/// Does everything that may prompt while this process still has the terminal, and then runs the
+/// command.
 fn prepare_and_run(global: &Global, command: &Exec) -> anyhow::Result<()> {
     let mut setup = Setup::new(global, command)?;
     encryption::warn_before(command, &setup);
@@ -85,10 +99,11 @@ fn prepare_and_run(global: &Global, command: &Exec) -> anyhow::Result<()> {
         .agent_client()
         .is_some_and(|outer| outer.is_available());
 
-    // The lease supervisor runs in the background, where it cannot prompt, so this process reads and
-    // confirms its variables.
+    // The lease supervisor runs in the background, where it cannot prompt. So this process reads
+    // the variables of its resources, and confirms that each secret matches its source when read
+    // again. A nested `exec` does that too, because it has its own supervisor.
     let root = Arc::clone(setup.agent.root());
-    let variables = root.config().read_variables_for(&command.addresses)?;
+    let lease_variables = root.config().read_variables_for(&command.addresses)?;
     if !is_nested {
         setup.unlock(global, command)?;
     }
@@ -96,16 +111,15 @@ fn prepare_and_run(global: &Global, command: &Exec) -> anyhow::Result<()> {
         root.providers().confirm()?;
     }
 
-    run_prepared(global, command, &setup, &variables, is_nested)
+    run_prepared(global, command, &setup, &lease_variables, is_nested)
 }
 
 /// Starts the agent's server and opens the leases, runs the command, and then closes both.
-/// Under another `exec`, `is_nested` leaves the requests to that one's server.
 fn run_prepared(
     global: &Global,
     command: &Exec,
     setup: &Setup,
-    variables: &Map<String, Value>,
+    lease_variables: &Map<String, Value>,
     is_nested: bool,
 ) -> anyhow::Result<()> {
     let config = setup.agent.root().config();
@@ -121,7 +135,7 @@ fn run_prepared(
     // The signal probe also removes the socket if this process is killed.
     let mut probe = SignalProbe::start(server.as_ref().map(Server::socket), &command.command);
 
-    let mut leases = LeaseManager::start(global, config, command, events.clone(), variables)?;
+    let mut leases = LeaseManager::start(global, config, command, events.clone(), lease_variables)?;
     let values = match leases.wait_for_values(&received) {
         Ok(values) => values,
         Err(error) => {
@@ -130,16 +144,23 @@ fn run_prepared(
         }
     };
 
-    let mut path = None;
-    let mut bypass = None;
+    // Two safeguards cover a program that ignores `TF_ENCRYPTION`, and so writes plaintext.
+    let mut intercepting_path = None;
+    let mut bypass_check = None;
     if let Some(server) = &server
-        && setup.variable.is_some()
+        && setup.tf_encryption.is_some()
     {
+        // A wrapper, such as Terragrunt or a script, may start Terraform. With this `PATH`, it
+        // starts keyhost instead, which can refuse the command.
         if setup.invocation.mode == Mode::Wrapper {
-            path = terraform::intercepting_path(server);
+            intercepting_path = terraform::intercepting_path(server);
         }
-        bypass = bypass::Check::before(server, &command.command, &setup.migration);
+        // This looks for unencrypted states once the command has ended.
+        bypass_check = bypass::Check::before(server, &command.command, &setup.migration);
     }
+
+    // The mark is an environment variable by which `wait_for_orphans` recognizes the command's
+    // descendants. That wait only keeps leases open, so a command without leases needs no mark.
     let mark = (!command.addresses.is_empty()).then(Mark::new);
 
     // Start the waiting thread before the command. In the other order, a failure to start the
@@ -149,11 +170,12 @@ fn run_prepared(
             set_environment(
                 child,
                 setup,
-                path.as_deref(),
+                intercepting_path.as_deref(),
                 server.as_ref(),
                 mark.as_ref(),
             );
         })?;
+        // The command has missed the signals that came before it started, so forward those.
         probe.collect_missed();
         wait(child, &running, &mut probe, &mut leases, &received)
     });
@@ -161,6 +183,8 @@ fn run_prepared(
         wait_for_orphans(mark, &mut probe, &mut leases, &received);
     }
 
+    // Clean up before `status?` can return, so that the leases are closed even if the command did
+    // not start. Dropping `values` wipes their strings.
     drop(probe);
     drop(values);
     let all_closed = leases.close_all(&received);
@@ -171,12 +195,12 @@ fn run_prepared(
         encryption::warn_after(command, setup, code);
     }
     if code != 0 {
-        if let Some(check) = bypass {
+        if let Some(check) = bypass_check {
             check.after_failure(&setup.agent);
         }
         return Err(CommandEnded(code).into());
     }
-    if let Some(check) = bypass {
+    if let Some(check) = bypass_check {
         check.after(&setup.agent)?;
     }
     if !all_closed {
@@ -187,19 +211,40 @@ fn run_prepared(
 }
 
 fn check_usage(global: &Global, command: &Exec) -> anyhow::Result<()> {
-    let takes_values = !command.env.is_empty() || command.file_descriptor;
-    if takes_values == command.addresses.is_empty() {
-        let message = if takes_values {
-            message!(
-                "--env and --file-descriptor require an ephemeral resource",
-                help = "put its address before --"
-            )
-        } else {
-            message!(
-                "no option passes the ephemeral values to the command",
-                help = "add --env NAME=OUTPUT or --file-descriptor"
-            )
-        };
+    check_ephemeral_options(command)?;
+
+    let path = global.config_path();
+    let is_special_file = path.exists() && !path.is_file() && !path.is_dir();
+    if is_special_file || files::is_standard_stream(&path) {
+        let message = message!(
+            "`exec` cannot read the configuration from a pipe",
+            help = "save it to a file"
+        );
+        return Err(UsageError::new(message).into());
+    }
+
+    // Rust's runtime replaces a closed standard output with /dev/null. The command would inherit
+    // that, and silently lose its output.
+    anyhow::ensure!(!is_output_closed(), "standard output is closed");
+    Ok(())
+}
+
+/// Ephemeral resources need an option that passes their values to the command, and the reverse.
+fn check_ephemeral_options(command: &Exec) -> anyhow::Result<()> {
+    let has_resources = !command.addresses.is_empty();
+    let passes_values = !command.env.is_empty() || command.file_descriptor;
+    if passes_values && !has_resources {
+        let message = message!(
+            "--env and --file-descriptor require an ephemeral resource",
+            help = "put its address before --"
+        );
+        return Err(UsageError::new(message).into());
+    }
+    if has_resources && !passes_values {
+        let message = message!(
+            "no option passes the ephemeral values to the command",
+            help = "add --env NAME=OUTPUT or --file-descriptor"
+        );
         return Err(UsageError::new(message).into());
     }
 
@@ -223,19 +268,6 @@ fn check_usage(global: &Global, command: &Exec) -> anyhow::Result<()> {
             return Err(UsageError::new(message).into());
         }
     }
-
-    let path = global.config_path();
-    if path.exists() && !path.is_file() && !path.is_dir() || files::is_standard_stream(&path) {
-        let message = message!(
-            "`exec` cannot read the configuration from a pipe",
-            help = "save it to a file"
-        );
-        return Err(UsageError::new(message).into());
-    }
-
-    // Rust's runtime replaces a closed standard output with /dev/null. The command would inherit
-    // that, and silently lose its output.
-    anyhow::ensure!(!is_output_closed(), "standard output is closed");
     Ok(())
 }
 
@@ -264,10 +296,11 @@ fn set_environment(
     if !setup.keeps_environment {
         setup.agent.remove_secrets(child);
     }
-    if let Some(text) = &setup.variable {
+    if let Some(text) = &setup.tf_encryption {
         child.env(TF_ENCRYPTION, text.as_str());
     }
 
+    // The commands that a keyhost below this one suggests must repeat this one's options.
     advice::pass_on(child);
     if let Some(server) = server {
         server.configure(child);
@@ -277,6 +310,7 @@ fn set_environment(
     }
 }
 
+/// Starts the command, and passes it the ephemeral `values`.
 fn start(
     command: &Exec,
     values: &Values,
@@ -345,7 +379,8 @@ fn wait(
     }
 }
 
-/// Like [`wait`], for each `tofu` that the command has left running.
+/// Like [`wait`], for each `tofu` that the command has left running. A cancelled script ends at
+/// once, while its `tofu` still needs the leases to save the state.
 fn wait_for_orphans(
     mark: &Mark,
     probe: &mut SignalProbe,

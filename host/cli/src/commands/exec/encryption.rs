@@ -1,4 +1,13 @@
-//! Sets up the agent and `TF_ENCRYPTION` for the command, and warns before and after it runs.
+//! Sets up encryption for the command of `keyhost exec`, and warns before and after it runs.
+//!
+//! `tofu` gets a generated `TF_ENCRYPTION` that makes it request its keys from the *agent*, the key
+//! server in this process. What a problem in the setup means depends on the command's [`Mode`]:
+//!
+//! - `tofu` itself is certain to need its keys, so `exec` fails before it starts.
+//! - A *wrapper* is any other program, such as Terragrunt or a script. It may never start `tofu`,
+//!   so it runs anyway, and the problem is left for a `tofu` that it does start.
+//! - A *stateless* `tofu` command, such as `validate`, and `terraform`, which has no state
+//!   encryption, need no key.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -22,14 +31,14 @@ use crate::global::unwrap_config_error;
 use crate::{advice, files, stderr};
 
 /// The value of `TF_ENCRYPTION`.
-pub(super) enum Variable {
+pub(super) enum TfEncryption {
     /// Makes `tofu` call the agent.
     Settings(Zeroizing<String>),
     /// Only makes `tofu` fail.
     Refusal(Zeroizing<String>),
 }
 
-impl Variable {
+impl TfEncryption {
     pub(super) fn as_str(&self) -> &str {
         match self {
             Self::Settings(text) | Self::Refusal(text) => text,
@@ -43,10 +52,12 @@ pub(super) struct Setup {
     /// The configuration of the module in which the command starts.
     module: Arc<Session>,
     pub(super) invocation: Invocation,
+    /// From `--migrate-from` or `--migrate-to`.
     pub(super) migration: Migration,
     /// Whether the command inherits the variables that hold secrets.
     pub(super) keeps_environment: bool,
-    pub(super) variable: Option<Variable>,
+    /// `None` if keyhost does not set the variable.
+    pub(super) tf_encryption: Option<TfEncryption>,
 }
 
 impl Setup {
@@ -67,6 +78,7 @@ impl Setup {
             (_, Some(method)) => Migration::To(method.clone()),
             (None, None) => Migration::None,
         };
+        // `tofu` evaluates a method of the module itself, and may need secret variables for that.
         let keeps_environment = command.keep_env || migration.uses_module_method();
 
         let load = |inputs: Inputs| {
@@ -88,18 +100,21 @@ impl Setup {
             })?;
         }
 
+        // Terraform ignores the guard file, which stops a `tofu` without keyhost. So refuse here if
+        // Terraform would write the state of a module that has one.
         guard::refuse_terraform(&invocation, &command.command[0])?;
+
+        // If variables or the workspace choose the team key file, suggested `keyhost team` commands
+        // must select the same one.
         let module = invocation.session(&agent)?;
         if let Some(key) = Selector::of_states(&agent, &module).filter(|key| key.varies) {
             advice::use_key(&key);
         }
 
-        // A `tofu` that encrypts nothing requests no key when it starts, so the agent cannot check it.
-        let is_plain = [TargetName::State, TargetName::Plan]
-            .iter()
-            .all(|name| tofu::is_unencrypted(module.config(), name));
-        let encrypts = module.has_targets() && !is_plain && command.migrate_to.is_none();
-        if invocation.is_tofu() && !encrypts && command.env.is_empty() {
+        // The command does not inherit a `TF_VAR_…` that holds one of keyhost's secrets, so
+        // `tofu` could silently use the variable's default. The agent checks that when `tofu`
+        // requests a new key, but a `tofu` that encrypts nothing requests none.
+        if invocation.is_tofu() && !encrypts_new_data(&module, command) && command.env.is_empty() {
             invocation.check_hidden(&agent)?;
         }
 
@@ -117,9 +132,9 @@ impl Setup {
             invocation,
             migration,
             keeps_environment,
-            variable: None,
+            tf_encryption: None,
         };
-        setup.variable = setup.render(global, command, Access::ReadWrite)?;
+        setup.tf_encryption = setup.render(global, command, Access::ReadWrite)?;
         Ok(setup)
     }
 
@@ -134,6 +149,8 @@ impl Setup {
         self.module.config().read_ahead()?;
         self.agent.prefetch(&self.invocation);
 
+        // Confirming reads each secret from its source again: one that changes between reads would
+        // give a key that nobody can derive later.
         let (confirmed, unlocked) = side_by_side(
             || self.module.providers().confirm(),
             || {
@@ -149,12 +166,15 @@ impl Setup {
         let Err(error) = unlocked else {
             return Ok(());
         };
+        // Unlocking fails for lack of a key for new data, but `--migrate-to` writes with another
+        // method.
         if matches!(self.migration, Migration::To(_)) {
             return Ok(());
         }
 
+        // A command that writes no state can run with settings that need no such key.
         if mode == Mode::ReadOnly || self.invocation.only_manages_workspaces(&self.agent) {
-            self.variable = self.render(global, command, Access::ReadOnly)?;
+            self.tf_encryption = self.render(global, command, Access::ReadOnly)?;
             return Ok(());
         }
         if mode == Mode::ReadWrite {
@@ -169,64 +189,96 @@ impl Setup {
     /// the agent check modules (`Encryption::probe`), or only makes `tofu` fail
     /// ([`tofu::refusal`]).
     fn provides_keys(&self) -> bool {
-        self.module.has_targets() && matches!(self.variable, Some(Variable::Settings(_)))
+        self.module.has_targets() && matches!(self.tf_encryption, Some(TfEncryption::Settings(_)))
     }
 
-    /// Whether the purpose of the command is to run `tofu` on a state.
+    /// Whether the purpose of the command is to run `tofu` on a state. A wrapper that is given
+    /// ephemeral resources (`addresses`) may be any program that wants only their values.
     fn expects_tofu(&self, command: &Exec) -> bool {
         self.invocation.is_tofu()
             || self.invocation.mode == Mode::Wrapper && command.addresses.is_empty()
     }
 
+    /// Generates the value of `TF_ENCRYPTION`, if the command gets one.
     fn render(
         &self,
         global: &Global,
         command: &Exec,
         access: Access,
-    ) -> anyhow::Result<Option<Variable>> {
+    ) -> anyhow::Result<Option<TfEncryption>> {
         let config = self.module.config();
-        let is_tofu = self.invocation.is_tofu();
         let is_migrating = self.migration != Migration::None;
 
-        if config.targets().all(|name| name == TargetName::Storage) && !is_migrating {
-            if self.invocation.mode == Mode::Wrapper {
-                let probe = global.tofu_encryption()?.probe(&self.agent)?;
-                return Ok(probe.map(Variable::Settings));
-            }
-            if !is_tofu || !command.addresses.is_empty() {
-                return Ok(None);
-            }
-            if config.has_target(&TargetName::Storage)
-                || config
-                    .addresses(PluginKind::CredentialsHelper)
-                    .next()
-                    .is_some()
-            {
-                let path = files::shown(self.module.path());
-                stderr::warning(&message!(
-                    "{path} has no `state` block, so keyhost does not encrypt the state"
-                ));
-                return Ok(None);
-            }
+        // The `storage` target encrypts keyhost's own store. All other targets are for `tofu`.
+        let has_tofu_target = config.targets().any(|name| name != TargetName::Storage);
+        if has_tofu_target || is_migrating {
+            return self.render_settings(global, access);
         }
 
+        // A wrapper may start `tofu` in a module whose own configuration does encrypt. The probe
+        // changes nothing for `tofu`, except that the agent can refuse such a module.
+        if self.invocation.mode == Mode::Wrapper {
+            let probe = global.tofu_encryption()?.probe(&self.agent)?;
+            return Ok(probe.map(TfEncryption::Settings));
+        }
+
+        // The command needs no key, or the user runs it through `exec` for ephemeral values.
+        if !self.invocation.is_tofu() || !command.addresses.is_empty() {
+            return Ok(None);
+        }
+
+        // A configuration may exist only for the store or for registry tokens.
+        let mut helpers = config.addresses(PluginKind::CredentialsHelper);
+        if config.has_target(&TargetName::Storage) || helpers.next().is_some() {
+            let path = files::shown(self.module.path());
+            stderr::warning(&message!(
+                "{path} has no `state` block, so keyhost does not encrypt the state"
+            ));
+            return Ok(None);
+        }
+
+        // `exec` has nothing to do for this `tofu`. Rendering reports that there is no target.
+        self.render_settings(global, access)
+    }
+
+    fn render_settings(
+        &self,
+        global: &Global,
+        access: Access,
+    ) -> anyhow::Result<Option<TfEncryption>> {
+        let is_tofu = self.invocation.is_tofu();
+        let is_migrating = self.migration != Migration::None;
         let encryption = global
             .tofu_encryption()?
             .migration(self.migration.clone())
             .access(access);
+
         Ok(match encryption.render(&self.agent, &self.invocation) {
+            // The inherited `TF_ENCRYPTION` may declare the other method, so keep its blocks.
             Ok(text) if self.migration.uses_module_method() => {
                 let merged = global.inputs()?.encryption_with(&text)?;
-                Some(Variable::Settings(merged.into()))
+                Some(TfEncryption::Settings(merged.into()))
             }
-            Ok(text) => Some(Variable::Settings(text)),
+            Ok(text) => Some(TfEncryption::Settings(text)),
+            // Terraform does not read the variable, so it loses nothing.
             Err(_) if self.invocation.mode == Mode::Terraform => None,
             Err(error) if is_tofu || is_migrating => return Err(error.into()),
             // The command may need no key, so let it run. If it does start `tofu`, this value makes
             // `tofu` fail instead of writing an unencrypted state.
-            Err(error) => Some(Variable::Refusal(tofu::refusal(&error.to_string())?.into())),
+            Err(error) => {
+                let refusal = tofu::refusal(&error.to_string())?;
+                Some(TfEncryption::Refusal(refusal.into()))
+            }
         })
     }
+}
+
+/// Whether `tofu` will encrypt a state or plan with a key from keyhost.
+fn encrypts_new_data(module: &Session, command: &Exec) -> bool {
+    let is_plain = [TargetName::State, TargetName::Plan]
+        .iter()
+        .all(|name| tofu::is_unencrypted(module.config(), name));
+    module.has_targets() && !is_plain && command.migrate_to.is_none()
 }
 
 /// Fails if the directory that `-chdir` names cannot be entered.
@@ -282,6 +334,7 @@ fn has_moved(
             .contains(address)
 }
 
+/// Warns about the configuration and the module. The agent shows each of its warnings only once.
 pub(super) fn warn_before(command: &Exec, setup: &Setup) {
     let config = setup.module.config();
     for warning in config.warnings() {
@@ -301,38 +354,33 @@ pub(super) fn warn_before(command: &Exec, setup: &Setup) {
         }
     }
 
+    // During a migration, the state is expected to differ from the configuration.
     if setup.migration == Migration::None {
-        show(
+        warn_about_findings(
             setup,
             diagnosis::before_command(&setup.agent, &setup.invocation.directory),
         );
     }
 }
 
+/// Explains what went wrong. The errors of `tofu`'s requests come last, where the user sees them.
 pub(super) fn warn_after(command: &Exec, setup: &Setup, exit_code: u8) {
-    let is_unused = match setup.invocation.mode {
-        Mode::Terraform => true,
-        Mode::Wrapper => !setup.agent.was_used(),
-        _ => false,
-    };
-    let is_for_keys =
-        setup.provides_keys() && command.addresses.is_empty() && command.migrate_to.is_none();
-    if exit_code == 0 && is_unused && is_for_keys {
-        stderr::warning(&message!(
-            "the command requested no key; only tofu reads TF_ENCRYPTION, and a script must not replace it"
-        ));
+    if exit_code == 0 {
+        warn_if_keys_unused(command, setup);
     }
 
     // Exit code 2 counts as success, because `tofu plan -detailed-exitcode` uses it to report
     // changes.
     let succeeded = exit_code == 0 || exit_code == 2 && setup.invocation.is_tofu();
     let mut findings = diagnosis::after_command(&setup.agent, &setup.migration, succeeded);
+    // A failed decryption is also a failed request, which `report_failed_requests` covers.
     findings.retain(|finding| !matches!(finding, Finding::Unreadable(_)));
     if succeeded {
+        // With a remote state's public metadata, the next run can start to derive its key early.
         setup.agent.remember_metadata(&setup.invocation);
     } else {
         let hidden = diagnosis::hidden_variables(&setup.agent, &setup.invocation);
-        show(setup, hidden);
+        warn_about_findings(setup, hidden);
 
         // The user has already chosen which copy of the state to push.
         if let Some(push) = diagnosis::encrypted_push(&setup.invocation) {
@@ -341,13 +389,36 @@ pub(super) fn warn_after(command: &Exec, setup: &Setup, exit_code: u8) {
         }
     }
 
-    show(setup, findings);
+    warn_about_findings(setup, findings);
+    // The checks since `warn_before` may have searched the repository too, and missed directories.
     setup.agent.warn_about_search();
     setup.agent.repeat_key_warnings();
+    report_failed_requests(setup, succeeded);
+}
 
+/// Warns if the user ran `exec` only for its keys, but no `tofu` can have used them.
+fn warn_if_keys_unused(command: &Exec, setup: &Setup) {
+    let is_unused = match setup.invocation.mode {
+        Mode::Terraform => true,
+        Mode::Wrapper => !setup.agent.was_used(),
+        _ => false,
+    };
+    let is_for_keys =
+        setup.provides_keys() && command.addresses.is_empty() && command.migrate_to.is_none();
+    if is_unused && is_for_keys {
+        stderr::warning(&message!(
+            "the command requested no key; only tofu reads TF_ENCRYPTION, and a script must not replace it"
+        ));
+    }
+}
+
+/// Prints the errors that the agent returned to `tofu`. They are only warnings if the command
+/// succeeded despite them.
+fn report_failed_requests(setup: &Setup, succeeded: bool) {
     let failures = diagnosis::failures_with_sessions(&setup.agent);
     let count = failures.len();
     for (failure, session) in failures {
+        // Under a wrapper, each failure may concern another module, with another team key.
         if let Some(key) = session.and_then(|session| Selector::of_states(&setup.agent, &session)) {
             advice::use_key(&key);
         }
@@ -361,8 +432,9 @@ pub(super) fn warn_after(command: &Exec, setup: &Setup, exit_code: u8) {
     }
 }
 
-fn show(setup: &Setup, findings: impl IntoIterator<Item = Finding>) {
+fn warn_about_findings(setup: &Setup, findings: impl IntoIterator<Item = Finding>) {
     let findings = Vec::from_iter(findings);
+    // The agent returns its events only once, so keep them for the remaining findings.
     let mut events = None;
     for finding in &findings {
         let mut advice = advice::current().among(findings.len());
@@ -371,7 +443,8 @@ fn show(setup: &Setup, findings: impl IntoIterator<Item = Finding>) {
             directory: module, ..
         } = finding
         {
-            // A script may have chosen the workspace.
+            // The advice pushes a state, so it needs the right workspace. A script may have chosen
+            // that, and only the requests that the agent saw can show it.
             let directory = Path::new(".")
                 .join(module)
                 .canonicalize()
@@ -382,6 +455,7 @@ fn show(setup: &Setup, findings: impl IntoIterator<Item = Finding>) {
                 .filter(|event| event.directory == directory)
                 .map(|event| &event.workspace)
                 .collect();
+            // No sorting is needed to tell one workspace from several.
             workspaces.dedup();
 
             advice = match workspaces[..] {
