@@ -1,3 +1,13 @@
+//! `keyhost doctor`: checks the configuration, keys, components, storage and clients, and reports
+//! each problem with its fix.
+//!
+//! The report has a row for each result: `ok`, `PROBLEM`, or `-` for a note. Only a problem fails
+//! the command, and the checks continue after one. Keys are derived and discarded, and no state or
+//! configuration is changed.
+//!
+//! Under `keyhost exec`, only its *agent* (the key server) has the secrets. The blocks of providers
+//! and plugins are then listed without a test, and any check that needs a key asks the agent.
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::os::unix::process::CommandExt;
@@ -48,6 +58,9 @@ const VERSION_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The limit on the output of `version`, in bytes.
 const MAXIMUM_VERSION_SIZE: usize = 64 << 10;
+
+/// The bucket in which the store keeps its own encryption key.
+const STORE_KEY_BUCKET: &str = "storage";
 
 const PROVIDED_BY_AGENT: &str = "provided by the running keyhost exec";
 
@@ -107,11 +120,11 @@ impl Report {
     }
 }
 
-/// Checks the configuration, keys, components, storage and clients, and reports each problem with
-/// its fix. Keys are derived and discarded, and nothing but keyhost's cache is modified.
 pub(crate) fn run(global: &Global) -> anyhow::Result<()> {
     let mut report = Report::default();
 
+    // The nearest `keyhost.hcl` may have no `state` or `plan` block, for example because it only
+    // declares a credentials helper. One further up then encrypts the states, so check both.
     let for_states = global.searching(Search::States);
     if global.config_path() != for_states.config_path() {
         check_config(global, &mut report);
@@ -128,52 +141,27 @@ pub(crate) fn run(global: &Global) -> anyhow::Result<()> {
     }
 }
 
-/// Checks the links to the credentials helper, and the versions of the [`CLIENTS`].
-fn check_clients(report: &mut Report) {
-    for link in super::credentials::broken_links() {
-        let problem = anyhow::anyhow!(message!(
-            "{} links to a program that no longer exists, so tofu ignores the helper",
-            files::shown(&link),
-            help = "run `keyhost credentials install` again"
-        ));
-        report.add("credentials helper", Err(problem));
-    }
-
-    for client in CLIENTS {
-        let real = match client {
-            "tofu" => keyhost::tofu::program::real(client.as_ref())
-                .and_then(|real| real.into_string().ok()),
-            _ => Some(client.to_owned()),
-        };
-        match real.filter(|real| program::is_installed(real)) {
-            Some(real) => report.add(client, check_version(version(&real))),
-            None => report.note(client, &message!("not installed")),
-        }
-    }
-}
-
+/// Checks the configuration that `global.search` finds. Only with [`Search::States`] is that the
+/// one for the module's states, so only then is the module examined.
 fn check_config(global: &Global, report: &mut Report) {
     let config = match global.load_config() {
         Ok(config) => config,
         Err(error) => return report.add("configuration", Err(error)),
     };
     report.add("configuration", Ok(files::shown(&global.config_path())));
-    if let Some(key) = key_of_location(global, &config) {
+    // Make the `keyhost team` commands that the report suggests select this module's key file.
+    if let Some(key) = team_key_of_location(global, &config) {
         advice::use_key(&key);
     }
 
-    // Under `keyhost exec`, only the agent has the secrets, so this process cannot test the key
-    // providers and plugins itself.
-    let has_agent = global
-        .agent_client()
-        .is_some_and(|agent| agent.is_available());
+    let has_agent = is_under_exec(global);
     let providers = global.key_providers(&config);
     check_key_providers(&config, &providers, has_agent, report);
     check_secrets(global, &config, report);
     check_components(global, &config, report);
 
-    // Test the methods only if nothing has failed so far, because they would repeat the error of a
-    // failed key provider.
+    // The methods would repeat the error of a failed key provider. They are skipped after any other
+    // problem in the report too.
     if report.exit_code.is_none() {
         check_methods(global, &config, report);
     }
@@ -195,12 +183,20 @@ fn check_config(global: &Global, report: &mut Report) {
     check_plugins(global, &config, has_agent, report);
 }
 
-/// The team key, if the module's `var_files` may select it. [`check_module`] reports any error.
-fn key_of_location(global: &Global, config: &Config) -> Option<Selector> {
+fn is_under_exec(global: &Global) -> bool {
+    global
+        .agent_client()
+        .is_some_and(|agent| agent.is_available())
+}
+
+/// The team key, if it may depend on the module's *location*: the `states` block can give each set
+/// of backend settings its own `var_files`. [`check_module`] reports any error.
+fn team_key_of_location(global: &Global, config: &Config) -> Option<Selector> {
     if !config.depends_on_location() {
         return None;
     }
 
+    // Only an agent works out the location. This one serves no requests.
     let here = Path::new("");
     let options = global.agent_options(here).ok()?;
     let agent = Agent::new(options.context(config.context().clone())).ok()?;
@@ -269,6 +265,8 @@ fn check_secrets(global: &Global, config: &Config, report: &mut Report) {
         report.add("variables", Err(error.into()));
     }
 
+    // Check the passphrase file of `keyhost init` even if the configuration does not name it: a
+    // variable's `command` may read it.
     let own = own_config(global).with_file_name(passphrase::FILE);
     let files: BTreeSet<_> = config.secret_files().chain([&*own]).collect();
     for file in files {
@@ -288,6 +286,7 @@ fn check_secrets(global: &Global, config: &Config, report: &mut Report) {
 /// Checks that component files are approved and load, including unused ones.
 fn check_components(global: &Global, config: &Config, report: &mut Report) {
     for component in config.components() {
+        // A bundled component is part of keyhost, and has no file.
         if component.official.is_some() {
             continue;
         }
@@ -316,8 +315,8 @@ fn check_components(global: &Global, config: &Config, report: &mut Report) {
     }
 }
 
-/// Suggests a team key. If there already is one, reports its forgeable fallbacks, and whether
-/// earlier generations have yet to be retired.
+/// Suggests a team key. If there already is one, notes how an outsider could still forge a state:
+/// through a fallback with another key, or with an earlier generation of the team's secret.
 fn check_team(providers: &KeyProviders<'_>, report: &mut Report) {
     if team::is_convertible(providers) {
         let message = message!(
@@ -362,8 +361,9 @@ fn check_team(providers: &KeyProviders<'_>, report: &mut Report) {
     }
 }
 
-/// Examines the module in the working directory, or the one that `--config` names, and the backups
-/// and guards below it.
+/// Examines the module in the working directory, or the one that `--config` names. Below it, looks
+/// for unencrypted backups, and for modules without a *guard*: the file that makes `tofu` fail when
+/// it runs without keyhost.
 fn check_module(global: &Global, config: &Config, report: &mut Report) -> anyhow::Result<()> {
     let path = global.config_path();
     if files::is_standard_stream(&path) {
@@ -374,10 +374,9 @@ fn check_module(global: &Global, config: &Config, report: &mut Report) -> anyhow
     let mut options = global
         .agent_options(directory)?
         .context(config.context().clone());
-    if global
-        .agent_client()
-        .is_some_and(|agent| agent.is_available())
-    {
+    // By default, the agent below would derive keys itself, from secrets that `exec` withholds.
+    // These providers ask the agent of that `exec` instead.
+    if is_under_exec(global) {
         let global = global.clone();
         options = options.providers(move |config| global.key_providers(config));
     }
@@ -396,6 +395,7 @@ fn check_module(global: &Global, config: &Config, report: &mut Report) -> anyhow
         report.note("search", omission);
     }
 
+    // If several commands are suggested, each must leave the shell in its directory for the next.
     let advice = advice::current().among(findings.len());
     for finding in findings {
         let message = advice
@@ -408,6 +408,7 @@ fn check_module(global: &Global, config: &Config, report: &mut Report) -> anyhow
         }
     }
 
+    // A guard is of use only if the states are meant to be encrypted.
     let state = TargetName::State;
     if config.has_target(&state) && !keyhost::tofu::is_unencrypted(config, &state) {
         for note in guard::notes_below(global, &Path::new(".").join(directory)) {
@@ -429,7 +430,8 @@ fn visible_attributes(
     Ok(config.visible_attributes(component, &descriptor))
 }
 
-/// Tests the primary method of the `state`, `plan` and `storage` targets.
+/// Tests the primary method of the `state`, `plan` and `storage` targets. Targets that share a
+/// method share one test and one row.
 fn check_methods(global: &Global, config: &Config, report: &mut Report) {
     let mut methods: BTreeMap<String, (Target, Vec<String>)> = BTreeMap::new();
     for name in [TargetName::State, TargetName::Plan, TargetName::Storage] {
@@ -473,6 +475,7 @@ fn check_methods(global: &Global, config: &Config, report: &mut Report) {
 /// Encrypts a sample state, and decrypts it with fresh key providers, as another process would.
 /// Returns its readers, or `None` if the method does not encrypt.
 fn try_method(global: &Global, config: &Config, target: Target) -> anyhow::Result<Option<Readers>> {
+    // The sample is a state, whichever target the method belongs to.
     let target = Target {
         name: TargetName::State,
         ..target
@@ -493,12 +496,12 @@ fn try_method(global: &Global, config: &Config, target: Target) -> anyhow::Resul
     Ok(Some(readers))
 }
 
-/// The configured storage or, if that is absent or empty, an in-memory one, so that the checks
-/// write nothing.
+/// The configured store if it has its key, or else one in memory. Opening a store for the first
+/// time creates that key, which a check must not do.
 fn storage_for_checks(global: &Global, config: &Config) -> anyhow::Result<Arc<dyn Storage>> {
     if config.has_target(&TargetName::Storage) {
         let storage = global.storage(config)?;
-        if !storage.keys("storage")?.is_empty() {
+        if !storage.keys(STORE_KEY_BUCKET)?.is_empty() {
             return Ok(storage);
         }
     }
@@ -528,6 +531,32 @@ fn check_plugin(
     Ok("ready".to_owned())
 }
 
+/// Checks the links to the credentials helper, and the versions of the [`CLIENTS`].
+fn check_clients(report: &mut Report) {
+    for link in super::credentials::broken_links() {
+        let problem = anyhow::anyhow!(message!(
+            "{} links to a program that no longer exists, so tofu ignores the helper",
+            files::shown(&link),
+            help = "run `keyhost credentials install` again"
+        ));
+        report.add("credentials helper", Err(problem));
+    }
+
+    for client in CLIENTS {
+        // The `tofu` in `PATH` may be keyhost's shim, a link to keyhost that runs the real one.
+        let real = match client {
+            "tofu" => keyhost::tofu::program::real(client.as_ref())
+                .and_then(|real| real.into_string().ok()),
+            _ => Some(client.to_owned()),
+        };
+        match real.filter(|real| program::is_installed(real)) {
+            Some(real) => report.add(client, check_version(version(&real))),
+            None => report.note(client, &message!("not installed")),
+        }
+    }
+}
+
+/// Fails for an OpenTofu that is too old. Any other text passes, such as Terraform's version.
 fn check_version(version: String) -> anyhow::Result<String> {
     let (major, minor) = diagnosis::MINIMUM_VERSION;
     anyhow::ensure!(
@@ -540,6 +569,7 @@ fn check_version(version: String) -> anyhow::Result<String> {
     Ok(version)
 }
 
+/// The line in which `client` reports its version, or else a description for the report.
 fn version(client: &str) -> String {
     let mut stdout = Vec::new();
     let output = |chunk: &[u8]| {

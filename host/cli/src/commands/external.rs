@@ -1,5 +1,15 @@
 //! `keyhost external`: the process that `tofu` starts to request a key.
+//!
+//! The settings that `tofu` was given decide which form it starts:
+//!
+//! - `external --keyhost-call VALUE` is a [`Callback`], from the `TF_ENCRYPTION` that
+//!   `keyhost exec` generates. The library handles the whole exchange, including the header.
+//! - `external key_provider.TYPE.NAME` comes from settings that `keyhost init --print` wrote, such
+//!   as a module's committed `encryption` block. [`provide`] handles it.
+//!
+//! Both forms ask the *agent*, the key server of an enclosing `keyhost exec`, if there is one.
 
+use std::path::Path;
 use std::time::Duration;
 use std::{env, io};
 
@@ -20,7 +30,7 @@ use crate::{files, stderr, time_limit};
 
 /// Responds to a request in OpenTofu's external key provider or method protocol.
 pub(crate) fn run(global: &Global, command: &External) -> anyhow::Result<()> {
-    let _limit = start(command.time_limit)?;
+    let _limit = begin_request(command.time_limit)?;
     if let Some(callback) = &command.keyhost_call {
         return respond(callback, global.inputs()?, || global.clone());
     }
@@ -40,16 +50,19 @@ pub(crate) fn run(global: &Global, command: &External) -> anyhow::Result<()> {
     files::print(&answer(output)?)
 }
 
-/// Like [`run`] for a callback without options. `global` is called only if no agent responds.
+/// Like [`run`] for a callback without options. `tofu` makes many of these calls, so this entry
+/// point skips the command-line parser: `global` is called only if no agent responds.
 pub(crate) fn run_plain_callback(
     callback: &Callback,
     global: impl FnOnce() -> Global,
 ) -> anyhow::Result<()> {
-    let _limit = start(parse_time_limit(External::TIME_LIMIT).map_err(anyhow::Error::msg)?)?;
+    let limit = parse_time_limit(External::TIME_LIMIT).map_err(anyhow::Error::msg)?;
+    let _limit = begin_request(limit)?;
     respond(callback, Inputs::from_environment(env::vars_os())?, global)
 }
 
-fn start(limit: Duration) -> anyhow::Result<TimeoutGuard> {
+/// Starts the time limit, and relays warnings to the user, because `tofu` hides standard error.
+fn begin_request(limit: Duration) -> anyhow::Result<TimeoutGuard> {
     stderr::relay_warnings();
     let message = message!(
         "no key after {limit:?}, and tofu stops a key provider after 60s",
@@ -70,12 +83,15 @@ fn respond(
     Ok(())
 }
 
+/// Returns a new key and, if `purpose` has the metadata of stored data, the key of that data.
 fn provide(
     global: &Global,
     address: &Address,
     data: Data,
     purpose: &Purpose,
 ) -> anyhow::Result<Output> {
+    // A former member of a team could forge a plan with an earlier secret of the team key. The
+    // request to the agent does not say that it is for a plan, so this process must refuse that.
     if data == Data::Plan
         && let Some(stored) = purpose.stored()
     {
@@ -83,39 +99,69 @@ fn provide(
         global.key_providers(&config).check_plan(address, stored)?;
     }
 
-    let is_first = data == Data::State && purpose.stored().is_none();
     if let Some(agent) = global.agent_client()
         && let Some(output) = agent
             .started_by_tofu()
-            .comparing_inputs(is_first)
+            .comparing_inputs(is_first_state_request(data, purpose))
             .provide(address, purpose)?
     {
         return Ok(output);
     }
+    provide_without_agent(global, address, data, purpose)
+}
 
+/// Whether this is `tofu`'s request for the state's new key, which it makes when it starts. That is
+/// the time to refuse a wrong key: after a later failure, `tofu` could not save its changes.
+fn is_first_state_request(data: Data, purpose: &Purpose) -> bool {
+    data == Data::State && purpose.stored().is_none()
+}
+
+/// Derives the keys in this process, with the checks that the agent would otherwise apply. The
+/// checks that follow the derivation need the new key's metadata.
+fn provide_without_agent(
+    global: &Global,
+    address: &Address,
+    data: Data,
+    purpose: &Purpose,
+) -> anyhow::Result<Output> {
     let config = global.load_config_for_tofu()?;
     let providers = global.key_providers(&config);
-    if purpose.stored().is_none() {
+    let stored = purpose.stored();
+
+    // `TF_ENCRYPTION` must not replace a team key, or the key of a `strict` configuration, for a
+    // `tofu` that writes.
+    if stored.is_none() {
         providers.check_override_for_tofu()?;
     }
+
+    // `tofu` may have other inputs than keyhost, such as a `-var`, that select another key.
     let inputs = global.inputs()?;
-    let options = || global.agent_options_with("".as_ref(), inputs.clone());
-    if is_first {
+    let working_directory = Path::new("");
+    let options = || global.agent_options_with(working_directory, inputs.clone());
+    if is_first_state_request(data, purpose) {
         providers.check_inputs_for_tofu(address, options)?;
     }
 
     let mut output = providers.confirmed(address, |address| {
         providers.provide_recoverable(address, purpose)
     })?;
+
+    // A saved plan may have been made for another backend location, which has another key. A remote
+    // state is another module's data, so it shows nothing about this module's location.
     if data != Data::Remote {
-        providers.check_location_for_tofu(purpose.stored(), &output.metadata)?;
+        providers.check_location_for_tofu(stored, &output.metadata)?;
     }
+
+    // `refuse_reader_changes` stops a write that would change who can decrypt. That setting applies
+    // only to the state.
     if data == Data::State
-        && let Some(stored) = purpose.stored()
+        && let Some(stored) = stored
     {
         providers.check_readers_for_tofu(address, stored, &output.metadata)?;
     }
-    if purpose.stored().is_none() {
+
+    // If `tofu` saves a plan, the plan's metadata records the location that it was made for.
+    if stored.is_none() {
         providers.record_location_for_tofu(&mut output.metadata, options)?;
     }
     Ok(output)
