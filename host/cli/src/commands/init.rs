@@ -1,4 +1,15 @@
-//! `keyhost init`.
+//! `keyhost init`: sets up encryption for a directory, and prints the next steps.
+//!
+//! It writes a `keyhost.hcl`, a passphrase file if that needs one, and the [`guard`] file, which
+//! makes `tofu` fail when it runs without keyhost. `--print` only prints settings for `tofu`.
+//!
+//! A new key would not decrypt existing states, so `init` must not replace a key by accident. The
+//! first of these cases applies:
+//!
+//! 1. A parent's configuration has the key of this directory's states, and the user has not chosen
+//!    a key with `--kdf`, `--recipients` or a passphrase command. The directory shares that key.
+//! 2. The directory has its own configuration, which is kept.
+//! 3. A new configuration is written.
 
 pub(super) mod gitignore;
 pub(super) mod guard;
@@ -38,67 +49,45 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
 
     let config = own_config(global);
     let advice = advice::current().beside(&config);
-    let name = files::shown(&config);
-    let has_no_key_options =
-        command.command.is_empty() && command.recipients.is_none() && command.kdf.is_none();
-    let inherited = global.config_path();
-    let inherits = inherited != config && inherited.is_file();
-    let shares_key =
-        inherits && has_no_key_options && global.load_config()?.has_target(&TargetName::State);
+    // `Search::States` passes over a configuration without a `state` or `plan` block. So a parent's
+    // may apply even if `config` exists.
+    let inherited = Some(global.config_path()).filter(|path| *path != config && path.is_file());
+    let shared = match inherited.as_deref() {
+        Some(path) if !chooses_key(command) => {
+            let has_key = global.load_config()?.has_target(&TargetName::State);
+            has_key.then_some(path)
+        }
+        _ => None,
+    };
 
     if !config.exists() {
-        if has_no_key_options
-            && !shares_key
-            && let Some(lost) = lost_key(&config)
+        // A configuration may have been deleted. Refuse only if there is proof of that, and the
+        // default passphrase would take over from its key. Otherwise, warn.
+        if !chooses_key(command)
+            && shared.is_none()
+            && let Some(lost) = proof_of_lost_config(&config)
         {
             bail!(lost.help("to start with a new passphrase instead, pass `--kdf pbkdf2`"));
         }
-        if let Some(lost) = lost_config(&config) {
-            stderr::warning(&lost);
+        if let Some(suspicion) = lost_config(&config) {
+            stderr::warning(&suspicion);
         }
     }
 
-    let mut report = String::new();
-    if shares_key {
+    let mut report = if let Some(shared) = shared {
         // Write no configuration: a new passphrase would lock out everyone who shares the inherited
         // configuration.
-        report += &format!(
+        format!(
             "this directory already uses {}; for a separate passphrase, pass `--kdf pbkdf2`\n",
-            files::shown(&inherited)
-        );
+            files::shown(shared)
+        )
     } else if config.exists() {
-        ensure!(
-            has_no_key_options || is_repeated(command, &config),
-            message!(
-                "{name} already exists",
-                help = "to change keys, add a new method, keep the old one as a fallback, and run `keyhost rekey`; remove the file only if nothing is encrypted yet"
-            )
-        );
-        report += &keep_config(global, &config)?;
+        keep_config(global, command, &config)?
     } else {
-        check_new_config(global, &config)?;
-        let parent = if inherits {
-            Some(inherited.clone())
-        } else {
-            unsearched_parent(&config)
-        };
-        let is_default_key = has_no_key_options && global.named_config().is_none();
-        if let Some(parent) = &parent
-            && !inherits
-            && is_default_key
-        {
-            refuse_below_team_key(parent)?;
-        }
+        create_config(global, command, &config, inherited.as_deref(), &advice)?
+    };
 
-        let strict = InheritedStrict::of(parent.as_deref(), &config);
-        report += &write_config(command, &config, &advice, strict)?;
-        if let Some(parent) = &parent {
-            report += &format!("it overrides {} in this directory\n", files::shown(parent));
-        }
-        report += strict.report();
-    }
-
-    let used = if shares_key { &inherited } else { &config };
+    let used = shared.unwrap_or(&config);
     report += &guard::install_chosen(global, &config, used, &command.guards)?;
     if command.recipients.is_some() {
         report += "\nTo check your access:\n  keyhost doctor\n";
@@ -107,9 +96,15 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
     files::print(advice.complete(&report))
 }
 
-/// Describes a lost configuration whose key a new one at the missing `config` would replace. A key
-/// file further up is no proof of that, because it may belong to other configurations.
-fn lost_key(config: &Path) -> Option<Message> {
+/// Whether the user has asked for a particular kind of key, rather than the default passphrase.
+fn chooses_key(command: &Init) -> bool {
+    !command.command.is_empty() || command.recipients.is_some() || command.kdf.is_some()
+}
+
+/// Describes a lost configuration whose key a new one at the missing `config` would replace. The
+/// proof is a team key file beside `config`, or a missing configuration that Git tracks.
+/// [`lost_config`] also reports a key file further up, which may belong to other configurations.
+fn proof_of_lost_config(config: &Path) -> Option<Message> {
     if config.with_extension("team").exists() {
         return lost_config(config);
     }
@@ -126,6 +121,7 @@ fn lost_key(config: &Path) -> Option<Message> {
     ))
 }
 
+/// Refuses a command such as `-- "op read …"`, since no shell will split it, or an empty word.
 fn check_passphrase_command(words: &[String]) -> Result<(), UsageError> {
     let is_unsplit = matches!(words, [only] if only.contains(' '));
     if is_unsplit || words.iter().any(String::is_empty) {
@@ -139,8 +135,18 @@ fn check_passphrase_command(words: &[String]) -> Result<(), UsageError> {
 }
 
 /// Checks that an existing configuration encrypts states, and returns a report.
-fn keep_config(global: &Global, config: &Path) -> anyhow::Result<String> {
+fn keep_config(global: &Global, command: &Init, config: &Path) -> anyhow::Result<String> {
     let name = files::shown(config);
+    ensure!(
+        !chooses_key(command) || is_repeated(command, config),
+        message!(
+            "{name} already exists",
+            help = "to change keys, add a new method, keep the old one as a fallback, and run `keyhost rekey`; remove the file only if nothing is encrypted yet"
+        )
+    );
+
+    // Generate the settings only to check that there is a target, and that `tofu` can be given its
+    // methods.
     let found = global.load_config()?;
     tofu::standalone(&found, files::parent(config), &[], Form::Environment)?;
     ensure!(
@@ -161,8 +167,43 @@ fn keep_config(global: &Global, config: &Path) -> anyhow::Result<String> {
     Ok(report)
 }
 
+/// Writes a new configuration, which takes over from the `inherited` one. Returns a report.
+fn create_config(
+    global: &Global,
+    command: &Init,
+    config: &Path,
+    inherited: Option<&Path>,
+    advice: &Advice,
+) -> anyhow::Result<String> {
+    check_new_config(global, config)?;
+
+    // Outside Git, keyhost does not search parent directories. A module below a team's
+    // configuration then looks like a new project, and would get a passphrase that the team lacks.
+    let unsearched = match inherited {
+        Some(_) => None,
+        None => unsearched_parent(config),
+    };
+    if let Some(parent) = &unsearched
+        && !chooses_key(command)
+        && global.named_config().is_none()
+    {
+        refuse_below_team_key(parent)?;
+    }
+
+    // The parent's `strict = true` would stop applying here, so the new file gets a copy.
+    let parent = inherited.or(unsearched.as_deref());
+    let strict = InheritedStrict::of(parent, config);
+    let mut report = write_config(command, config, advice, strict)?;
+    if let Some(parent) = parent {
+        report += &format!("it overrides {} in this directory\n", files::shown(parent));
+    }
+    report += strict.report();
+    Ok(report)
+}
+
 /// Fails if `init` must not write a configuration at this path.
 fn check_new_config(global: &Global, config: &Path) -> anyhow::Result<()> {
+    // keyhost searches only for `keyhost.hcl`, so the user may have forgotten to name a JSON file.
     ensure!(
         global.named_config().is_some() || !config.with_extension("json").exists(),
         message!(
@@ -224,24 +265,26 @@ fn is_repeated(command: &Init, config: &Path) -> bool {
     *found == text.as_bytes() || *found == strict::append(&text).as_bytes()
 }
 
+/// Fills in a template from `init/`.
 fn config_text(command: &Init, config: &Path) -> anyhow::Result<String> {
-    let source = if let Some(file) = &command.recipients {
-        quote(&recipients_path(file, files::parent(config))?)
-    } else if command.command.is_empty() {
+    // This template has `recipients_file = SOURCE`. The parser refuses `--kdf` with recipients.
+    if let Some(file) = &command.recipients {
+        let path = recipients_path(file, files::parent(config))?;
+        return Ok(include_str!("init/people.hcl").replace("SOURCE", &quote(&path)));
+    }
+
+    // In the other template, `SOURCE` is the attribute from which a variable gets the passphrase.
+    let source = if command.command.is_empty() {
         format!("file = {}", quote(passphrase::FILE))
     } else {
         let words: Vec<_> = command.command.iter().map(|word| quote(word)).collect();
         format!("command = [{}]", words.join(", "))
     };
-
-    let template = match command.recipients {
-        Some(_) => include_str!("init/people.hcl"),
-        None => include_str!("init/keyhost.hcl"),
-    };
     let kdf = match command.kdf {
         None | Some(Kdf::Pbkdf2) => "pbkdf2",
         Some(Kdf::Argon2id) => "argon2id",
     };
+    let template = include_str!("init/keyhost.hcl");
     Ok(template.replace("KDF", kdf).replace("SOURCE", &source))
 }
 
@@ -259,17 +302,42 @@ fn recipients_path(file: &str, directory: &Path) -> anyhow::Result<String> {
     Ok(path)
 }
 
+/// Validates the recipients file by loading it as the `age` provider will.
+fn check_recipients(file: &str, directory: &Path) -> anyhow::Result<()> {
+    // A pipe, such as `/dev/stdin` or the `/dev/fd/63` of `<(…)`, could be read only once.
+    ensure!(
+        !Path::new(file).starts_with("/dev"),
+        message!(
+            "{file} is not a regular file",
+            help = "save the public keys to a file, because keyhost reads them for every command"
+        )
+    );
+
+    let age =
+        keyhost_native::named("age").context("keyhost was built without the `age` feature")?;
+    let attributes = [("recipients_file".to_owned(), file.into())];
+    age.configure(keyhost_native::Settings {
+        attributes: attributes.into_iter().collect(),
+        directory: directory.to_owned(),
+        ..Default::default()
+    })?;
+    Ok(())
+}
+
 /// The instructions for encrypting the module beside `config` with the configuration `used`.
 pub(super) fn next_steps(global: &Global, config: &Path, used: &Path) -> anyhow::Result<String> {
     let inputs = global.inputs()?;
     let is_overridden = inputs.encryption.is_some()
         && Config::load(used, &inputs).is_ok_and(|loaded| loaded.is_overridden());
+    // With `inputs`, the outline includes `TF_ENCRYPTION`. Its first method is the one that `tofu`
+    // has been encrypting the state with.
     let outline = Outline::read(files::parent(config), &inputs);
     let Some(method) = outline.state.first().filter(|_| is_overridden) else {
         return Ok(usual_steps(config));
     };
 
-    let last = match guard::own_method(config) {
+    // `own_method` looks only at the module's files.
+    let last = match guard::own_method(files::parent(config)) {
         Some(_) => {
             "Delete the module's own `encryption` block, and make tofu fail without `keyhost exec`:\n  keyhost init"
         }
@@ -289,9 +357,10 @@ Then remove the variable from each shell and CI job that runs keyhost:
     ))
 }
 
+/// The instructions if `TF_ENCRYPTION` does not override the key.
 fn usual_steps(config: &Path) -> String {
     let is_module = |directory| Outline::read(directory, &Inputs::default()).is_module;
-    match guard::own_method(config) {
+    match guard::own_method(files::parent(config)) {
         Some(method) => format!(
             "
 This module has its own `encryption` block. To move its state to keyhost, run once:
@@ -300,6 +369,7 @@ Then delete that block, and make tofu fail without `keyhost exec`:
   keyhost init
 "
         ),
+        // Neither directory is a module, as at the root of a repository.
         None if !is_module(Path::new(".")) && !is_module(files::parent(config)) => String::from(
             "
 If states already exist and are unencrypted, run this once:
@@ -329,27 +399,6 @@ pub(super) fn own_config(global: &Global) -> PathBuf {
     } else {
         config
     }
-}
-
-/// Validates the recipients file by loading it as the `age` provider will.
-fn check_recipients(file: &str, directory: &Path) -> anyhow::Result<()> {
-    ensure!(
-        !Path::new(file).starts_with("/dev"),
-        message!(
-            "{file} is not a regular file",
-            help = "save the public keys to a file, because keyhost reads them for every command"
-        )
-    );
-
-    let age =
-        keyhost_native::named("age").context("keyhost was built without the `age` feature")?;
-    let attributes = [("recipients_file".to_owned(), file.into())];
-    age.configure(keyhost_native::Settings {
-        attributes: attributes.into_iter().collect(),
-        directory: directory.to_owned(),
-        ..Default::default()
-    })?;
-    Ok(())
 }
 
 /// `keyhost init --print`.

@@ -1,4 +1,15 @@
-//! Installs the guard: the override file that makes `tofu` fail when it runs without keyhost.
+//! Installs guards, and reports the modules that lack one.
+//!
+//! A `tofu` that runs without keyhost would write an unencrypted state. The *guard* is an override
+//! file, `keyhost_override.tofu`, that makes it fail instead. There are three kinds of module:
+//!
+//! - A *root module* has a backend or a local state, or is a Terragrunt unit. It needs a guard.
+//! - An *unused module* has neither, and no `source` names it. It may be a root module without a
+//!   state yet, or a child module that is used elsewhere, so the user must decide.
+//! - A module whose own `encryption` block encrypts its state needs no guard. It gets the steps for
+//!   moving to keyhost.
+//!
+//! Functions that return a `String` return lines of the report, which is empty if all is well.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -22,60 +33,91 @@ use crate::files;
 pub(crate) const PRINT_IN_EACH_DIRECTORY: &str =
     "run `keyhost init --print guard > keyhost_override.tofu` in each directory";
 
-/// The method with which the module beside `config` already encrypts its state.
-pub(super) fn own_method(config: &Path) -> Option<String> {
-    let module = Outline::read(files::parent(config), &Inputs::default());
-    guard::own_method(&module).map(str::to_owned)
+/// The method with which the module's own files already encrypt its state.
+pub(super) fn own_method(module: &Path) -> Option<String> {
+    let outline = Outline::read(module, &Inputs::default());
+    guard::own_method(&outline).map(str::to_owned)
 }
 
-/// Writes the guard file beside `config`, unless `--no-guard` is given or that module already
-/// encrypts its state. With `--all-guards`, also writes one in each unguarded root module below
-/// that directory, but none in a directory that only holds other modules.
-/// `used` is the configuration that applies there. Returns the report for the user.
+/// Writes the guards that the options ask for, starting in the directory of `own_config`. That file
+/// need not exist: `used_config` is the one that applies there, which may be a parent's.
 pub(crate) fn install_chosen(
     global: &Global,
-    config: &Path,
-    used: &Path,
+    own_config: &Path,
+    used_config: &Path,
     guards: &Guards,
 ) -> anyhow::Result<String> {
-    let directory = files::parent(config);
-    let is_wanted = own_method(config).is_none() && !guards.no_guard;
+    let directory = files::parent(own_config);
+    let is_wanted_here = own_method(directory).is_none() && !guards.no_guard;
+    let own_guard = is_wanted_here.then(|| own_config.with_file_name(guard::FILE_NAME));
 
-    let mut report = String::new();
+    // The parser refuses `--all-guards` together with `--no-guard`.
     if guards.all_guards {
-        let roots = find_root_modules(directory)?;
-        let unused = guard::find_unused_modules(directory);
-        let is_empty = roots.is_empty() && unused.is_empty();
-
-        if is_wanted && (is_empty || Outline::read(directory, &Inputs::default()).is_module) {
-            report += &install(config)?;
-        }
-        for module in unguarded(&roots) {
-            report += &install(&module.join(guard::FILE_NAME))?;
-        }
-
-        let modules = [&roots[..], &unused].concat();
-        report += &stop_ignoring(used, directory, &modules);
-
-        report += &report_dead(&modules);
-        report += &report_unused(&unused);
-        for stack in guard::unguarded_stacks(files::parent(config)) {
-            let stack = stack.strip_prefix(".").unwrap_or(&stack).to_owned();
-            report += &Finding::UnguardedStack(stack).message("keyhost", files::in_shell);
-            report += "\n";
-        }
-        report += &report_encrypted(directory, &modules);
-        report += &report_other_settings(directory, &modules);
-    } else if is_wanted {
-        report += &install(config)?;
-        let roots = find_root_modules(directory).unwrap_or_default();
-        report += &stop_ignoring(used, directory, &roots);
-        report += &report_dead(&[&roots[..], &[directory.to_owned()]].concat());
-        report += &report_missing(global, &roots);
-        report += &report_encrypted(directory, &roots);
-        report += &report_other_settings(directory, &roots);
+        return install_all(directory, own_guard.as_deref(), used_config);
     }
+    let Some(own_guard) = own_guard else {
+        return Ok(String::new());
+    };
+
+    // Guard only this directory. The root modules below it are merely reported.
+    let mut report = install(&own_guard)?;
+    let roots = find_root_modules(directory).unwrap_or_default();
+    report += &stop_ignoring(used_config, directory, &roots);
+    report += &report_ineffective(&[&roots[..], &[directory.to_owned()]].concat());
+    report += &report_missing(global, &roots);
+    report += &report_encrypted(directory, &roots);
+    report += &report_other_settings(directory, &roots);
     Ok(report)
+}
+
+/// `--all-guards`: guards each root module, and reports what it cannot guard. `own_guard` is the
+/// path of the guard for `directory` itself, unless that needs none.
+fn install_all(
+    directory: &Path,
+    own_guard: Option<&Path>,
+    used_config: &Path,
+) -> anyhow::Result<String> {
+    let roots = find_root_modules(directory)?;
+    let unused = guard::find_unused_modules(directory);
+    let modules = [&roots[..], &unused].concat();
+
+    // A directory that only holds other modules gets no guard. One without any module yet does, as
+    // it would without the option.
+    let mut report = String::new();
+    if let Some(own_guard) = own_guard
+        && (modules.is_empty() || Outline::read(directory, &Inputs::default()).is_module)
+    {
+        report += &install(own_guard)?;
+    }
+    for module in unguarded(&roots) {
+        report += &install(&module.join(guard::FILE_NAME))?;
+    }
+    report += &stop_ignoring(used_config, directory, &modules);
+
+    report += &report_ineffective(&modules);
+    report += &report_unused(&unused);
+    // The units of a Terragrunt stack are generated, so they got no guard above.
+    for stack in guard::unguarded_stacks(directory) {
+        let stack = stack.strip_prefix(".").unwrap_or(&stack).to_owned();
+        report += &Finding::UnguardedStack(stack).message("keyhost", files::in_shell);
+        report += "\n";
+    }
+    report += &report_encrypted(directory, &modules);
+    report += &report_other_settings(directory, &modules);
+    Ok(report)
+}
+
+/// Writes a guard file, unless `path` is taken.
+fn install(path: &Path) -> anyhow::Result<String> {
+    if path.symlink_metadata().is_ok() {
+        return Ok(String::new());
+    }
+
+    files::create(path, guard::CONTENTS.as_bytes(), 0o644)?;
+    Ok(format!(
+        "wrote {}: commit it, so that tofu fails without `keyhost exec`\n",
+        files::shown(path)
+    ))
 }
 
 /// The modules in which `tofu` can still write an unencrypted state. Units under
@@ -85,7 +127,7 @@ fn unguarded(modules: &[PathBuf]) -> impl Iterator<Item = &Path> {
         .iter()
         .filter(|module| {
             !guard::is_active(module)
-                && own_method(&module.join(guard::FILE_NAME)).is_none()
+                && own_method(module).is_none()
                 && module.iter().all(|part| part != ".terragrunt-stack")
         })
         .map(|module| module.strip_prefix(".").unwrap_or(module))
@@ -97,14 +139,14 @@ fn has_guard_file(module: &Path) -> bool {
 
 /// Names the guard files that stop nothing. `init` does not overwrite them, because they may hold
 /// the user's own settings.
-fn report_dead(modules: &[PathBuf]) -> String {
-    let dead: BTreeSet<_> = unguarded(modules)
+fn report_ineffective(modules: &[PathBuf]) -> String {
+    let paths: BTreeSet<_> = unguarded(modules)
         .filter(|module| has_guard_file(module))
         .map(|module| module.join(guard::FILE_NAME))
         .collect();
 
     let mut report = String::new();
-    for path in dead {
+    for path in paths {
         report += &format!(
             "{} does not stop tofu; to replace it, run `keyhost init --print guard > {}`\n",
             files::shown(&path),
@@ -128,8 +170,8 @@ fn report_missing(global: &Global, modules: &[PathBuf]) -> String {
     }
 }
 
-/// These modules are only named, because a guard would make `team retire` expect a state in a
-/// child module.
+/// Names the unused modules. `init` does not guard them, because a guard would make `team retire`
+/// expect a state in what may be a child module.
 fn report_unused(modules: &[PathBuf]) -> String {
     let lines: String = unguarded(modules)
         .map(|module| format!("{} has no guard, backend or state\n", files::shown(module)))
@@ -144,11 +186,13 @@ fn report_unused(modules: &[PathBuf]) -> String {
     }
 }
 
-/// The steps for the modules below `directory` that encrypt their states without keyhost.
+/// The steps for the modules below `directory` that encrypt their states without keyhost. Those for
+/// `directory` itself come from [`super::next_steps`].
 fn report_encrypted(directory: &Path, modules: &[PathBuf]) -> String {
     let mut commands = String::new();
     for module in modules.iter().filter(|module| *module != directory) {
         let outline = Outline::read(module, &Inputs::default());
+        // A block that `keyhost init --print hcl` wrote already gets its key from keyhost.
         let uses_keyhost = outline
             .state_provider
             .as_ref()
@@ -173,6 +217,7 @@ A module with its own `encryption` block gets no guard. To move its states to ke
 }
 
 /// The steps for encryption settings that Terragrunt generates, or that only read remote states.
+/// [`super::next_steps`] does not cover these, so `directory` itself is included.
 fn report_other_settings(directory: &Path, modules: &[PathBuf]) -> String {
     let below = modules.iter().filter(|module| *module != directory);
 
@@ -183,6 +228,7 @@ fn report_other_settings(directory: &Path, modules: &[PathBuf]) -> String {
         .chain([directory])
     {
         let outline = Outline::read(module, &Inputs::default());
+        // This module already gets the steps for its own `encryption` block.
         if guard::own_method(&outline).is_some() {
             continue;
         }
@@ -217,7 +263,7 @@ Terragrunt encrypts some states itself. To move them to keyhost, run once:
     )
 }
 
-/// The notes about missing guards below `directory`, and about guards that Git ignores.
+/// `doctor`'s notes about missing guards below `directory`, and about guards that Git ignores.
 pub(crate) fn notes_below(global: &Global, directory: &Path) -> Vec<Message> {
     let mut roots = find_root_modules(directory).unwrap_or_default();
     roots.retain(|module| module != directory);
@@ -226,7 +272,8 @@ pub(crate) fn notes_below(global: &Global, directory: &Path) -> Vec<Message> {
     unused.retain(|module| module != directory);
 
     let mut notes = Vec::new();
-    let missing = report_dead(&roots) + &report_missing(global, &roots) + &report_unused(&unused);
+    let missing =
+        report_ineffective(&roots) + &report_missing(global, &roots) + &report_unused(&unused);
     if !missing.is_empty() {
         notes.push(Message::new(missing.trim_end()));
     }
@@ -236,26 +283,14 @@ pub(crate) fn notes_below(global: &Global, directory: &Path) -> Vec<Message> {
     notes
 }
 
-/// Writes the guard file beside `config` unless one is already there, and returns a report.
-fn install(config: &Path) -> anyhow::Result<String> {
-    let path = config.with_file_name(guard::FILE_NAME);
-    if path.symlink_metadata().is_ok() {
-        return Ok(String::new());
-    }
-
-    files::create(&path, guard::CONTENTS.as_bytes(), 0o644)?;
-    Ok(format!(
-        "wrote {}: commit it, so that tofu fails without `keyhost exec`\n",
-        files::shown(&path)
-    ))
-}
-
-/// Lets Git add the guards of `directory` and the `modules`, and any later copies of them. Returns a
-/// report.
+/// Lets Git add the guards of `directory` and the `modules`, if a pattern ignores them. The
+/// exception goes into the `.gitignore` beside `config`.
 fn stop_ignoring(config: &Path, directory: &Path, modules: &[PathBuf]) -> String {
     let modules = [modules, &[directory.to_owned()]].concat();
+    // A tracked guard counts too, because Git would ignore it in a copy of its module.
+    let includes_tracked = true;
     // If Git cannot say whether the exception is needed, it does no harm.
-    if guard::ignored(&modules, true).is_empty() && !is_git_unavailable(config) {
+    if guard::ignored(&modules, includes_tracked).is_empty() && !is_git_unavailable(config) {
         return String::new();
     }
 
@@ -269,7 +304,8 @@ fn stop_ignoring(config: &Path, directory: &Path, modules: &[PathBuf]) -> String
 
 /// Names the guards of these modules that `git add` would leave out.
 pub(crate) fn ignored_note(modules: &[PathBuf]) -> Option<Message> {
-    let paths: Vec<_> = guard::ignored(modules, false)
+    let includes_tracked = false;
+    let paths: Vec<_> = guard::ignored(modules, includes_tracked)
         .iter()
         .map(|path| files::in_shell(path))
         .collect();
