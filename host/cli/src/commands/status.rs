@@ -1,4 +1,16 @@
-//! `keyhost status`.
+//! `keyhost status`: shows how states are encrypted, and whether they match the configuration.
+//!
+//! Each state is printed as it is examined. [`Findings`] collects the advice that follows them. The
+//! options decide what fails the command, apart from a state that cannot be examined:
+//!
+//! - `--check` fails unless every state matches.
+//! - `--check --without NAME` also fails if that person can still decrypt or forge a state.
+//! - `--recovery-identity` makes a *recovery drill*, which fails unless that identity decrypts
+//!   every state. It works with or without `--check`.
+//!
+//! Much of the advice concerns a team's *key file*, which holds the team's secret in *generations*.
+//! Removing a member starts a new one. Former members know the earlier ones, which are accepted
+//! until `keyhost team retire` makes them *retired*.
 
 mod text;
 
@@ -13,7 +25,7 @@ use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::terminal;
 use serde_json::{Value, json};
 
-use self::text::Keys;
+use self::text::SharedKeys;
 use super::init::guard;
 use crate::advice::{self, Advice};
 use crate::cli::{Format, Global, Status};
@@ -25,10 +37,7 @@ use crate::{files, stderr};
 
 const NO_ACCESS: &str = "no access found";
 
-/// Shows how states are encrypted, and whether they match the configuration.
 pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
-    // With `--recovery-identity`, this is a recovery drill: it tests whether that identity decrypts
-    // every state.
     let is_drill = global.recovery_identity.is_some();
     let who = super::team::identify(&command.without)?;
     let purpose = purpose(global, command, &who)?;
@@ -41,6 +50,7 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
     let mut inventory = modules::select(global, &command.modules, encryption, migration)?;
 
     let mut report = Report::default();
+    // Only a proof is worth opening every file that Git ignores in the search for other key files.
     if purpose != Purpose::Prove {
         report.findings.exposures = Exposures::quick();
     }
@@ -56,13 +66,15 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
         },
     )?;
     report.errors.extend(gaps.errors);
+    // Suggested commands repeat the variables that this one got from the environment. Leave out
+    // those that no state uses, which is known only if every state was examined.
     if report.errors.is_empty() && !report.entries.is_empty() {
-        advice::keep_exported(&report.taken);
+        advice::keep_exported(&report.environment_variables);
     }
 
     match command.format {
         Format::Json => files::print_json(&report.entries)?,
-        Format::Text => files::print(report.keys.summary())?,
+        Format::Text => files::print(report.keys.text())?,
     }
     if purpose != Purpose::Prove {
         return report.findings.conclude(global, command, &report.errors);
@@ -75,6 +87,7 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
     conclude_access(global, command, access, &report.findings, report.errors)
 }
 
+/// `Show` by default, `Check` for `--check`, and `Prove` for `--check --without`.
 fn purpose(global: &Global, command: &Status, without: &[Who]) -> Result<Purpose, UsageError> {
     if !command.check {
         return Ok(Purpose::Show);
@@ -93,20 +106,23 @@ fn purpose(global: &Global, command: &Status, without: &[Who]) -> Result<Purpose
 /// What is known about one state.
 struct Examined {
     status: tofu::Status,
-    /// The advice for the state's key file.
+    /// Adds the options to a suggested command that select the state's key file.
     advice: Advice,
+    /// Who has access to it. Empty unless the purpose is `Prove`.
     access: Access,
     /// The variables whose values it takes from the environment.
-    taken: Vec<String>,
+    environment_variables: Vec<String>,
 }
 
+/// Returns `None` if the user cancelled a prompt for the state's key.
 fn examine(
     module: &tofu::Module<'_>,
     workspace: &str,
     purpose: Purpose,
 ) -> keyhost::Result<Option<Examined>> {
     let mut status = module.status(workspace)?;
-    // Without `--check`, a drill is only about the recovery identity.
+    // Only a drill sets `outdated_generation`. Without `--check`, a drill asks only whether the
+    // recovery identity decrypts the state, so an outdated generation is no problem.
     if purpose == Purpose::Show {
         status.outdated_generation = None;
     }
@@ -125,12 +141,12 @@ fn examine(
     }
 
     let advice = advice::current();
-    let taken = advice
+    let environment_variables = advice
         .exported()
         .filter(|name| module.takes_value(workspace, name));
     Ok(Some(Examined {
         status,
-        taken: taken.map(str::to_owned).collect(),
+        environment_variables: environment_variables.map(str::to_owned).collect(),
         advice: advice.for_state(module, workspace),
         access,
     }))
@@ -141,11 +157,11 @@ fn examine(
 struct Report {
     /// The output of `--format json`.
     entries: Vec<Value>,
-    keys: Keys,
+    keys: SharedKeys,
     access: Access,
-    taken: BTreeSet<String>,
+    environment_variables: BTreeSet<String>,
     findings: Findings,
-    /// These have been printed.
+    /// The errors so far, which have already been printed.
     errors: Vec<anyhow::Error>,
 }
 
@@ -171,7 +187,8 @@ impl Report {
         };
         self.access
             .add(&place.name(), place.directory, state.access);
-        self.taken.extend(state.taken);
+        self.environment_variables
+            .extend(state.environment_variables);
 
         // `--check` ends with better advice, which names the module.
         if command.check {
@@ -208,6 +225,8 @@ fn conclude_access(
         errors.push(gap);
     }
 
+    // The absence of findings is a proof only if every state matches its configuration, nothing was
+    // missed, and no other key file reveals a secret.
     if !report.findings.is_empty() {
         bail!(message!(
             "{} still has access",
@@ -252,33 +271,34 @@ fn json(place: &Place<'_>, result: Result<&tofu::Status, &anyhow::Error>) -> Val
 /// What `status` advises once it has examined every state.
 #[derive(Default)]
 struct Findings {
+    /// The KMS key versions that the members' entries in key files need.
     key_versions: KeyVersions,
+
+    /// Searches for other key files, such as copies, that give a state's secret to more members.
     exposures: Exposures,
-    /// What the search for other key files could not read.
+    /// What that search could not read.
     omissions: Vec<Message>,
-    /// A message for each key file whose secret another file gives to more members.
+    /// A warning for each key file whose secret is exposed in that way.
     exposed: BTreeMap<String, Message>,
-    /// Whether a configuration with `strict` uses one of those.
+    /// Whether a configuration with `strict` uses an exposed key file.
     refuses_exposure: bool,
+
     /// The key files that accept earlier generations, each with its advice.
     unretired: BTreeMap<String, Advice>,
-    /// The advice for the key files that a fallback bypasses, by their `team retire` command.
-    bypassed: BTreeMap<String, Advice>,
+    /// The advice for the key files beside which a fallback accepts data from outside the team, by
+    /// their `team retire` command.
+    with_forgeable_fallback: BTreeMap<String, Advice>,
+
     /// The directories of the states.
     modules: Vec<PathBuf>,
-    /// Those that have `strict`, but no guard.
+    /// Those that have `strict`, but no guard file to stop a `tofu` that runs without keyhost.
     unguarded: BTreeSet<PathBuf>,
-    /// The number of states that need a `rekey`, including the retired ones.
-    outdated: usize,
-    /// How many of those have no other problem than that this user cannot decrypt them.
-    undecryptable: usize,
-    /// The advice for each retired state.
-    retired: Vec<String>,
-    /// The number of states that pass a recovery drill, but lack the current generation.
-    behind: usize,
+
     has_state: bool,
-    has_unencrypted: bool,
-    instead_of_rekey: Option<String>,
+    /// The number of states that pass a recovery drill, but lack the current generation. They do
+    /// not count as `outdated`.
+    without_current_generation: usize,
+    outdated: OutdatedStates,
 }
 
 impl Findings {
@@ -299,22 +319,13 @@ impl Findings {
         }
         if status.fallback_problems > 0 {
             let retire = advice.command("keyhost team retire");
-            self.bypassed.insert(retire, advice.clone());
+            self.with_forgeable_fallback.insert(retire, advice.clone());
         }
 
         if status.outdated_generation.is_some() {
-            self.behind += 1;
+            self.without_current_generation += 1;
         } else if status.needs_rekey() {
-            self.outdated += 1;
-            self.has_unencrypted |= !status.encrypted;
-            if self.instead_of_rekey.is_none() {
-                self.instead_of_rekey.clone_from(&status.instead_of_rekey);
-            }
-            if status.is_retired() {
-                self.retired.push(recovery_advice(place.directory));
-            } else if status.is_only_undecryptable() {
-                self.undecryptable += 1;
-            }
+            self.outdated.add(place, status);
         }
     }
 
@@ -348,8 +359,8 @@ impl Findings {
         command: &Status,
         errors: &[anyhow::Error],
     ) -> anyhow::Result<()> {
-        self.note(global);
-        // An error is likely to have named the same path.
+        self.print_notes(global);
+        // An error is likely to have named the same unreadable path.
         if errors.is_empty() {
             for message in &self.omissions {
                 stderr::warning(message);
@@ -370,22 +381,24 @@ impl Findings {
         if let Some(message) = self.failure(global, command) {
             bail!(message);
         }
-        if let Some(advice) = &self.instead_of_rekey {
+        if let Some(advice) = &self.outdated.instead_of_rekey {
             stderr::help(advice);
         }
         Ok(())
     }
 
-    /// The number of commands that the closing messages suggest.
-    fn commands(&self) -> usize {
+    /// The number of commands that the closing messages suggest. [`Advice::among`] needs it: one of
+    /// several commands must leave the shell in its directory for the next.
+    fn command_count(&self) -> usize {
         self.unretired.len()
-            + self.bypassed.len()
+            + self.with_forgeable_fallback.len()
             + self.exposed.len()
             + self.key_versions.advised()
-            + self.outdated
+            + self.outdated.count
     }
 
-    fn note(&self, global: &Global) {
+    /// Prints the advice that never fails the command.
+    fn print_notes(&self, global: &Global) {
         if !self.unguarded.is_empty() {
             let names: Vec<_> = self
                 .unguarded
@@ -404,31 +417,35 @@ impl Findings {
                 names.join(", ")
             ));
         }
+        // A guard file that Git ignores is missing in other clones.
         if let Some(note) = guard::ignored_note(&self.modules) {
             stderr::note(&format!("note: {note}"));
         }
 
         for (file, advice) in &self.unretired {
-            let advice = advice.clone().among(self.commands());
+            let advice = advice.clone().among(self.command_count());
             let retire = advice.command("keyhost team retire");
             stderr::note(&format!(
                 "note: {file} still accepts earlier generations, which former members can forge; once every state is current, run `{retire}` for it"
             ));
         }
-        self.key_versions.note_unchecked(self.commands());
+        self.key_versions.note_unchecked(self.command_count());
     }
 
-    /// Why `--check` or a recovery drill fails.
+    /// Why `--check` or a recovery drill fails. Only the first reason is returned. A drill's come
+    /// first, because they apply without `--check`. Outdated states precede forgeable fallbacks,
+    /// because a fallback can be removed only after the `rekey`.
     fn failure(&self, global: &Global, command: &Status) -> Option<Message> {
-        if global.recovery_identity.is_some() && !self.has_state {
+        let is_drill = global.recovery_identity.is_some();
+        if is_drill && !self.has_state {
             return Some(message!(
                 "found no state on which to test the recovery identity",
                 help = "apply a module first, or name a directory that has a state"
             ));
         }
 
-        let states = modules::count(self.outdated);
-        if global.recovery_identity.is_some() && self.outdated > 0 {
+        if is_drill && self.outdated.count > 0 {
+            let states = modules::count(self.outdated.count);
             return Some(message!(
                 "the recovery identity does not decrypt {states}",
                 help = "check the identity; after a change to the `recovery` block, run `keyhost rekey`"
@@ -439,26 +456,16 @@ impl Findings {
             return None;
         }
 
-        if self.behind > 0 {
+        if self.without_current_generation > 0 {
             return Some(message!(
                 "found {} without the current generation",
-                modules::count(self.behind),
+                modules::count(self.without_current_generation),
                 help = "update your checkout; if it is current, have a member run `keyhost status --check`, and follow its advice"
             ));
         }
 
-        if self.outdated > 0 {
-            let mut message = match self.outdated - self.undecryptable {
-                0 => message!("cannot decrypt {states}"),
-                count => message!("the configuration differs from {}", modules::count(count)),
-            };
-            if self.outdated > self.retired.len() {
-                message = message.help(self.rekey_advice());
-            }
-            for advice in &self.retired {
-                message = message.help(advice);
-            }
-            return Some(message);
+        if self.outdated.count > 0 {
+            return Some(self.outdated.failure());
         }
 
         if self.refuses_exposure {
@@ -468,13 +475,13 @@ impl Findings {
             ));
         }
 
-        if self.bypassed.is_empty() {
+        if self.with_forgeable_fallback.is_empty() {
             return None;
         }
         let mut message =
             message!("a fallback or an `encryption` block accepts data from outside the team");
-        for advice in self.bypassed.values() {
-            let advice = advice.clone().among(self.commands());
+        for advice in self.with_forgeable_fallback.values() {
+            let advice = advice.clone().among(self.command_count());
             let retire = advice.command("keyhost team retire --remove-fallbacks");
             message = message.help(format!(
                 "if the fallback is in keyhost's configuration, run `{retire}`; delete or regenerate any `encryption` block that is named above"
@@ -482,12 +489,67 @@ impl Findings {
         }
         Some(message)
     }
+}
 
-    fn rekey_advice(&self) -> String {
+/// The states that have a problem of their own, rather than one of a key file or a fallback. A
+/// `rekey` is the usual remedy. A state is in at most one of `retired` and `undecryptable`.
+#[derive(Default)]
+struct OutdatedStates {
+    /// The number of all these states.
+    count: usize,
+    /// The advice for each one with a retired generation. A former member could have forged it, so
+    /// the user must review it first.
+    retired: Vec<String>,
+    /// How many have no other problem than that this user cannot decrypt them. They may match the
+    /// configuration.
+    undecryptable: usize,
+    has_unencrypted: bool,
+    /// Other advice, if a `rekey` could give one of the states another environment's key.
+    instead_of_rekey: Option<String>,
+}
+
+impl OutdatedStates {
+    fn add(&mut self, place: &Place<'_>, status: &tofu::Status) {
+        self.count += 1;
+        self.has_unencrypted |= !status.encrypted;
+        if self.instead_of_rekey.is_none() {
+            self.instead_of_rekey.clone_from(&status.instead_of_rekey);
+        }
+
+        if status.is_retired() {
+            self.retired.push(recovery_advice(place.directory));
+        } else if status.is_only_undecryptable() {
+            self.undecryptable += 1;
+        }
+    }
+
+    fn failure(&self) -> Message {
+        let differing = self.count - self.undecryptable;
+        let mut message = if differing == 0 {
+            let states = modules::count(self.count);
+            message!("cannot decrypt {states}")
+        } else {
+            message!(
+                "the configuration differs from {}",
+                modules::count(differing)
+            )
+        };
+
+        if self.count > self.retired.len() {
+            message = message.help(self.advice_for_unretired());
+        }
+        for advice in &self.retired {
+            message = message.help(advice);
+        }
+        message
+    }
+
+    fn advice_for_unretired(&self) -> String {
         if let Some(advice) = &self.instead_of_rekey {
             return advice.clone();
         }
-        if self.outdated == self.undecryptable + self.retired.len() {
+        // This user cannot rekey a state without decrypting it.
+        if self.count == self.undecryptable + self.retired.len() {
             return "see the problem that is listed for each state".to_owned();
         }
 

@@ -1,4 +1,9 @@
 //! The text output of `keyhost status`.
+//!
+//! A single state is shown in full: a heading, its location, its key and its problems. Many states
+//! usually share a key, so among several, each gets a heading and its problems, and [`SharedKeys`]
+//! shows each key once at the end. For `--check --without NAME`, [`describe_access`] then lists the
+//! access that this person still has, and the steps that end it.
 
 use std::io;
 use std::path::PathBuf;
@@ -27,21 +32,23 @@ const ACCESS_LIMITS: [&str; 4] = [
     "states and key files that exist only on other branches, or that an outdated branch writes",
 ];
 
-/// The keys of the states that were described without them.
+/// The keys of several states, collected so that each is shown once.
 #[derive(Default)]
-pub(super) struct Keys(Vec<Key>);
+pub(super) struct SharedKeys(Vec<SharedKey>);
 
-struct Key {
+struct SharedKey {
+    /// The output of [`key_rows`]. States with equal rows are listed together.
     rows: String,
-    /// Whether the rows identify the key. They do not show a passphrase or a master key.
+    /// Whether equal rows mean the same key. A team key and recipients appear in the rows, but a
+    /// passphrase or master key does not, and any further provider may have one of those.
     is_identified: bool,
     /// The names of the states that have this key.
     states: Vec<String>,
 }
 
-impl Keys {
+impl SharedKeys {
     /// Describes a state. Among several states, one that matches gets a single line, and all keys
-    /// are left for [`Keys::summary`].
+    /// are left for [`SharedKeys::text`].
     pub(super) fn describe(
         &mut self,
         place: &Place<'_>,
@@ -59,7 +66,7 @@ impl Keys {
         } else if let Some(key) = self.0.iter_mut().find(|key| key.rows == rows) {
             key.states.push(place.name());
         } else {
-            self.0.push(Key {
+            self.0.push(SharedKey {
                 is_identified: status.providers.len() == 1
                     && (status.team.is_some() || !status.readers.recipients.is_empty()),
                 rows,
@@ -76,9 +83,9 @@ impl Keys {
     }
 
     /// Describes each key once.
-    pub(super) fn summary(&self) -> String {
+    pub(super) fn text(&self) -> String {
         let mut text = String::new();
-        for Key {
+        for SharedKey {
             rows,
             is_identified,
             states,
@@ -100,7 +107,8 @@ impl Keys {
     }
 }
 
-/// Removes the general advice for retired data from the problems of a retired state.
+/// Removes the general advice from the problems of a state whose team key generation is retired.
+/// `--check` ends with a command for each such state instead, which names its module.
 pub(super) fn drop_retired_advice(status: &mut Status) {
     let Some(team) = &status.team else {
         return;
@@ -121,6 +129,8 @@ pub(super) fn drop_retired_advice(status: &mut Status) {
     }
 }
 
+/// The first line about a state. `is_drill` says that `--recovery-identity` was given, so the
+/// question is whether that identity decrypts the state.
 fn heading(place: &Place<'_>, status: &Status, is_drill: bool) -> String {
     let name = place.name();
     if !status.exists {
@@ -133,12 +143,14 @@ fn heading(place: &Place<'_>, status: &Status, is_drill: bool) -> String {
         "not encrypted"
     };
     let matches = status.problems.is_empty();
-    let verdict = if is_drill && matches {
-        "the recovery identity decrypts it"
-    } else if status.outdated_generation.is_some() {
-        "the recovery identity decrypts it, but it does not match the key file"
-    } else if is_drill {
-        "the recovery identity does not decrypt it"
+    let verdict = if is_drill {
+        if matches {
+            "the recovery identity decrypts it"
+        } else if status.outdated_generation.is_some() {
+            "the recovery identity decrypts it, but it does not match the key file"
+        } else {
+            "the recovery identity does not decrypt it"
+        }
     } else if matches {
         "matches the configuration"
     } else if status.is_only_undecryptable() {
@@ -164,12 +176,15 @@ fn key_rows(status: &Status) -> String {
     let mut row = |label: &str, value: &str| text += &format_row(label, value);
 
     for provider in &status.providers {
+        // The metadata of a KMS provider may name the version of its key. If it has a ciphertext
+        // but no version, the row says so. Other providers have no versions.
         let version = status.key_versions.get(provider);
         let mut value = if version.is_some() || status.unrecorded_versions.contains(provider) {
             with_version(provider, version)
         } else {
             provider.clone()
         };
+        // keyhost cannot tell whether the block still names the master key that the state needs.
         if status.uncompared_keys.contains(provider) {
             value += ", master key not compared";
         }
@@ -181,6 +196,7 @@ fn key_rows(status: &Status) -> String {
             "team key",
             &format!("{}, generation {}", team.file, team.generation),
         );
+        // These members are key providers, whose entries in the key file may have versions too.
         for provider in &team.providers {
             let lines: Vec<_> = team
                 .member_versions
@@ -227,6 +243,7 @@ pub(super) fn describe_access(
     report: &AccessReport,
 ) -> String {
     let mut text = String::new();
+    // `who` names the person, and is empty if no key of theirs was found.
     if !report.who.is_empty() {
         text += &format!("\naccess of {}\n", report.who);
     }
@@ -254,18 +271,19 @@ pub(super) fn describe_access(
             text += "  # If other directories use this configuration too, first repeat this check with all of them.\n";
         }
 
-        // `rekey` has to cover what `retire` examines.
+        // `team retire` fails while any state that it examines has an earlier generation, so the
+        // `rekey` before it has to cover the same directories.
         let searched = named.map_or_else(|| default_directories(global), <[_]>::to_vec);
         let rekey = advice::current().searching(&searched);
         for step in &report.steps {
-            text += &format!("  {}\n", line(step, &rekey, named.unwrap_or_default()));
+            text += &format!("  {}\n", step_line(step, &rekey, named.unwrap_or_default()));
         }
     }
     text
 }
 
 /// A step as a line of a shell script. `named` has the directories to pass to `team retire`.
-fn line(step: &Step, rekey: &Advice, named: &[PathBuf]) -> String {
+fn step_line(step: &Step, rekey: &Advice, named: &[PathBuf]) -> String {
     let team = |selector: &Selector, arguments: String| {
         advice::current()
             .select(selector)
@@ -291,13 +309,15 @@ fn line(step: &Step, rekey: &Advice, named: &[PathBuf]) -> String {
     }
 }
 
-/// The directories that `team retire` examines if the user names none.
+/// The directories to rekey if the user names none. `team retire` then examines the repository.
 fn default_directories(global: &Global) -> Vec<PathBuf> {
     let is_found = global.named_config().is_none();
     let top = Retirement::repository(&global.config_path(), is_found);
     if is_found {
+        // This is `top` too, unless some modules do not use keyhost. Those are left out.
         Access::directories(&top)
     } else {
+        // A configuration that `--config` names is meant for every module.
         vec![top]
     }
 }
@@ -308,6 +328,7 @@ fn named_directories<'a>(global: &Global, command: &'a cli::Status) -> Option<&'
     (global.named_config().is_some() && directories != [PathBuf::from(".")]).then_some(directories)
 }
 
+/// Quotes each word for a shell, with a space before it. [`paths`] does the same for paths.
 fn words(all: &[impl AsRef<str>]) -> String {
     all.iter()
         .map(|word| format!(" {}", shell_word(word.as_ref())))
