@@ -1,30 +1,38 @@
-//! `keyhost team`.
+//! `keyhost team`: manages a team key.
+//!
+//! The team's secret is in a committed *key file*, encrypted once for each *member*: a public key
+//! or a key provider. Removing a member starts a new *generation* of the secret. States move to it
+//! with `keyhost rekey`, and `team retire` then stops accepting the earlier ones.
+//!
+//! [`TeamKey`] has the rules and changes the file. This module calls it, and prints the changes and
+//! the next steps. Those are written as plain commands, to which [`Advice`] adds the options and
+//! directories that they need.
 
+mod arguments;
 mod editable;
+mod retire;
 mod setup;
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use keyhost::KeyProviders;
 use keyhost::team::{
-    Access, Cleanup, KeySummary, MAXIMUM_SIZE, NewMember, Outcome, Retirement, Summary, TeamKey,
-    Who,
+    Access, KeySummary, MAXIMUM_SIZE, NewMember, Outcome, Retirement, Summary, TeamKey, Who,
 };
-use keyhost::tofu::Migration;
 use keyhost_config::Config;
 use keyhost_config::lookup::relative;
-use keyhost_config::reference::Address;
-use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::message::{Message, message, shell_word};
 use zeroize::Zeroizing;
 
 use crate::advice::{self, Advice};
-use crate::cli::team::{Revoked, Team, TeamAdd, TeamCommand, TeamRetire, search_for};
+use crate::cli::team::{Revoked, Team, TeamAdd, TeamCommand, search_for};
 use crate::cli::{Format, Global};
 use crate::error::UsageError;
-use crate::{files, modules, stderr};
-use editable::Editable;
+use crate::{files, stderr};
 
+pub(super) use arguments::identify;
+
+/// The first step after a removal.
 const COPIED_KEYS: &str = "First replace each remaining key that they could have copied, such as a CI job's or the recovery key.\n";
 
 /// The longest public key that is shown in full, in bytes.
@@ -48,46 +56,34 @@ pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
         TeamCommand::Init(command) => setup::init(global, team, command),
         TeamCommand::Convert { members } => setup::convert(global, members),
         TeamCommand::Add(command) => {
-            let members = named_members(command)?;
+            let members = arguments::named_members(command)?;
             if command.recovery {
-                edit(&|key| key.add_recovery(&members))
-            } else {
-                with_key(global, team, |key| {
-                    report(global, key, &key.add(&members)?, "")?;
-                    for warning in key.exposed_files()? {
-                        stderr::warning(&warning);
-                    }
-                    Ok(())
-                })
+                return edit(&|key| key.add_recovery(&members));
             }
+            with_key(global, team, |key| add(global, key, &members))
         }
         TeamCommand::Remove { names, revoked } => {
             let names: Vec<_> = identify(names)?.iter().map(Who::word).collect();
-            with_key(global, team, |key| {
-                let outcome = key.remove(&names, &|shared| confirm(revoked, shared))?;
-                report(global, key, &outcome, COPIED_KEYS)?;
-                suggest_check(global, &names)?;
-                for warning in key.removed_but_listed_elsewhere() {
-                    stderr::warning(&Message::new(warning));
-                }
-                Ok(())
-            })
+            with_key(global, team, |key| remove(global, key, &names, revoked))
         }
         TeamCommand::Rotate => edit(&|key| key.rotate()),
         TeamCommand::Merge { other, revoked, .. } => {
-            let other = other.as_deref().map(Version::read).transpose()?;
-            let other = other.as_ref().map(Version::parts);
+            let other = other.as_deref().map(KeyFileVersion::read).transpose()?;
+            let other = other.as_ref().map(KeyFileVersion::parts);
             edit(&|key| key.merge(other, &|shared| confirm(revoked, shared)))
         }
-        TeamCommand::Retire(command) => with_key(global, team, |key| retire(global, key, command)),
+        TeamCommand::Retire(command) => {
+            with_key(global, team, |key| retire::run(global, key, command))
+        }
         TeamCommand::List { format } => with_key(global, team, |key| list(global, key, *format)),
         TeamCommand::Verify { base } => {
-            let base = base.as_deref().map(Version::read).transpose()?;
+            let base = base.as_deref().map(KeyFileVersion::read).transpose()?;
             with_key(global, team, |key| verify(key, base.as_ref()))
         }
     }
 }
 
+/// Finds the team key that the command is for, and passes it to `work`.
 fn with_key(
     global: &Global,
     team: &Team,
@@ -97,10 +93,14 @@ fn with_key(
     let providers = providers(global, &config);
     let key = TeamKey::find(&providers, team.key.as_ref())?;
 
+    // Other configurations in the repository may use the same key file. A change of its members is
+    // checked against them too, and names them. These three commands change no members.
     let key = match team.command {
         TeamCommand::List { .. } | TeamCommand::Verify { .. } | TeamCommand::Retire(_) => key,
         _ => key.with_other_users(&global.config_path(), global.inputs()?, &global.workspace()),
     };
+    // A team whose public keys are all post-quantum refuses a classical one, such as an SSH key,
+    // without `--allow-classical`.
     let key = match &team.command {
         TeamCommand::Add(TeamAdd { classical, .. }) | TeamCommand::Merge { classical, .. } => {
             key.allow_classical(classical.allow_classical)
@@ -115,14 +115,39 @@ fn providers<'a>(global: &Global, config: &'a Config) -> KeyProviders<'a> {
     global.key_providers(config).with_agent(None)
 }
 
+fn add(global: &Global, key: &TeamKey<'_>, members: &[NewMember]) -> anyhow::Result<()> {
+    report(global, key, &key.add(members)?, "")?;
+
+    // If this key file was copied from another, the new members have that one's secret too.
+    for warning in key.exposed_files()? {
+        stderr::warning(&warning);
+    }
+    Ok(())
+}
+
+fn remove(
+    global: &Global,
+    key: &TeamKey<'_>,
+    names: &[String],
+    revoked: &Revoked,
+) -> anyhow::Result<()> {
+    let outcome = key.remove(names, &|shared| confirm(revoked, shared))?;
+    report(global, key, &outcome, COPIED_KEYS)?;
+    suggest_check(global, names)?;
+    for warning in key.removed_but_listed_elsewhere() {
+        stderr::warning(&Message::new(warning));
+    }
+    Ok(())
+}
+
 /// Another version of the key file.
-struct Version {
+struct KeyFileVersion {
     contents: Zeroizing<Vec<u8>>,
     /// The name in messages.
     name: String,
 }
 
-impl Version {
+impl KeyFileVersion {
     fn read(path: &Path) -> anyhow::Result<Self> {
         Ok(Self {
             contents: files::read_up_to(path, MAXIMUM_SIZE)?,
@@ -135,8 +160,8 @@ impl Version {
     }
 }
 
-fn verify(key: &TeamKey<'_>, base: Option<&Version>) -> anyhow::Result<()> {
-    let changes = key.verify(base.map(Version::parts))?;
+fn verify(key: &TeamKey<'_>, base: Option<&KeyFileVersion>) -> anyhow::Result<()> {
+    let changes = key.verify(base.map(KeyFileVersion::parts))?;
 
     let file = files::shown(key.path());
     let mut text = match base {
@@ -150,14 +175,15 @@ fn verify(key: &TeamKey<'_>, base: Option<&Version>) -> anyhow::Result<()> {
     files::print(text)
 }
 
-/// Prints the changes and the next steps, which start with `first`.
+/// Prints the changes and the next steps, which start with `first_step`.
 fn report(
     global: &Global,
     key: &TeamKey<'_>,
     outcome: &Outcome,
-    first: &str,
+    first_step: &str,
 ) -> anyhow::Result<()> {
     let file = files::shown(key.path());
+    // Without changes, the file was not written, so there are no warnings either.
     if outcome.changes.is_empty() {
         return files::print(format!("{file} already has these keys; nothing changed\n"));
     }
@@ -185,26 +211,32 @@ forged it. Review such a state, then move it, naming only its module:
 ";
     }
 
+    // Variables or the workspace may choose among several key files.
     let others = if key.varies() {
         "the configuration has key files for other workspaces or variables, which did not change\n"
     } else {
         ""
     };
+    // The suggested `rekey` must reach every state that uses this key file.
     let next = advice::current()
         .covering(&global.config_path(), Some(key))
         .complete(&next);
-    files::print(format!("{}{others}\n{first}{next}", changes(key, outcome)))
+    let changes = warn_and_list_changes(key, outcome);
+    files::print(format!("{changes}{others}\n{first_step}{next}"))
 }
 
+/// Prints the command that checks whether the removed members still have access.
 fn suggest_check(global: &Global, names: &[String]) -> anyhow::Result<()> {
     let mut check = "keyhost status --check".to_owned();
     for name in names {
         check += &format!(" --without {}", shell_word(name));
     }
 
+    // Unless `--config` names the configuration, cover its repository's modules that use keyhost.
     let mut advice = advice::current();
-    if global.named_config().is_none() {
-        let top = Retirement::repository(&global.config_path(), true);
+    let is_found = global.named_config().is_none();
+    if is_found {
+        let top = Retirement::repository(&global.config_path(), is_found);
         advice = advice.searching(&Access::directories(&top));
     }
 
@@ -214,7 +246,8 @@ fn suggest_check(global: &Global, names: &[String]) -> anyhow::Result<()> {
     ))
 }
 
-fn changes(key: &TeamKey<'_>, outcome: &Outcome) -> String {
+/// Prints the warnings from writing the key file, and returns a line for each change.
+fn warn_and_list_changes(key: &TeamKey<'_>, outcome: &Outcome) -> String {
     files::warn(key.path(), &outcome.warnings);
 
     let mut text = String::new();
@@ -226,73 +259,6 @@ fn changes(key: &TeamKey<'_>, outcome: &Outcome) -> String {
         text += &format!("this also applies to {user}, which uses the same key file\n");
     }
     text
-}
-
-fn named_members(command: &TeamAdd) -> anyhow::Result<Vec<NewMember>> {
-    let members = members(&command.members)?;
-    let Some(name) = &command.name else {
-        return Ok(members);
-    };
-    Ok(members
-        .into_iter()
-        .map(|member| member.named(name))
-        .collect::<Result<_, _>>()?)
-}
-
-/// Converts arguments to members. Each is a file of public keys, a public key or the address of a
-/// key provider.
-fn members(arguments: &[PathBuf]) -> anyhow::Result<Vec<NewMember>> {
-    let mut members = Vec::new();
-    for path in arguments {
-        // An existing file takes precedence over a key or an address.
-        let text = if path.exists() {
-            ""
-        } else {
-            path.to_str().unwrap_or_default()
-        };
-
-        if text.starts_with("key_provider.") {
-            let address = Address::parse(PluginKind::KeyProvider, text)
-                .map_err(|error| UsageError::new(error.to_string()))?;
-            members.push(NewMember::provider(address));
-        } else if let Some(key) = public_key(text) {
-            members.push(NewMember::key(key)?);
-        } else {
-            let bytes = files::read_up_to(path, MAXIMUM_SIZE)?;
-            members.extend(NewMember::keys(&bytes, path)?);
-        }
-    }
-    Ok(members)
-}
-
-/// The key in an argument, without the label that `age-keygen` or a plugin prints before it.
-fn public_key(text: &str) -> Option<&str> {
-    let key = ["Public key:", "# public key:", "Recipient:"]
-        .iter()
-        .find_map(|label| text.trim_start().strip_prefix(label))
-        .unwrap_or(text);
-    is_key(key).then_some(key)
-}
-
-fn is_key(text: &str) -> bool {
-    let first_word = text.split_whitespace().next().unwrap_or_default();
-    text.contains(" AAAA") || first_word.starts_with("age1") && !first_word.contains('.')
-}
-
-/// Tells public keys and `.pub` files from names.
-pub(super) fn identify(arguments: &[String]) -> anyhow::Result<Vec<Who>> {
-    let mut names = Vec::new();
-    for text in arguments {
-        let is_file = text.ends_with(".pub") && Path::new(text).is_file();
-        if is_file || public_key(text).is_some() {
-            for member in members(&[text.into()])? {
-                names.push(Who::Key(member.id()));
-            }
-        } else {
-            names.push(Who::Name(text.clone()));
-        }
-    }
-    Ok(names)
 }
 
 /// Whether the user confirms, with `--revoked` or at a prompt, that the departing members have lost
@@ -365,10 +331,12 @@ fn list_text(summary: &Summary, advice: &Advice) -> String {
     text
 }
 
+/// Describes a public key, or else where a key provider gets its keys.
 fn details(key: &KeySummary) -> String {
     match (&key.key, &key.fingerprint) {
         (Some(text), Some(fingerprint)) => {
             match text.split_once(' ') {
+                // An SSH key starts with its type.
                 Some((kind, _)) => format!("{kind} {fingerprint}"),
                 // Abbreviate the key, because the recipients of age plugins can be very long.
                 None if text.len() > MAXIMUM_SHOWN_KEY => format!("{text:.20}... {fingerprint}"),
@@ -376,6 +344,7 @@ fn details(key: &KeySummary) -> String {
             }
         }
         _ => {
+            // Each line starts with the address of a block. The member's own is already in the row.
             let own = format!("{} ", key.name);
             key.services
                 .iter()
@@ -384,118 +353,4 @@ fn details(key: &KeySummary) -> String {
                 .join(", ")
         }
     }
-}
-
-fn retire(global: &Global, key: &TeamKey<'_>, command: &TeamRetire) -> anyhow::Result<()> {
-    let config = global.config_path();
-    let file = files::shown(key.path());
-    let directories = examined_directories(global, &config, command)?;
-
-    let removed = key.forgeable_fallbacks()?;
-    let is_edited = command.remove_fallbacks && !removed.is_empty();
-    let edited = if is_edited {
-        Some(Editable::read(&config)?)
-    } else {
-        None
-    };
-    let mut retirement = key.retire(is_edited.then_some(&config))?;
-
-    let encryption = global.tofu_encryption()?;
-    let mut inventory = modules::inventory(global, encryption, Migration::None)?;
-    let entries = inventory.scan(&directories);
-    crate::signals::defer_interrupts()?;
-    for directory in &directories {
-        retirement.require_complete(directory);
-    }
-    let shared = advice::current().among(entries.len());
-    for entry in entries {
-        modules::note_skipped(&entry);
-        let advice = shared.clone().about(&entry.directory, None);
-        let complete = |line: &str| advice.complete(line);
-        if let Some(warning) = retirement.examine_with_advice(&mut inventory, entry, complete) {
-            stderr::warning(&Message::parse(&warning));
-        }
-        modules::check_interrupt()?;
-    }
-    retirement.examine_files(&inventory, &directories);
-
-    let states = modules::count(retirement.check()?);
-    let empty = modules::and_empty(retirement.empty_locations());
-    files::print(format!("{states} on the current generation{empty}\n"))?;
-
-    let mut changed = Vec::new();
-    if let Some(edited) = edited {
-        let cleanup = key.remove_fallbacks(&edited.text)?;
-        let name = files::shown(&config);
-        edited.replace(&cleanup.text)?;
-        files::print(advice::current().complete(&describe_retirement(&cleanup, &name)))?;
-        changed.push(name);
-    }
-
-    let outcome = retirement.finish()?;
-    if !outcome.changes.is_empty() {
-        changed.push(file.clone());
-    }
-
-    let report = if changed.is_empty() {
-        format!("{file} accepts no earlier generation; nothing changed\n")
-    } else {
-        format!(
-            "{}\nCommit {}.\n",
-            changes(key, &outcome),
-            changed.join(" and ")
-        )
-    };
-    files::print(report)
-}
-
-/// The directories in which `retire` searches for states.
-fn examined_directories(
-    global: &Global,
-    config: &Path,
-    command: &TeamRetire,
-) -> anyhow::Result<Vec<PathBuf>> {
-    let is_found = global.named_config().is_none();
-    if !command.directories.is_empty() {
-        if is_found {
-            let message = message!(
-                "`retire` examines the whole repository, unless --config names the configuration",
-                help = "leave out the directories"
-            );
-            return Err(UsageError::new(message).into());
-        }
-        return Ok(command.directories.clone());
-    }
-
-    let top = Retirement::repository(config, is_found);
-    if !Retirement::is_in_repository(&top) {
-        stderr::note(&format!(
-            "note: outside a Git repository, only the modules below {} are examined",
-            files::shown(&top)
-        ));
-    }
-    Ok(vec![top])
-}
-
-fn describe_retirement(cleanup: &Cleanup, config: &str) -> String {
-    let mut text = format!("removed the fallbacks from {config}\n");
-    if !cleanup.deleted.is_empty() {
-        text += &format!(
-            "removed {}, which old backups still need\n",
-            cleanup.deleted.join(" and ")
-        );
-    }
-    if cleanup.affects_remote_states {
-        text += "a data source whose state has no team key now needs its own `remote_state_data_source` block\n";
-    }
-
-    for file in &cleanup.recipients_files {
-        text += &format!("{file} no longer decides who can read: delete it\n");
-    }
-    for name in &cleanup.other_members {
-        text += &format!(
-            "{name} is a member, but not one of the old recipients; if that was a removal, run `keyhost team remove {name}`\n"
-        );
-    }
-    text
 }

@@ -15,7 +15,7 @@ const ADAPTERS: [&str; 25] = [
     "compliance/src/untrusted.rs",
     "host/cli/src/commands/state/rewrite.rs",
     "host/cli/src/commands/status/text.rs",
-    "host/cli/src/commands/team.rs",
+    "host/cli/src/commands/team/retire.rs",
     "host/cli/src/global.rs",
     "host/cli/src/stderr.rs",
     "host/config/src/source.rs",

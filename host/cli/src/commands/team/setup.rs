@@ -1,4 +1,13 @@
-//! `keyhost team init` and `keyhost team convert`.
+//! `keyhost team init` and `keyhost team convert`, which start a team key.
+//!
+//! A team key has two parts: a `key_provider "team"` block in the configuration, and the *key
+//! file*, which holds a secret that is encrypted for each member. `init` adds what is missing:
+//!
+//! - If the block exists, it creates only the key file.
+//! - If this directory's configuration encrypts no states, it extends that with the block.
+//! - If this directory has no configuration, it writes one, which overrides any parent's.
+//!
+//! `convert` is for a configuration that already has another key, which becomes the fallback.
 //!
 //! The key file is written before the configuration that needs it. If the command is interrupted
 //! and run again, it keeps the key file and completes the remaining steps.
@@ -17,8 +26,9 @@ use keyhost_config::target::TargetName;
 use keyhost_config::template::quote;
 use keyhost_secrets::message::message;
 
+use super::arguments::members;
 use super::editable::Editable;
-use super::{changes, members, providers};
+use super::{providers, warn_and_list_changes};
 use crate::cli::team::{Team, TeamInit};
 use crate::cli::{Global, Search};
 use crate::commands::init::gitignore::report_ignored;
@@ -31,25 +41,28 @@ const TEMPLATE: &str = include_str!("../init/team.hcl");
 const AGE_TEMPLATE: &str = include_str!("../init/people.hcl");
 
 /// The members and recovery keys of a new key file.
-struct Keys {
+struct NewKeys {
     members: Vec<NewMember>,
     recovery: Vec<NewMember>,
 }
 
 pub(super) fn init(global: &Global, team: &Team, command: &TeamInit) -> anyhow::Result<()> {
-    let keys = Keys {
+    let keys = NewKeys {
         members: members(&command.members)?,
         recovery: members(&command.recovery)?,
     };
 
+    // `team` commands search upwards for a configuration with a team key or a `state` or `plan`
+    // block. `found` is that result, so it can be a parent's even if `own` exists. In that case
+    // `own` is still the file to change, so load it instead from here on.
     let own = own_config(global);
-    let nearest = global.config_path();
+    let found = global.config_path();
     let global = &if own.exists() {
         global.searching(Search::Nearest)
     } else {
         global.clone()
     };
-    let config = if nearest.exists() {
+    let config = if found.exists() {
         Some(global.load_config_without_state()?)
     } else {
         None
@@ -68,41 +81,60 @@ pub(super) fn init(global: &Global, team: &Team, command: &TeamInit) -> anyhow::
         }
     }
 
-    let inherits = nearest != own && nearest.is_file();
-    let parent = if inherits {
-        Some(nearest)
-    } else {
-        unsearched_parent(&own)
-    };
-    let strict = InheritedStrict::of(parent.as_deref(), &own);
+    let inherited = (found != own && found.is_file()).then_some(found.as_path());
+    let report = configure_directory(global, &own, inherited, &keys, command)?;
+    files::print(advice::current().beside(&own).complete(&report))
+}
+
+/// Gives the configuration `own` a new team key, which takes over from that of the `inherited`
+/// configuration. Returns a report.
+fn configure_directory(
+    global: &Global,
+    own: &Path,
+    inherited: Option<&Path>,
+    keys: &NewKeys,
+    command: &TeamInit,
+) -> anyhow::Result<String> {
+    // Outside Git, keyhost does not search parent directories, so nothing counts as inherited. The
+    // user is still told of a configuration further up.
+    let parent = inherited
+        .map(Path::to_owned)
+        .or_else(|| unsearched_parent(own));
+
+    // The parent's `strict = true` would stop applying here, so `own` gets a copy.
+    let strict = InheritedStrict::of(parent.as_deref(), own);
     let mut report = if own.exists() {
-        extend_config(global, &own, &keys, strict)?
+        extend_config(global, own, keys, strict)?
     } else {
-        write_config(global, &own, &keys, strict)?
+        write_config(global, own, keys, strict)?
     };
-    let parent = parent.as_deref().map(files::shown);
-    if let Some(parent) = &parent {
+    if let Some(parent) = parent.as_deref().map(files::shown) {
         report += &format!("it overrides {parent} in this directory\n");
     }
     report += strict.report();
 
-    report += &guard::install_chosen(global, &own, &own, &command.guards)?;
-    if inherits && let Some(parent) = &parent {
+    // `own` is both the file that marks the directory, and the configuration that applies there.
+    let used = own;
+    report += &guard::install_chosen(global, own, used, &command.guards)?;
+    // `--migrate-from parent` can use only a parent that keyhost's search finds.
+    if let Some(parent) = inherited.map(files::shown) {
         report += &format!(
             "\nIf states here already have the key of {parent}, run this once:\n  keyhost rekey --migrate-from parent\n"
         );
     }
-    report += &next_steps(global, &own, &own)?;
-    files::print(advice::current().beside(&own).complete(&report))
+    report += &next_steps(global, own, used)?;
+    Ok(report)
 }
 
 /// Creates the file of a team key that the configuration already has.
 fn create_configured(
     global: &Global,
     key: &TeamKey<'_>,
-    keys: &Keys,
+    keys: &NewKeys,
     command: &TeamInit,
 ) -> anyhow::Result<String> {
+    // If variables or the workspace choose the file, a missing one is expected for each new
+    // environment. Otherwise, states may already depend on a file that was lost.
     let may_be_lost = !key.path().exists() && !key.varies();
     let own = own_config(global);
 
@@ -120,7 +152,7 @@ fn create_configured(
 fn extend_config(
     global: &Global,
     path: &Path,
-    keys: &Keys,
+    keys: &NewKeys,
     strict: InheritedStrict,
 ) -> anyhow::Result<String> {
     let file = Editable::read(path)?;
@@ -141,13 +173,16 @@ fn extend_config(
     Ok(report + &format!("added the team key to {name}: commit it\n") + &report_ignored(path))
 }
 
+/// Writes a new configuration with a team key.
 fn write_config(
     global: &Global,
     path: &Path,
-    keys: &Keys,
+    keys: &NewKeys,
     strict: InheritedStrict,
 ) -> anyhow::Result<String> {
     Editable::check(path)?;
+    // keyhost searches only for `keyhost.hcl`, so the user may have forgotten to name a JSON file.
+    // Unless a configuration is named, `path` is always `keyhost.hcl`.
     ensure!(
         global.named_config().is_some() || !path.with_extension("json").exists(),
         message!(
@@ -162,6 +197,7 @@ fn write_config(
     Ok(report + &format!("wrote {}: commit it\n", files::shown(path)) + &report_ignored(path))
 }
 
+/// The members are those that can be taken from the old key's providers, and the `arguments`.
 pub(super) fn convert(global: &Global, arguments: &[PathBuf]) -> anyhow::Result<()> {
     let config = global.load_config_without_state()?;
     let path = global.config_path();
@@ -199,7 +235,7 @@ pub(super) fn convert(global: &Global, arguments: &[PathBuf]) -> anyhow::Result<
         )
     );
 
-    let keys = Keys {
+    let keys = NewKeys {
         members: setup.members,
         recovery: Vec::new(),
     };
@@ -276,7 +312,7 @@ fn parse(global: &Global, path: &Path, text: &str) -> anyhow::Result<Config> {
 }
 
 /// Creates the key file for a configuration that is about to be written to `path`.
-fn create_for(global: &Global, path: &Path, text: &str, keys: &Keys) -> anyhow::Result<String> {
+fn create_for(global: &Global, path: &Path, text: &str, keys: &NewKeys) -> anyhow::Result<String> {
     let config = parse(global, path, text)?;
     let providers = providers(global, &config);
     let key = TeamKey::find(&providers, None)?;
@@ -287,7 +323,10 @@ fn create_for(global: &Global, path: &Path, text: &str, keys: &Keys) -> anyhow::
     })
 }
 
-fn create(key: &TeamKey<'_>, keys: &Keys) -> anyhow::Result<String> {
+/// Creates the key file, or keeps an existing one with the same keys. Returns a report.
+fn create(key: &TeamKey<'_>, keys: &NewKeys) -> anyhow::Result<String> {
+    // An existing file may have come with a copy of another environment's directory. Only such a
+    // copy can expose another file's secret, because a new file gets a new secret.
     if let Some(warning) = key.copy_warning() {
         for exposure in key.exposed_files()? {
             stderr::warning(&exposure);
@@ -305,6 +344,6 @@ fn create(key: &TeamKey<'_>, keys: &Keys) -> anyhow::Result<String> {
     let ignored = report_ignored(key.path());
     Ok(format!(
         "{}{verb} {file}: commit it\n{ignored}",
-        changes(key, &outcome)
+        warn_and_list_changes(key, &outcome)
     ))
 }
