@@ -153,7 +153,7 @@ fn grants(command: &Compliance) -> Vec<Grant> {
     grants
 }
 
-/// The flags needed to reproduce the results of this run.
+/// The flags that repeat this run's grants, mock, earlier release, seed, memory and fuel.
 fn rerun_flags(command: &Compliance) -> Vec<String> {
     let mut grants: Vec<_> = command.grant.iter().map(String::as_str).collect();
     if command.reveal {

@@ -82,7 +82,7 @@ fn published_cases(component: &ComponentConfig) -> keyhost_oci::Result<Option<Ve
     Artifact::resolve(&source.reference.parse()?, &Credentials::from_environment())?.cases()
 }
 
-/// Loads an untrusted component and asks it to describe itself.
+/// An untrusted component that has been loaded, with its description of itself.
 struct Described {
     contents: Contents,
     descriptor: Descriptor,

@@ -120,8 +120,8 @@ fn check_key(
         .check_state_file(states, file, is_named, metadata)
 }
 
-/// Refuses to encrypt `tofu`'s own files, and warns before `output` is replaced with a file that
-/// the user cannot decrypt.
+/// Refuses to encrypt a file directly in `.terraform`, and warns before `output` is replaced with a
+/// file that the user cannot decrypt.
 fn check_encryption(
     targets: &Targets<'_>,
     input: &Path,

@@ -1,5 +1,11 @@
-//! Runs the compliance suite on a downloaded component, and checks that replacing a key provider
-//! or an ephemeral resource leaves existing data readable.
+//! The checks that `keyhost add` runs before it pins a downloaded component.
+//!
+//! - [`run_suite`] runs the compliance suite. Its test cases come from a *case file*, which is
+//!   published with the component, or passed with `--cases`.
+//! - [`check_metadata`] is the *upgrade check*, for a component that replaces an installed release.
+//!   A key provider must recover the old release's keys from their metadata, or existing states
+//!   would become unreadable. An ephemeral resource must keep its deterministic outputs.
+//!   [`check_earlier_values`] adds a rule for KMS components.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -34,6 +40,8 @@ pub(super) fn run_suite(
     component: &Described,
     grants: &GrantPlan,
 ) -> anyhow::Result<()> {
+    // Without `--mock`, a helper or lease can get its responses from the examples in its case file.
+    // A key provider cannot.
     let interface = &component.contents.interface;
     let lacks_server = interface.imports_network() && command.mock.is_none();
     if lacks_server && component.contents.kind == PluginKind::KeyProvider {
@@ -52,6 +60,7 @@ pub(super) fn run_suite(
 
     let mut options = Compliance::with_defaults(&staged.path)?;
     options.cases.clone_from(&command.cases);
+    // The author's case file must be complete. In the user's own, a missing case is only a note.
     options.allows_gaps = command.cases.is_some();
     options.mock.clone_from(&command.mock);
     options.grant = grants
@@ -59,6 +68,8 @@ pub(super) fn run_suite(
         .filter(|grant| matches!(grant, Grant::Secrets | Grant::ChooseKeys))
         .map(ToString::to_string)
         .collect();
+    // `--mock` implies the grant for its own host. Without one, the component still needs the grant
+    // to load, but can reach no host.
     if lacks_server {
         options.grant.push("network".to_owned());
     }
@@ -77,7 +88,7 @@ pub(super) fn run_suite(
         // A helper or lease needs a server only if its examples have no responses.
         ensure!(!tested.needs_mock, needs_mock());
 
-        files::print(report(&tested)?)?;
+        files::print(summarize(&tested)?)?;
         if let Some(recipe) = tested.verdict.recipe() {
             let whose = if command.cases.is_some() {
                 "your"
@@ -123,8 +134,9 @@ fn note_simulation(command: &Add, component: &Described) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// What went wrong in a finding, followed by the block if it is a generated one.
-fn with_block(finding: &Finding) -> Option<Message> {
+/// Describes a finding about a block that the suite generated, and quotes that block. Returns
+/// `None` for any other case, whose name is a single line.
+fn describe_generated(finding: &Finding) -> Option<Message> {
     let is_generated = finding.case.contains('\n');
     is_generated.then(|| {
         Message::new(&finding.actual)
@@ -133,7 +145,8 @@ fn with_block(finding: &Finding) -> Option<Message> {
     })
 }
 
-fn report(report: &Report) -> anyhow::Result<String> {
+/// A short form of the suite's report: the totals, and the details that the user must see.
+fn summarize(report: &Report) -> anyhow::Result<String> {
     let results = report
         .verdict
         .result
@@ -160,7 +173,7 @@ fn report(report: &Report) -> anyhow::Result<String> {
                 expected,
                 actual,
             } = finding;
-            details += &match with_block(finding) {
+            details += &match describe_generated(finding) {
                 Some(text) => format!("  {check} {label}: {text}\n"),
                 None => {
                     format!("  {check} {label} for {case}: expected {expected}, got {actual}\n")
@@ -267,7 +280,8 @@ pub(super) fn check_earlier_values(command: &Add, upgrade: &Upgrade) -> anyhow::
     Ok(())
 }
 
-/// Fails if the new release cannot read what the installed one wrote.
+/// Fails if the new release cannot read what the installed one wrote. `previous` is the `component`
+/// block that is being replaced, and `installed` is its release, if that could be loaded.
 pub(super) fn check_metadata(
     global: &Global,
     command: &Add,
@@ -281,6 +295,7 @@ pub(super) fn check_metadata(
     let is_found = global.named_config().is_none();
     let environments = unit::environments(&global.config_path(), is_found, &global.inputs()?);
 
+    // A block may exist only for some workspaces or variables, so look in every environment.
     let is_used = environments
         .iter()
         .flat_map(|environment| &environment.configs)
@@ -292,7 +307,8 @@ pub(super) fn check_metadata(
                 .any(|address| address.kind() == name)
         });
     // Compare two releases of the same provider even if no block uses it, because `TF_ENCRYPTION`
-    // may add such a block.
+    // may add such a block. "Provider" includes an ephemeral resource here. A credentials helper
+    // has neither metadata nor outputs to compare.
     let is_same_provider = old.is_some_and(|old| {
         old.contents.kind != PluginKind::CredentialsHelper
             && old.descriptor.id == new.described.descriptor.id
@@ -320,11 +336,12 @@ pub(super) fn check_metadata(
         }
     };
 
+    // If a `key_provider` block names the component, the rules for key providers apply regardless.
+    let was_resource = old.is_some_and(|old| old.contents.kind == PluginKind::EphemeralResource);
     let replacement = Replacement {
         is_used,
         is_same_provider,
-        is_resource: !is_used
-            && old.is_some_and(|old| old.contents.kind == PluginKind::EphemeralResource),
+        is_resource: was_resource && !is_used,
     };
     judge_upgrade(command, name, replacement, outcome)
 }
@@ -338,6 +355,7 @@ fn compare_releases(
     installed: &Installed,
     new: Candidate<'_>,
 ) -> anyhow::Result<Outcome> {
+    // Unlike the suite, this check can do without a case file, since it has the configured blocks.
     let cases = match &command.cases {
         Some(path) => Some(path.clone()),
         None => new
@@ -356,6 +374,8 @@ fn compare_releases(
         flags.grant.push("choose_keys".to_owned());
     }
 
+    // Load the case files here only to report an unreadable one. `check_upgrade` reads them again,
+    // and would merely skip the check.
     let mut harness = compliance::harness(global, &flags)?;
     for path in cases.iter().chain(&old_cases) {
         harness = harness.with_cases(path).map_err(|error| {
@@ -397,8 +417,9 @@ fn warn_about_workspaces(environments: &[Evaluated]) {
 struct Replacement {
     /// Whether a `key_provider` block uses the component.
     is_used: bool,
+    /// Whether both releases declare the same ID.
     is_same_provider: bool,
-    /// Whether it is an ephemeral resource.
+    /// Whether it is judged as an ephemeral resource, by its outputs instead of its metadata.
     is_resource: bool,
 }
 
@@ -423,17 +444,18 @@ fn judge_upgrade(
         Outcome::Passed(samples) => files::print(format!(
             "The new release reads the installed release's metadata ({samples}).\n"
         )),
-        // Only warn: the operator is switching to a different provider, and passed
-        // `--skip-compliance`.
+        // A different provider is not expected to read the old one's data, so `--skip-compliance`
+        // is enough to accept that. A release of the same provider needs `--skip-upgrade-check`.
         Outcome::Failed(_) if command.skip_compliance && !is_same_provider => {
             stderr::warning(&message!(
                 "this is another provider, and cannot read data that \"{name}\" encrypted"
             ));
             Ok(())
         }
+        // Any other finding forbids the replacement, even one that the suite only warns about.
         Outcome::Failed(findings) | Outcome::Warned(findings) => {
             let causes = findings.iter().map(|finding| {
-                with_block(finding)
+                describe_generated(finding)
                     .unwrap_or_else(|| message!("{}: {}", finding.case, finding.actual))
             });
 
@@ -458,6 +480,8 @@ fn judge_upgrade(
                 "cannot check that the new release reads existing metadata"
             };
 
+            // States may depend on a component that is in use, so it needs the check, unless the
+            // user has chosen to leave it untested.
             if is_used && !command.skip_compliance {
                 bail!(message!(
                     "{message}, so nothing was added",
