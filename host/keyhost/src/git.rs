@@ -77,7 +77,7 @@ pub(crate) fn was_committed(file: &Path) -> Option<bool> {
 
 /// Reads `path`, which is relative to `directory`, from the index. `None` if it has a conflict, or
 /// if a filter may make Git store other bytes than the file's.
-pub(crate) fn indexed_unfiltered(directory: &Path, path: &Path) -> Option<Vec<u8>> {
+pub(crate) fn read_unfiltered_from_index(directory: &Path, path: &Path) -> Option<Vec<u8>> {
     let query = ["check-attr", "-z", "filter", "--"].map(OsStr::new);
     let answer = try_output(directory, &[&query[..], &[path.as_os_str()]].concat())?;
     if !answer.ends_with(b"\0unspecified\0") && !answer.ends_with(b"\0unset\0") {
@@ -88,7 +88,7 @@ pub(crate) fn indexed_unfiltered(directory: &Path, path: &Path) -> Option<Vec<u8
 }
 
 /// Reads a file from the current commit, as Git stores it.
-pub(crate) fn committed(file: &Path) -> Option<Vec<u8>> {
+pub(crate) fn read_unfiltered_from_head(file: &Path) -> Option<Vec<u8>> {
     blob(&directory_of(file), "HEAD", file.file_name()?.as_ref()).ok()
 }
 
@@ -164,7 +164,7 @@ pub(crate) fn ignored(top: &Path, options: &[&str], paths: &[PathBuf]) -> Vec<Pa
         .collect()
 }
 
-/// Git is not installed, or refuses the repository.
+/// Git is not installed, or refuses the repository. The caller words the error.
 #[derive(Clone, Copy)]
 pub(crate) struct Unavailable;
 
@@ -193,7 +193,8 @@ pub(crate) fn omitted(directory: &Path, patterns: &[&str]) -> Result<Vec<PathBuf
         .collect())
 }
 
-/// Whether a file is in a repository, even one that Git refuses.
+/// Whether a file is in a repository, even one that Git refuses. With `GIT_DIR`, a working tree
+/// need not have a `.git`.
 pub(crate) fn is_in_repository(file: &Path) -> bool {
     repository(&directory_of(file)).is_some() || env_path::get("GIT_DIR").is_some()
 }

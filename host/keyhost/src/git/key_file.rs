@@ -19,9 +19,28 @@ use super::{blob, is_in_repository, object_name, output, try_output};
 use crate::keys::team::file::HEADER;
 use crate::paths::{canonical, directory_of};
 
-/// Reads one side of a key file's conflict from the index: stage 2 is ours, and 3 is theirs. Returns
-/// `None` if the file has no conflict.
-pub(crate) fn staged(file: &Path, stage: u8) -> Result<Option<Vec<u8>>, Message> {
+/// One of the two versions of a file that has a merge conflict.
+#[derive(Clone, Copy)]
+pub(crate) enum ConflictSide {
+    Ours,
+    Theirs,
+}
+
+impl ConflictSide {
+    /// The stage of the index that has this version, as gitrevisions(7) spells it.
+    fn revision(self) -> &'static str {
+        match self {
+            Self::Ours => ":2",
+            Self::Theirs => ":3",
+        }
+    }
+}
+
+/// Reads one side of a key file's conflict from the index. Returns `None` if it has no conflict.
+pub(crate) fn read_conflict_side(
+    file: &Path,
+    side: ConflictSide,
+) -> Result<Option<Vec<u8>>, Message> {
     let file = &canonical(file);
     let directory = directory_of(file);
     let name = file.file_name().unwrap_or_default();
@@ -30,11 +49,11 @@ pub(crate) fn staged(file: &Path, stage: u8) -> Result<Option<Vec<u8>>, Message>
     if !is_in_repository(file) || output(&directory, &[&list[..], &[name]].concat())?.is_empty() {
         return Ok(None);
     }
-    key_file_blob(&directory, &format!(":{stage}"), name.as_ref()).map(Some)
+    key_file_blob(&directory, side.revision(), name.as_ref()).map(Some)
 }
 
 /// Reads a key file from the current commit, as Git would check it out.
-pub(crate) fn committed(file: &Path) -> Option<Vec<u8>> {
+pub(crate) fn read_from_head(file: &Path) -> Option<Vec<u8>> {
     key_file_blob(&directory_of(file), "HEAD", file.file_name()?.as_ref()).ok()
 }
 

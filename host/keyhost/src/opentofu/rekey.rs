@@ -523,7 +523,7 @@ pub(crate) fn uncommitted_generation(
         return None;
     }
 
-    match git::committed(&path).map(|bytes| KeyFile::parse(&bytes, "")) {
+    match git::read_unfiltered_from_head(&path).map(|bytes| KeyFile::parse(&bytes, "")) {
         Some(Ok(file)) if file.contents.has(&current) => return None,
         Some(Err(TeamError::Malformed { .. })) => {
             return Some(message!(

@@ -66,7 +66,7 @@ impl Omitted {
 /// a filter such as git-crypt hides them.
 pub(super) fn may_declare_variables(config: &Path) -> bool {
     let text = repository(config)
-        .and_then(|top| git::indexed_unfiltered(top, config.strip_prefix(top).ok()?));
+        .and_then(|top| git::read_unfiltered_from_index(top, config.strip_prefix(top).ok()?));
     text.is_none_or(|text| memchr::memmem::find(&text, b"var_files").is_some())
 }
 

@@ -19,15 +19,12 @@ use super::draft::Draft;
 use super::remove::{Confirm, confirm_revoked};
 use crate::error::{Error, Result};
 use crate::git;
+use crate::git::key_file::ConflictSide;
 use crate::keys::team::contents::{Contents, Generation};
 use crate::keys::team::error::{TeamError, refused};
 use crate::keys::team::file::KeyFile;
 use crate::keys::team::member::Member;
 use plan::Plan;
-
-/// The stages of Git's index that hold the two sides of a conflict.
-const OUR_STAGE: u8 = 2;
-const THEIR_STAGE: u8 = 3;
 
 impl TeamKey<'_> {
     /// Merges another version into the file, and starts a generation if the result needs one.
@@ -45,8 +42,8 @@ impl TeamKey<'_> {
                 KeyFile::parse(bytes, name)?,
             ),
             None => (
-                self.staged(OUR_STAGE, "our")?,
-                self.staged(THEIR_STAGE, "their")?,
+                self.staged(ConflictSide::Ours, "our")?,
+                self.staged(ConflictSide::Theirs, "their")?,
             ),
         };
 
@@ -247,7 +244,7 @@ impl TeamKey<'_> {
     }
 
     /// One side of a conflict, from Git's index.
-    fn staged(&self, stage: u8, side: &str) -> Result<KeyFile> {
+    fn staged(&self, stage: ConflictSide, side: &str) -> Result<KeyFile> {
         let name = self.block.name();
 
         // During `git revert`, a merge would keep the member whose addition is being reverted.
@@ -258,7 +255,7 @@ impl TeamKey<'_> {
             )));
         }
 
-        let bytes = git::key_file::staged(self.path(), stage).map_err(|cause| {
+        let bytes = git::key_file::read_conflict_side(self.path(), stage).map_err(|cause| {
             refused(message!(
                 "cannot read {side} version of {name} from Git",
                 cause = cause,

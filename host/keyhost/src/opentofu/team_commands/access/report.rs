@@ -276,7 +276,8 @@ impl Check<'_> {
             is_exposed = true;
         }
 
-        let head = git::key_file::committed(path).and_then(|bytes| KeyFile::parse(&bytes, "").ok());
+        let head =
+            git::key_file::read_from_head(path).and_then(|bytes| KeyFile::parse(&bytes, "").ok());
         let head = head.as_ref().map(|file| &file.contents);
         self.add_key_file_limits(path, contents, head);
 
