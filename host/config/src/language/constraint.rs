@@ -232,7 +232,7 @@ mod tests {
     fn coerce(kind: &Type, given: &hcl::Value) -> Result<hcl::Value, String> {
         let text = serde_json::to_string(given).expect("JSON");
         let (given, _) = limit::within(BUDGET, || json::decode(&text, 0));
-        Ok(kind.apply(&given.ok().expect("value"))?.plain(false))
+        Ok(kind.apply(&given.ok().expect("value"))?.plain_exact())
     }
 
     fn parse(text: &str) -> Option<Type> {

@@ -1,4 +1,11 @@
-//! Evaluates expressions. Errors never show a value, because it may be secret.
+//! Evaluates a configuration's expressions, and supplies the names that they use.
+//!
+//! A variable may have a *source*: a `command` or `file` that yields a secret. A command may
+//! prompt, so a source is read only when an expression refers to its variable. Local values are
+//! evaluated on demand too, and a [`Scope`] caches both. The [`Interpreter`] then gets finished
+//! values, and never calls back into this module.
+//!
+//! Errors never show a value, because it may be secret.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -24,11 +31,12 @@ use crate::parse::reference;
 use crate::source::{ConfigError, Span};
 
 /// The names that expressions can refer to, and the values computed so far.
+///
+/// Threads share a scope. `locals` is locked for a whole evaluation, and `variables` and then
+/// `costs` are locked inside it, one at a time. Never lock `locals` while holding one of those.
 pub(crate) struct Scope {
     paths: Value,
     workspace: String,
-    /// What each expression has cost, by its span. Evaluating one again costs nothing more, so a
-    /// configuration that stays loaded does not run out.
     costs: Mutex<Costs>,
     symbols: Symbols,
     /// The local values evaluated so far.
@@ -37,10 +45,13 @@ pub(crate) struct Scope {
     variables: Mutex<BTreeMap<String, Value>>,
 }
 
+/// What the expressions have spent of their shared [`limit::BUDGET`]. Evaluating one again replaces
+/// its earlier cost, so a configuration that stays loaded does not run out.
 #[derive(Default)]
 struct Costs {
     total: usize,
-    each: BTreeMap<(usize, usize), usize>,
+    /// By the start and end of the span. [`Sources`] gives each file its own range of offsets.
+    by_span: BTreeMap<(usize, usize), usize>,
 }
 
 impl Scope {
@@ -131,6 +142,7 @@ impl Scope {
             })
     }
 
+    /// The sensitive variables that `TF_VAR_…` can set. It cannot set one that has a source.
     pub(crate) fn sensitive_variables(&self) -> impl Iterator<Item = &str> {
         self.symbols
             .variables
@@ -141,9 +153,13 @@ impl Scope {
 }
 
 /// A second value of a secret, which differs from the first.
+///
+/// A passphrase that differs was mistyped or is unstable, but a credential may differ each time
+/// that it is read. To tell them apart, a caller can decode its blocks again with this value.
 pub struct OtherValue {
     /// The error to report if the secret may not change.
     pub error: ConfigError,
+    /// The configuration's scope, with the second value in place of the first.
     pub(crate) scope: Scope,
 }
 
@@ -177,9 +193,9 @@ impl<'a> Evaluator<'a> {
         source.error_showing(span, value, mask_strings, message)
     }
 
-    /// Evaluates an expression to plain data.
+    /// Evaluates an expression to plain data, which has no OpenTofu type.
     pub(crate) fn evaluate(self, value: &Expression) -> Result<hcl::Value, ConfigError> {
-        Ok(self.value(value)?.plain(false))
+        Ok(self.value(value)?.plain_exact())
     }
 
     /// Evaluates an expression. First evaluates and caches the local values that it depends on.
@@ -255,7 +271,7 @@ impl<'a> Evaluator<'a> {
         Ok(self
             .values(is_used)?
             .into_iter()
-            .map(|(name, value)| (name, value.plain(false)))
+            .map(|(name, value)| (name, value.plain_exact()))
             .collect())
     }
 
@@ -273,15 +289,19 @@ impl<'a> Evaluator<'a> {
                 && is_used(name)
             {
                 let secret = match source {
+                    // The context caches the output, so that loading the configuration again does
+                    // not prompt again.
                     SecretSource::Command(..) => self.sources.context.command_output(source),
                     SecretSource::File(path, _) => {
+                        // Watch the file, so that an edit marks the configuration as stale.
                         self.sources.data_files.add(path);
                         source.read()
                     }
                 };
                 let secret = secret.map_err(|cause| self.no_value_error(name, span, &cause))?;
 
-                // Normalized only on use, because it is compared with its source again.
+                // Keep the exact bytes, which `read_again` compares. `Value::from` would change
+                // them to Unicode NFC, so that is left to `normalized`.
                 values.insert(name.clone(), Value::String(secret.into()));
             }
         }
@@ -300,7 +320,8 @@ impl<'a> Evaluator<'a> {
         self.scope.symbols.has_variable(&value.expression, name)
     }
 
-    /// Whether evaluating an expression runs a variable's `command`.
+    /// Whether an expression needs the output of a variable's `command`, even if that has already
+    /// run.
     pub(crate) fn runs_command(self, value: &Expression) -> bool {
         self.scope.symbols.variables.iter().any(|(name, variable)| {
             variable.value.is_none()
@@ -314,7 +335,8 @@ impl<'a> Evaluator<'a> {
         self.scope.symbols.varies(&value.expression)
     }
 
-    /// The variables that an expression refers to, unless it may depend on anything else.
+    /// The variables that an expression refers to. `None` if it may also depend on the workspace,
+    /// or on a variable that it does not name.
     pub(crate) fn only_variables(self, value: &Expression) -> Option<BTreeSet<String>> {
         self.scope.symbols.only_variables(&value.expression)
     }
@@ -350,6 +372,7 @@ impl<'a> Evaluator<'a> {
             return Ok(None);
         };
 
+        // Bypass the context's cache, which would only repeat the first value.
         let text = match source.read() {
             Ok(text) if text.as_bytes() == secret.value.expose() => return Ok(None),
             Ok(text) => text,
@@ -391,13 +414,18 @@ impl<'a> Evaluator<'a> {
     ) -> Result<Value, ConfigError> {
         let names = self.names_for(value, locals)?;
         let directory = self.sources.context.working_directory.as_deref();
-        let _access = files::Access::enter(directory, &self.sources.data_files);
+        // Until this guard is dropped, functions such as `file` resolve paths in `directory`, and
+        // add what they read to the watched files.
+        let _file_access = files::Access::enter(directory, &self.sources.data_files);
 
         let mut costs = lock(&self.scope.costs);
-        let Costs { total, each } = &mut *costs;
-        let cost = each.entry((value.span.start, value.span.end)).or_default();
+        let Costs { total, by_span } = &mut *costs;
+        let cost = by_span
+            .entry((value.span.start, value.span.end))
+            .or_default();
         let others = *total - *cost;
 
+        // `within` never reports more than its allowance, so `total` stays within the budget.
         let (result, spent) = limit::within(limit::BUDGET - others, || {
             let result = Interpreter::new(&names).evaluate(&value.expression)?;
             limit::spend(result.size().bytes)?;
@@ -427,14 +455,13 @@ impl<'a> Evaluator<'a> {
             .values(is_used)?
             .into_iter()
             .filter(|(name, _)| is_used(name))
-            .map(|(name, given)| {
-                let normalized = given.as_str().map(Value::from).unwrap_or(given);
-                (name.into(), normalized)
-            });
+            .map(|(name, given)| (name.into(), normalized(given)));
 
         let context = &self.sources.context;
         let workspace = context.workspace.as_ref().unwrap_or(&self.scope.workspace);
         let paths = match &context.working_directory {
+            // `Context::beside` evaluates as if keyhost ran in the configuration's directory, so
+            // that keys do not depend on where it was started. From there, `path.module` is `.`.
             Some(directory) => paths(Path::new(""), directory),
             None => self.scope.paths.clone(),
         };
@@ -445,13 +472,19 @@ impl<'a> Evaluator<'a> {
             ("path", Some(paths)),
         ];
         for name in workspace::OBJECTS {
-            names.push((name, Some(strings([("workspace", workspace)]))));
+            names.push((name, Some(object_of_strings([("workspace", workspace)]))));
         }
         Ok(names)
     }
 }
 
-fn strings<const N: usize>(fields: [(&str, &str); N]) -> Value {
+/// Converts a string to Unicode NFC, as OpenTofu does with every string. Only a secret from a
+/// source is not in that form already.
+fn normalized(value: Value) -> Value {
+    value.as_str().map(Value::from).unwrap_or(value)
+}
+
+fn object_of_strings<const N: usize>(fields: [(&str, &str); N]) -> Value {
     Value::object(fields.map(|(name, text)| (name.into(), text.into())).into())
 }
 
@@ -462,7 +495,7 @@ fn paths(directory: &Path, working: &Path) -> Value {
     } else {
         directory.to_string_lossy().into_owned()
     };
-    strings([
+    object_of_strings([
         ("module", &directory),
         ("root", &directory),
         ("cwd", &working.to_string_lossy()),

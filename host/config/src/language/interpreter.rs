@@ -1,4 +1,15 @@
-//! Walks an expression: literals, names, loops and calls.
+//! Evaluates an expression's syntax tree as HCL does. This file has literals, names, loops and
+//! calls, and passes the other forms on to their modules.
+//!
+//! An expression has OpenTofu's value, or a [`Failure`]: `Invalid` if OpenTofu fails too, and
+//! `Unsupported` if OpenTofu may have a value. `try` and `can` catch only the first.
+//!
+//! OpenTofu also gives an invalid expression a type, which matters: `true ? 1 : "a${[][0]}"` is the
+//! string `"1"`. So each branch gives its failure the type that HCL returns with the error. For
+//! HCL's `cty.DynamicVal`, that is [`Type::Any`]. If in doubt, use `None`, which makes an operator
+//! that needs the type report `Unsupported`.
+//!
+//! [`spend`] charges work to a budget of bytes, which bounds the time and memory of evaluation.
 
 use hcl_edit::expr::{Expression, ForExpr, FuncCall, Object, ObjectKey};
 use hcl_edit::{Decorated, Ident};
@@ -10,13 +21,20 @@ use super::types::{Collection, Fields, Type, sorted};
 use super::value::Value;
 use super::{functions, interpolation, names, nfc, operators, traversals};
 
+/// The cost of a failure. A loop keeps one for each invalid element, so their messages add up.
+const FAILURE_COST: usize = 4 * STEP;
+
+/// The costs of building a tuple and an object, apart from evaluating their parts.
+const TUPLE_COST: usize = 2 * STEP;
+const OBJECT_COST: usize = 8 * STEP;
+
 /// The names that are in scope at one place in an expression.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Interpreter<'a> {
-    /// A name without a value stands for any value.
+    /// A loop's names have no value during the trial run of its condition.
     names: &'a [(&'a str, Option<Value>)],
     outer: Option<&'a Self>,
-    /// Whether an error here could be caught, and so decide the value.
+    /// Whether this place is inside `try` or `can`, where an error can decide the value.
     pub(super) is_in_try: bool,
 }
 
@@ -37,7 +55,6 @@ impl<'a> Interpreter<'a> {
         let value = match expression {
             Expression::Null(_) => Ok(Value::NULL),
             Expression::Bool(flag) => Ok((**flag).into()),
-            // The parser has rounded its own copy to 64 bits.
             Expression::Number(number) => number_literal(number),
             Expression::String(text) => spend(text.len()).map(|()| text.as_str().into()),
             Expression::Array(elements) => tuple(
@@ -58,13 +75,12 @@ impl<'a> Interpreter<'a> {
             Expression::Traversal(traversal) => traversals::evaluate(self, traversal),
             Expression::UnaryOp(operation) => operators::unary(self, operation),
             Expression::BinaryOp(operation) => operators::binary(self, operation),
-            Expression::ForExpr(comprehension) => self.comprehension(comprehension),
+            Expression::ForExpr(written) => self.for_expression(written),
         };
 
         match &value {
             Ok(value) => value.size().check()?,
-            // A loop keeps the message of each failure.
-            Err(_) => spend(4 * STEP)?,
+            Err(_) => spend(FAILURE_COST)?,
         }
         value
     }
@@ -72,7 +88,9 @@ impl<'a> Interpreter<'a> {
     fn name(&self, name: &str) -> Result<Value> {
         let found = self.names.iter().find(|(other, _)| *other == name);
         match (found, self.outer) {
-            (Some((_, value)), _) => value.clone().ok_or_else(|| unsupported("this loop")),
+            (Some((_, Some(value))), _) => Ok(value.clone()),
+            // The trial run in `for_expression` discards this failure.
+            (Some((_, None)), _) => Err(unsupported("this loop")),
             (None, Some(outer)) => outer.name(name),
             (None, None) => Err(Failure::Unsupported(names::unknown())),
         }
@@ -82,6 +100,7 @@ impl<'a> Interpreter<'a> {
         let field = |key: &ObjectKey, value| {
             let name = match key {
                 ObjectKey::Ident(name) => spend(name.len()).map(|()| nfc::shared(name))?,
+                // As a key, `null` is an ordinary name.
                 ObjectKey::Expression(Expression::Null(_)) => "null".into(),
                 ObjectKey::Expression(Expression::Traversal(traversal))
                     if traversals::is_reference(traversal) =>
@@ -93,10 +112,12 @@ impl<'a> Interpreter<'a> {
             Ok((name, self.evaluate(value)))
         };
 
+        // An invalid key leaves the object's type unknown. Invalid values are left to `object_of`.
         let fields = all(written.iter().map(|(key, value)| field(key, value.expr())));
-        object(fields.map_err(|failure| failure.with_type(Type::Any))?)
+        object_of(fields.map_err(|failure| failure.with_type(Type::Any))?)
     }
 
+    /// Runs `body` with a loop's names set to the key and value in `pair`.
     fn bind<T>(
         &self,
         (key_name, value_name): LoopNames<'_>,
@@ -129,6 +150,7 @@ impl<'a> Interpreter<'a> {
         };
 
         if let Value::Mapping(_, fields) = collection {
+            // Sorting allocates and compares the names, so they are paid for first.
             for name in fields.keys() {
                 spend(STEP + name.len())?;
             }
@@ -152,25 +174,30 @@ impl<'a> Interpreter<'a> {
         Ok(())
     }
 
-    fn comprehension(&self, written: &ForExpr) -> Result<Value> {
+    fn for_expression(&self, written: &ForExpr) -> Result<Value> {
         let names = (&written.intro.key_var, &written.intro.value_var);
         let collection = self
             .evaluate(&written.intro.collection_expr)
-            .map_err(|failure| {
-                // OpenTofu goes on to visit the valid parts of a collection.
-                let kind = failure.kind().filter(|kind| kind.family().is_none());
-                failure.with_type(kind.map(|_| Type::Any))
+            .map_err(|failure| match failure.kind() {
+                // OpenTofu cannot loop over this type, and stops.
+                Some(kind) if kind.family().is_none() => failure.with_type(Type::Any),
+                // OpenTofu may go on to visit the valid elements, which keyhost does not have.
+                _ => failure.with_type(None),
             })?;
 
         let is_kept = |scope: &Interpreter<'_>| match &written.cond {
             Some(condition) => scope.evaluate(&condition.expr)?.flag(),
             None => Ok(true),
         };
-        // OpenTofu checks the condition even if there is no element.
+        // OpenTofu tries the condition once before the loop, even if there is no element. The
+        // loop's names have no values yet, so only an error that does not depend on them counts.
         if let Err(failure @ Failure::Invalid(..)) = self.bind(names, None, is_kept) {
             return Err(failure.with_type(Type::Any));
         }
 
+        // `[for …]` fills `elements`, and `{for …}` collects the values of each key in `groups`.
+        // The loop goes on after an invalid value, because the failure's type depends on every
+        // value.
         let mut elements = Vec::new();
         let mut groups = Fields::<Vec<_>>::new();
         self.for_each(names, &collection, |scope| {
@@ -186,12 +213,13 @@ impl<'a> Interpreter<'a> {
         .map_err(|failure| failure.with_type(Type::Any))?;
 
         let field = |mut group: Vec<Result<Value>>| match group.len() {
+            // With `...`, each key has a tuple of its values.
             _ if written.grouping => tuple(group),
             1 => group.swap_remove(0),
             _ => Err(Failure::from("duplicate key in an object").with_type(kind_of(&group[0]))),
         };
         match written.key_expr {
-            Some(_) => object(
+            Some(_) => object_of(
                 groups
                     .into_iter()
                     .map(|(name, group)| (name, field(group)))
@@ -201,9 +229,11 @@ impl<'a> Interpreter<'a> {
         }
     }
 
+    /// Calls a function. Its namespace is ignored, because [`names`] has refused all but `core::`.
     fn call(&self, call: &FuncCall) -> Result<Value> {
         let name = call.name.name.as_str();
         let mut written: Vec<_> = call.args.iter().collect();
+        // HCL expands a final `list...` before the call, so even `try` cannot catch an error in it.
         let expanded = match written.pop_if(|_| call.args.expand_final()) {
             Some(last) => self.evaluate(last)?.elements()?.to_vec(),
             None => Vec::new(),
@@ -215,6 +245,7 @@ impl<'a> Interpreter<'a> {
             is_in_try: self.is_in_try || matches!(name, "try" | "can"),
             ..*self
         };
+        // The iterator is lazy, so `try` evaluates nothing after its first valid argument.
         let arguments = written
             .into_iter()
             .map(|argument| scope.evaluate(argument))
@@ -233,6 +264,8 @@ impl<'a> Interpreter<'a> {
     }
 }
 
+/// Parses a number from its text, because the parser has rounded its own copy to 64 bits. That text
+/// includes a minus sign and any blanks after it, as in `- 1`.
 fn number_literal(number: &hcl_edit::Formatted<hcl_edit::Number>) -> Result<Value> {
     let text = number.as_repr().map_or_else(
         || number.value().to_string(),
@@ -242,6 +275,7 @@ fn number_literal(number: &hcl_edit::Formatted<hcl_edit::Number>) -> Result<Valu
     Number::parse(&text).map(Value::from)
 }
 
+/// The first result that is not `Invalid`, or else the first failure.
 fn first_valid(results: impl Iterator<Item = Result<Value>>) -> Result<Value> {
     let mut first = None;
     for result in results {
@@ -260,17 +294,19 @@ pub(super) fn kind_of(result: &Result<Value>) -> Option<Type> {
         .map_or_else(Failure::kind, |value| Some(value.kind()))
 }
 
+/// Builds a tuple. If an element is invalid, the failure has the type that the tuple would have.
 pub(super) fn tuple(elements: Vec<Result<Value>>) -> Result<Value> {
-    spend(2 * STEP)?;
+    spend(TUPLE_COST)?;
     let kinds: Option<_> = elements.iter().map(kind_of).collect();
     all(elements)
         .map(Value::tuple)
         .map_err(|failure| failure.with_type(kinds.map(Type::tuple)))
 }
 
-/// The last value of a name wins, but the others must be valid too.
-fn object(fields: Vec<(std::sync::Arc<str>, Result<Value>)>) -> Result<Value> {
-    spend(8 * STEP)?;
+/// Like [`tuple()`], for an object. The last value of a name wins, but the others must be valid
+/// too.
+fn object_of(fields: Vec<(std::sync::Arc<str>, Result<Value>)>) -> Result<Value> {
+    spend(OBJECT_COST)?;
     let kinds: Option<_> = fields
         .iter()
         .map(|(name, field)| Some((name.clone(), kind_of(field)?)))

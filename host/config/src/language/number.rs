@@ -1,5 +1,11 @@
-//! OpenTofu's numbers: binary floating point, in which each number has its own precision. Rounding
-//! errors show in their text, so keyhost has to make the same ones. <https://pkg.go.dev/math/big#Float>
+//! OpenTofu's numbers: binary floating point, in which each number has its own precision.
+//!
+//! Rounding errors show in a number's text, which may name a state or key, so keyhost has to make
+//! the same ones. The arithmetic follows go-cty's `value_ops.go`, and the rounding and printing
+//! follow Go's `big.Float`. <https://pkg.go.dev/math/big#Float>
+//!
+//! Where OpenTofu fails, the error is an ordinary one. Where it has a number that this type cannot
+//! hold, such as infinity, the error is [`unsupported`], which `try` and `can` never catch.
 
 use std::cmp::Ordering;
 
@@ -7,14 +13,19 @@ use num_bigint_dig::{BigInt, BigUint, Sign};
 
 use super::failure::{Failure, Result, unsupported};
 
-/// The precision of a number that was parsed, in bits. A count, such as a length, has 64.
-const PARSED: usize = 512;
+/// The precision with which cty parses and multiplies, in bits. A count, such as a length, has 64.
+const FULL_PRECISION: usize = 512;
 
 /// The most digits that are parsed, and the largest decimal exponent.
 pub(crate) const MAXIMUM_DIGITS: usize = 1000;
 
-/// `mantissa` × 2^`exponent`. Infinity is refused. Negative zero can be printed and compared for
-/// equality, but is no operand.
+/// The largest binary exponent. A decimal digit takes fewer than four bits.
+const MAXIMUM_EXPONENT: usize = 4 * MAXIMUM_DIGITS;
+
+/// `mantissa` × 2^`exponent`.
+///
+/// As in Go, parsing, negating, multiplying and dividing can give negative zero. It can be printed
+/// and compared for equality, but `Value::number` refuses it as an operand.
 #[derive(Clone)]
 pub(crate) struct Number {
     is_negative: bool,
@@ -48,7 +59,8 @@ fn shift_rounding(value: BigUint, bits: usize) -> BigUint {
     }
 
     let is_even = (&value >> bits).trailing_zeros() != Some(0);
-    if is_even && value.trailing_zeros() == Some(bits - 1) {
+    let is_tie = value.trailing_zeros() == Some(bits - 1);
+    if is_even && is_tie {
         value >> bits
     } else {
         ((value >> (bits - 1)) + 1_u32) >> 1
@@ -60,6 +72,7 @@ pub(crate) fn out_of_range() -> Failure {
 }
 
 impl Number {
+    /// Rounds to `precision` bits, and makes the mantissa odd. Zero becomes positive.
     fn new(is_negative: bool, mantissa: BigUint, exponent: isize, precision: usize) -> Self {
         let excess = mantissa.bits().saturating_sub(precision);
         let mantissa = shift_rounding(mantissa, excess);
@@ -82,9 +95,9 @@ impl Number {
         Self::new(self.is_negative, self.mantissa, self.exponent, precision)
     }
 
-    /// Sets the sign of a result, and checks its range.
-    fn finish(self, is_negative: bool) -> Result<Self> {
-        if self.exponent.unsigned_abs() > 4 * MAXIMUM_DIGITS {
+    /// Checks the range of a result, and sets its sign, even if it is zero.
+    fn checked_with_sign(self, is_negative: bool) -> Result<Self> {
+        if self.exponent.unsigned_abs() > MAXIMUM_EXPONENT {
             return Err(out_of_range());
         }
         Ok(Self {
@@ -93,6 +106,8 @@ impl Number {
         })
     }
 
+    /// Parses decimal digits with an optional exponent.
+    /// As in Go, `1e3` is 1 × 10³, and `1p3` is 1 × 2³.
     pub(crate) fn parse(text: &str) -> Result<Self> {
         let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
         if matches!(unsigned, "Inf" | "inf") {
@@ -113,25 +128,29 @@ impl Number {
             return Err(out_of_range());
         }
 
+        // The number is `digits` × 2^`twos` × 5^`fives`. Each decimal place divides by both 2 and
+        // 5, and an `e` exponent multiplies by both. A `p` exponent counts only twos.
         let twos = exponent - fraction.len().cast_signed();
         let fives = if text.contains(['p', 'P']) {
-            twos - exponent
+            -fraction.len().cast_signed()
         } else {
             twos
         };
         let mantissa: BigUint = digits.parse().map_err(|_| out_of_range())?;
         let scale = power(5, fives.unsigned_abs());
         let number = if fives < 0 {
-            Self::ratio(&mantissa, &scale, twos, PARSED)
+            Self::ratio(&mantissa, &scale, twos, FULL_PRECISION)
         } else {
-            Self::new(false, mantissa * scale, twos, PARSED)
+            Self::new(false, mantissa * scale, twos, FULL_PRECISION)
         };
 
         super::limit::spend(number.cost())?;
-        number.finish(text.starts_with('-'))
+        number.checked_with_sign(text.starts_with('-'))
     }
 
+    /// `dividend` / `divisor` × 2^`exponent`, correctly rounded.
     fn ratio(dividend: &BigUint, divisor: &BigUint, exponent: isize, precision: usize) -> Self {
+        // Scale the dividend, so that the integer quotient has more bits than `precision`.
         let extra = precision + divisor.bits() + 2;
         let dividend = dividend << extra;
         let quotient = &dividend / divisor;
@@ -146,7 +165,8 @@ impl Number {
         )
     }
 
-    /// What it costs to compute with this number, or to print it.
+    /// An estimate of the work to compute with this number or to print it, for the budget of the
+    /// evaluation. An exact integer is cheaper, because it needs no search for its shortest text.
     pub(super) fn cost(&self) -> usize {
         if self.is_exact_integer() {
             self.mantissa.bits() + self.exponent.unsigned_abs()
@@ -167,6 +187,7 @@ impl Number {
         self.exponent >= 0
     }
 
+    /// Whether this is an integer whose precision covers all of its bits.
     fn is_exact_integer(&self) -> bool {
         self.is_integer() && self.mantissa.bits() + self.exponent.unsigned_abs() <= self.precision
     }
@@ -206,7 +227,7 @@ impl Number {
     }
 
     pub(super) fn negate(&self) -> Result<Self> {
-        self.clone().finish(!self.is_negative)
+        self.clone().checked_with_sign(!self.is_negative)
     }
 
     /// The nearest integer above or below.
@@ -215,6 +236,7 @@ impl Number {
         Self::new(self.is_negative, self.magnitude() + step, 0, self.precision)
     }
 
+    /// A sum is at most twice its larger operand, so its range is not checked.
     pub(crate) fn add(&self, other: &Self) -> Self {
         let exponent = self.exponent.min(other.exponent);
         let a = shift(&self.mantissa, self.exponent - exponent);
@@ -243,13 +265,15 @@ impl Number {
         })
     }
 
+    /// As in cty, the product is computed at full precision. It then keeps the larger precision of
+    /// the operands, or as many bits as it needs.
     pub(super) fn multiply(&self, other: &Self) -> Result<Self> {
-        let mut product = self.product(other, PARSED);
+        let mut product = self.product(other, FULL_PRECISION);
         product.precision = self
             .precision
             .max(other.precision)
             .max(product.mantissa.bits());
-        product.finish(self.is_negative != other.is_negative)
+        product.checked_with_sign(self.is_negative != other.is_negative)
     }
 
     /// The product, with the sign of `self`.
@@ -264,6 +288,7 @@ impl Number {
 
     pub(crate) fn divide(&self, other: &Self) -> Result<Self> {
         match (self.is_zero(), other.is_zero()) {
+            // OpenTofu fails for 0 / 0, but gives infinity for any other dividend.
             (true, true) => return Err("cannot divide zero by zero".into()),
             (false, true) => return Err(unsupported("a division by zero")),
             _ => {}
@@ -272,9 +297,10 @@ impl Number {
         let exponent = self.exponent - other.exponent;
         let precision = self.precision.max(other.precision);
         Self::ratio(&self.mantissa, &other.mantissa, exponent, precision)
-            .finish(self.is_negative != other.is_negative)
+            .checked_with_sign(self.is_negative != other.is_negative)
     }
 
+    /// cty's `Modulo`: `self` − trunc(`self` / `other`) × `other`. It defines `x % 0` as `x`.
     pub(super) fn remainder(&self, other: &Self) -> Result<Self> {
         if self.is_zero() || other.is_zero() {
             return Ok(self.clone());
@@ -305,13 +331,15 @@ impl Number {
         text
     }
 
-    /// Go's `%g`, with at most this many digits, or with as many as identify the number.
+    /// Go's `%g`, with at most this many digits, or with as many as identify the number. `digits`
+    /// must not be zero.
     pub(crate) fn general(&self, digits: Option<usize>) -> String {
         let mut decimal = match digits {
             Some(digits) => Decimal::new(&self.mantissa, self.exponent).rounded(digits),
             None => self.shortest(),
         };
 
+        // Go omits an exponent from -4 to just below the number of digits, which defaults to 6.
         let exponent = decimal.point - 1;
         if (-4..digits.unwrap_or(6).cast_signed()).contains(&exponent) {
             return decimal.positional(self.is_negative);
@@ -320,31 +348,39 @@ impl Number {
         format!("{}e{exponent:+03}", decimal.positional(self.is_negative))
     }
 
-    /// The fewest digits that are within half a unit of the last bit.
+    /// The fewest digits that parse back to this number, as in `roundShortest` of Go's
+    /// `math/big/ftoa.go`.
     fn shortest(&self) -> Decimal {
         let exact = Decimal::new(&self.mantissa, self.exponent);
         if self.is_exact_integer() {
             return exact;
         }
 
-        let spare = self.precision + 1 - self.mantissa.bits();
-        let middle = &self.mantissa << spare;
-        let is_even = spare > 1;
+        // Everything within half a unit of the last place rounds to this number. Pad the mantissa
+        // to one bit more than the precision, so that those bounds are 1 below and 1 above it.
+        let padding = self.precision + 1 - self.mantissa.bits();
+        let middle = &self.mantissa << padding;
         let [low, high] = [&middle - 1_u32, &middle + 1_u32]
-            .map(|bound| Decimal::new(&bound, self.exponent - spare.cast_signed()));
+            .map(|bound| Decimal::new(&bound, self.exponent - padding.cast_signed()));
+        // A bound is a tie, which rounds to this number only if its last place holds a zero bit.
+        let includes_bounds = padding > 1;
 
+        // Find the first digit at which rounding down or up stays within the bounds.
         for length in 1..=exact.digits.len() {
             let below = low.at(length - 1);
             let digit = exact.at(length - 1);
             let above = high.at(length - 1);
 
-            let may_fall = below != digit || is_even && length == low.digits.len();
-            let may_rise =
-                above != digit && (is_even || digit + 1 < above || length < high.digits.len());
-            match (may_fall, may_rise) {
+            let lands_on_low = length == low.digits.len();
+            let may_round_down = below != digit || (includes_bounds && lands_on_low);
+            let stays_below_high = digit + 1 < above || length < high.digits.len();
+            let may_round_up = above != digit && (includes_bounds || stays_below_high);
+
+            match (may_round_down, may_round_up) {
                 (true, true) => return exact.rounded(length),
+                (true, false) => return exact.cut(length, Rounding::Down),
+                (false, true) => return exact.cut(length, Rounding::Up),
                 (false, false) => {}
-                _ => return exact.cut(length, may_rise),
             }
         }
 
@@ -359,6 +395,7 @@ impl PartialEq for Number {
             return other.is_zero();
         }
 
+        // In these cases the bits decide, which saves printing the numbers.
         if self.precision == other.precision || self.is_integer() || other.is_integer() {
             self.is_negative == other.is_negative
                 && self.exponent == other.exponent
@@ -381,27 +418,37 @@ struct Decimal {
     point: isize,
 }
 
+#[derive(Clone, Copy, PartialEq)]
+enum Rounding {
+    Down,
+    Up,
+}
+
 impl Decimal {
     fn new(mantissa: &BigUint, exponent: isize) -> Self {
+        // Dividing by 2ⁿ is multiplying by 5ⁿ and moving the decimal point n places.
         let scaled = shift(mantissa, exponent.max(0)) * power(5, exponent.min(0).unsigned_abs());
         let digits = scaled.to_radix_be(10);
         let point = digits.len().cast_signed() + exponent.min(0);
-        Self { digits, point }.cut(usize::MAX, false)
+        Self { digits, point }.cut(usize::MAX, Rounding::Down)
     }
 
     fn at(&self, index: usize) -> u8 {
         self.digits.get(index).copied().unwrap_or(0)
     }
 
+    /// Rounds to the nearest `length` digits, which must be at least one. A tie goes to even.
     fn rounded(self, length: usize) -> Self {
         let is_tie = self.digits.get(length..) == Some(&[5]);
         let is_up = self.at(length) >= 5 && (!is_tie || self.at(length - 1) % 2 == 1);
-        self.cut(length, is_up)
+        self.cut(length, if is_up { Rounding::Up } else { Rounding::Down })
     }
 
-    fn cut(mut self, length: usize, is_up: bool) -> Self {
-        let is_up = is_up && length < self.digits.len();
+    /// Keeps at most `length` digits.
+    fn cut(mut self, length: usize, rounding: Rounding) -> Self {
+        let is_up = rounding == Rounding::Up && length < self.digits.len();
         self.digits.truncate(length);
+        // Remove trailing zeros, or the nines that a carry turns into zeros.
         while self.digits.last() == Some(if is_up { &9 } else { &0 }) {
             self.digits.pop();
         }
@@ -417,6 +464,7 @@ impl Decimal {
         self
     }
 
+    /// The text without an exponent. Places before and after the digits are filled with zeros.
     fn positional(&self, is_negative: bool) -> String {
         let mut text = String::from(if is_negative { "-" } else { "" });
         for index in (self.point - 1).min(0)..self.point.max(self.digits.len().cast_signed()) {

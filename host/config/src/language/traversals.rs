@@ -1,4 +1,14 @@
-//! Attributes, indexes and splats.
+//! Evaluates the *steps* after an expression, as HCL does: attributes (`.a`), indexes (`[0]` or
+//! `.0`) and splats (`[*]` or `.*`).
+//!
+//! OpenTofu goes on after an error, and gives the failed expression a type. That type can change a
+//! valid result, because a conditional converts its chosen result to the common type of both. So
+//! the steps also apply to the type in a [`Failure::Invalid`]. That is [`Type::Any`] if OpenTofu
+//! does not know the type, and `None` if keyhost cannot tell what OpenTofu knows. `None` is always
+//! safe: at worst, the conditional is reported as unsupported.
+//!
+//! Here, the `family` of a tuple is `List`, and that of an object is `Map`. But only a real list,
+//! set or map has an `element` type.
 
 use hcl_edit::Decorated;
 use hcl_edit::expr::{Expression, Traversal, TraversalOperator};
@@ -34,7 +44,7 @@ fn is_splat(step: &TraversalOperator) -> bool {
 }
 
 pub(super) fn evaluate(scope: &Interpreter<'_>, traversal: &Traversal) -> Result<Value> {
-    // The parser attaches a minus sign to the digits, although it binds more loosely.
+    // The parser reads `-1[*]` as `(-1)[*]`, but OpenTofu reads it as `-(1[*])`.
     if let Expression::Number(number) = &traversal.expr
         && number.as_repr().is_some_and(|text| text.starts_with('-'))
     {
@@ -47,29 +57,15 @@ pub(super) fn evaluate(scope: &Interpreter<'_>, traversal: &Traversal) -> Result
 fn follow(scope: &Interpreter<'_>, mut result: Result<Value>, mut steps: &Steps) -> Result<Value> {
     while let Some((step, rest)) = steps.split_first() {
         spend(STEP)?;
-        let (each, rest) = rest.split_at(reach(step, rest));
+        let (per_element, rest) = rest.split_at(splat_length(step, rest));
 
         result = match result {
             Err(failure @ Failure::Unsupported(_)) => return Err(failure),
-            Err(failure) if is_splat(step) => Err(failure.with_type(Type::Any)),
-            Err(failure)
-                if failure
-                    .kind()
-                    .is_some_and(|kind| indexes_object(&kind, step)) =>
-            {
-                Err(failure.with_type(None))
-            }
             Err(failure) => {
-                let kind =
-                    failure
-                        .kind()
-                        .and_then(|kind| match type_after(scope, kind, &steps[..1]) {
-                            Ok(kind) => Some(kind),
-                            Err(failure) => failure.kind(),
-                        });
+                let kind = type_after_failure(scope, &failure, step);
                 Err(failure.with_type(kind))
             }
-            Ok(value) if is_splat(step) => splat(scope, &value, each),
+            Ok(value) if is_splat(step) => splat(scope, &value, per_element),
             Ok(value) => index(scope, &value, step),
         };
         steps = rest;
@@ -78,8 +74,32 @@ fn follow(scope: &Interpreter<'_>, mut result: Result<Value>, mut steps: &Steps)
     result
 }
 
-/// How many of the following steps a splat applies to each element.
-fn reach(step: &TraversalOperator, rest: &Steps) -> usize {
+/// The type that OpenTofu gives to one step after an invalid expression, if keyhost can tell.
+fn type_after_failure(
+    scope: &Interpreter<'_>,
+    failure: &Failure,
+    step: &Decorated<TraversalOperator>,
+) -> Option<Type> {
+    // OpenTofu abandons a splat whose operand has an error.
+    if is_splat(step) {
+        return Some(Type::Any);
+    }
+
+    let kind = failure.kind()?;
+    // OpenTofu may have the valid fields of this object, and then knows more than its type shows.
+    if indexes_object(&kind, step) {
+        return None;
+    }
+
+    match type_after(scope, kind, std::slice::from_ref(step)) {
+        Ok(kind) => Some(kind),
+        Err(failure) => failure.kind(),
+    }
+}
+
+/// How many of the following steps a splat applies to each element. `[*]` takes all of them, but
+/// `.*` stops at the first bracket or splat. Any other step takes none.
+fn splat_length(step: &TraversalOperator, rest: &Steps) -> usize {
     let is_dotted = |step: &&Decorated<TraversalOperator>| {
         matches!(
             step.value(),
@@ -104,14 +124,16 @@ fn key(scope: &Interpreter<'_>, kind: &Type, step: &TraversalOperator) -> Result
             Ok(Number::integer(false, (**index).into()).into())
         }
         TraversalOperator::Index(key) => scope.evaluate(key).map_err(|failure| {
-            // With a key of a known type, OpenTofu may still know the type of the element.
-            let is_open = kind.element().is_none() || failure.kind() == Some(Type::Any);
-            failure.with_type(is_open.then_some(Type::Any))
+            // All elements of a list or map have one type, which OpenTofu may still know if the
+            // invalid key has a type. In a tuple or object, the type depends on the key's value.
+            let may_know_type = kind.element().is_some() && failure.kind() != Some(Type::Any);
+            failure.with_type(if may_know_type { None } else { Some(Type::Any) })
         }),
         _ => Err(format!("expected an object, found {}", kind.name()).into()),
     }
 }
 
+/// Applies a step that is not a splat.
 fn index(scope: &Interpreter<'_>, value: &Value, step: &TraversalOperator) -> Result<Value> {
     let key = key(scope, &value.kind(), step)?;
     let found = match value.kind().family() {
@@ -121,9 +143,12 @@ fn index(scope: &Interpreter<'_>, value: &Value, step: &TraversalOperator) -> Re
     Ok(found?.clone())
 }
 
-fn splat(scope: &Interpreter<'_>, value: &Value, each: &Steps) -> Result<Value> {
+/// Applies the steps `per_element` to each element. A list or set gives a list, and anything else a
+/// tuple. keyhost does not work out the type that OpenTofu gives to a splat whose steps fail.
+fn splat(scope: &Interpreter<'_>, value: &Value, per_element: &Steps) -> Result<Value> {
     let kind = value.kind();
     let elements = match kind.family() {
+        // As in HCL, a null list, set or tuple is an error, and any other null has no elements.
         Some(Collection::List | Collection::Set) => value.elements()?,
         _ if value.is_null() => &[],
         _ => std::slice::from_ref(value),
@@ -132,7 +157,7 @@ fn splat(scope: &Interpreter<'_>, value: &Value, each: &Steps) -> Result<Value> 
 
     let results = elements
         .iter()
-        .map(|element| follow(scope, Ok(element.clone()), each));
+        .map(|element| follow(scope, Ok(element.clone()), per_element));
     let Some(element) = list_or_set_element(&kind) else {
         return tuple(results.collect()).map_err(|failure| failure.with_type(None));
     };
@@ -140,7 +165,10 @@ fn splat(scope: &Interpreter<'_>, value: &Value, each: &Steps) -> Result<Value> 
     let values = all(results).map_err(|failure| failure.with_type(None))?;
     let element = match values.first() {
         Some(first) => first.kind(),
-        None => type_after(scope, element, each).map_err(|failure| failure.with_type(None))?,
+        // An empty list still needs the type that its elements would have.
+        None => {
+            type_after(scope, element, per_element).map_err(|failure| failure.with_type(None))?
+        }
     };
 
     spend(element.size().bytes.saturating_mul(values.len()))?;
@@ -166,12 +194,14 @@ fn type_after(scope: &Interpreter<'_>, kind: Type, steps: &Steps) -> Result<Type
         return Ok(kind);
     };
 
-    let (each, rest) = rest.split_at(reach(step, rest));
+    let (per_element, rest) = rest.split_at(splat_length(step, rest));
     let next = match kind.family() {
         _ if is_splat(step) => {
+            // Only an empty list or set leads here, with a second splat in its steps, as in
+            // `empty[*].a[*]`. Unless `a` is a list or set, the type can depend on its value.
             let element = list_or_set_element(&kind)
                 .ok_or_else(|| unsupported("this splat over an empty list"))?;
-            Collection::List.of(type_after(scope, element, each)?)
+            Collection::List.of(type_after(scope, element, per_element)?)
         }
         _ if indexes_object(&kind, step) => key(scope, &kind, step)?.text().map(|_| Type::Any)?,
         Some(Collection::Map) => kind

@@ -1,5 +1,15 @@
 //! OpenTofu's types, which of them convert to which, and the common type of several.
+//!
+//! The rules are those of go-cty's `convert` package, including its irregularities, because another
+//! type can give another value. The comments name the Go functions, and `tests/expressions`
+//! compares the results with `tofu console`.
 //! <https://github.com/zclconf/go-cty/blob/main/docs/convert.md>
+//!
+//! A *collection* is a list, set or map, whose elements have one type. A *structure* is a tuple or
+//! object, in which each element has its own. The *parts* of either are the types of its elements.
+//!
+//! Types can be huge, so they are [`Shared`]: cloned and measured in constant time. Code that walks
+//! one must [`spend`] from the budget of the evaluation, either per node or for its whole [`Size`].
 
 use std::sync::Arc;
 
@@ -21,7 +31,7 @@ const INCONSISTENT: &str = "the values have no common type";
 
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) enum Type {
-    /// The type of a bare `null`. As a target, it accepts every type.
+    /// cty's `DynamicPseudoType`, the type of a bare `null`. As a target, it accepts every type.
     Any,
     Bool,
     Number,
@@ -76,7 +86,8 @@ impl Type {
         matches!(self, Self::Collection(collection, _) if *collection == wanted)
     }
 
-    /// The collection that this type is, or most resembles.
+    /// The collection that this type is, or most resembles: a list for a tuple, a map for an
+    /// object.
     pub(crate) fn family(&self) -> Option<Collection> {
         match self {
             Self::Collection(collection, _) => Some(*collection),
@@ -102,13 +113,15 @@ impl Type {
         }
     }
 
-    /// Whether this is a tuple or object that holds collections of different types.
+    /// Whether this is a structure with parts of different types, some of which have elements.
+    /// OpenTofu may fail to convert it in a conditional, which keyhost refuses inside `try`.
     pub(super) fn has_mixed_collections(&self) -> bool {
         self.parts()
             .windows(2)
             .any(|pair| pair[0] != pair[1] && pair.iter().any(|part| part.family().is_some()))
     }
 
+    /// Whether the type has no `Any` at any depth.
     fn is_concrete(&self) -> bool {
         *self != Self::Any && self.parts().iter().all(Self::is_concrete)
     }
@@ -139,12 +152,15 @@ impl Type {
         }
     }
 
-    /// The type that a value of this type has once it is converted to `target`.
+    /// The type that a value of this type has once it is converted to `target`. It differs from
+    /// `target` where that has an `Any`. The value itself may still fail, as `"a"` does for a
+    /// number.
     pub(super) fn converted(&self, target: &Self) -> Result<Self> {
         spend(STEP)?;
 
         let mismatch =
             || Failure::from(format!("expected {}, found {}", target.name(), self.name()));
+        // `None` for a type without elements.
         let has_keys = |kind: &Self| kind.family().map(|family| family == Collection::Map);
 
         match (self, target) {
@@ -160,6 +176,7 @@ impl Type {
                 .map(|(own, wanted)| own.converted(wanted))
                 .collect::<Result<_>>()
                 .map(Self::tuple),
+            // Extra fields are dropped, and a missing one is an error.
             (_, Self::Object(wanted)) => wanted
                 .iter()
                 .map(|(name, wanted)| {
@@ -202,13 +219,15 @@ fn common_element(collection: Collection, parts: &[Type], wanted: &Type) -> Resu
     let common = unify(&parts)?;
     let mut parts = convert(&parts, &common)?;
 
-    // An `Any` inside the common type leaves differences, which OpenTofu may unify once more.
-    let is_repeated = match collection {
+    // An `Any` inside the common type leaves differences between the parts. cty unifies them once
+    // more for a list (`conversionUnifyListElements`), and for a map of collections or objects
+    // (`conversionUnifyCollectionElements`). It has no such step for a set.
+    let unifies_again = match collection {
         Collection::List => true,
         Collection::Map => matches!(common, Type::Collection(..) | Type::Object(_)),
         Collection::Set => false,
     };
-    if is_repeated && *wanted == Type::Any && !common.is_concrete() {
+    if unifies_again && *wanted == Type::Any && !common.is_concrete() {
         parts = convert(&parts, &unify(&parts)?)?;
     }
 
@@ -221,7 +240,8 @@ fn common_element(collection: Collection, parts: &[Type], wanted: &Type) -> Resu
     Ok(parts.pop().unwrap_or(Type::Any))
 }
 
-/// The type to which OpenTofu converts values that must have the same type.
+/// The type to which OpenTofu converts values that must have the same type, as in cty's `unify`. An
+/// empty `types` is an error there too.
 pub(crate) fn unify(types: &[Type]) -> Result<Type> {
     for kind in types {
         spend(kind.size().bytes)?;
@@ -238,29 +258,31 @@ pub(crate) fn unify(types: &[Type]) -> Result<Type> {
         return Err(INCONSISTENT.into());
     }
 
+    // Within one family, the result can be a new type, such as a list for tuples of two lengths.
     let known = || types.iter().filter(|kind| **kind != Type::Any);
     if let Some(family) = known().next().and_then(Type::family)
         && known().all(|kind| kind.family() == Some(family))
     {
-        let (mut collections, literals): (Vec<_>, Vec<_>) =
+        let (collections, structures): (Vec<_>, Vec<_>) =
             known().cloned().partition(|kind| kind.is(family));
-        let has_null = types.contains(&Type::Any);
-        if collections.is_empty() || literals.is_empty() {
-            return if has_null {
-                Ok(Type::Any)
-            } else {
-                unify_alike(family, &types)
-            };
-        }
+        let is_mixed = !collections.is_empty() && !structures.is_empty();
+        let has_any = types.contains(&Type::Any);
 
-        if !has_null && let Ok(merged) = unify_as(family, &literals) {
-            collections.push(merged);
-            if let Ok(common) = unify_as(family, &collections) {
-                return Ok(common);
+        match (is_mixed, has_any) {
+            (false, false) => return unify_alike(family, &types),
+            // cty makes no prediction beside a type that it does not know (`unifyAllAsDynamic`).
+            (false, true) => return Ok(Type::Any),
+            (true, false) => {
+                if let Ok(common) = unify_mixed(family, collections, &structures) {
+                    return Ok(common);
+                }
             }
+            // For a mixture, cty accepts only a list or map, so it discards that `Any`.
+            (true, true) => {}
         }
     }
 
+    // Otherwise, the result is the best of the given types to which all the others convert.
     types.sort_by_key(|kind| (kind.rank(), kind.element().map(|element| element.rank())));
     types
         .iter()
@@ -269,7 +291,19 @@ pub(crate) fn unify(types: &[Type]) -> Result<Type> {
         .ok_or_else(|| INCONSISTENT.into())
 }
 
-/// Unifies tuples or objects of one shape part by part, and anything else as a collection.
+/// Unifies lists with tuples (`unifyTuplesAsList`), or maps with objects (`unifyObjectsAsMaps`).
+/// The structures first become one collection.
+fn unify_mixed(
+    family: Collection,
+    mut collections: Vec<Type>,
+    structures: &[Type],
+) -> Result<Type> {
+    collections.push(unify_as_collection(family, structures)?);
+    unify_as_collection(family, &collections)
+}
+
+/// Unifies types that are all tuples, all objects or all one kind of collection. Structures of one
+/// shape are unified part by part (`unifyTupleTypes`, `unifyObjectTypes`).
 fn unify_alike(family: Collection, types: &[Type]) -> Result<Type> {
     let across = |part: &dyn Fn(&Type) -> Option<Type>| {
         let parts: Vec<_> = types.iter().filter_map(part).collect();
@@ -293,11 +327,13 @@ fn unify_alike(family: Collection, types: &[Type]) -> Result<Type> {
             .map(|name| Ok((name.clone(), across(&|kind| kind.field(name))?)))
             .collect::<Result<_>>()
             .map(Type::object),
-        _ => unify_as(family, types),
+        _ => unify_as_collection(family, types),
     }
 }
 
-fn unify_as(family: Collection, types: &[Type]) -> Result<Type> {
+/// Unifies types as a collection of the common type of all their parts (`unifyCollectionTypes`,
+/// `unifyTupleTypesToList`, `unifyObjectTypesToMap`). Each type must convert to that collection.
+fn unify_as_collection(family: Collection, types: &[Type]) -> Result<Type> {
     let all_parts: Vec<_> = types.iter().flat_map(Type::parts).collect();
     let element = unify(&all_parts)?;
     if element.is_concrete() {
@@ -306,16 +342,18 @@ fn unify_as(family: Collection, types: &[Type]) -> Result<Type> {
         }
     }
 
-    // `Any` leaves each collection to find its own type of elements.
+    // `Any` leaves each of the types to find its own type of elements.
     if element == Type::Any {
-        for parts in types
-            .iter()
-            .map(Type::parts)
-            .filter(|parts| !parts.is_empty())
-        {
-            let is_open =
+        for parts in types.iter().map(Type::parts) {
+            if parts.is_empty() {
+                continue;
+            }
+
+            // A tuple such as `[null, []]` finds none. cty accepts that for an object, but a list
+            // of `Any` may hold only nulls (`conversionTupleToList`).
+            let finds_no_type =
                 unify(&parts)? == Type::Any && parts.iter().any(|part| *part != Type::Any);
-            if is_open && family != Collection::Map {
+            if finds_no_type && family != Collection::Map {
                 return Err(INCONSISTENT.into());
             }
         }

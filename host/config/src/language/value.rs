@@ -248,6 +248,16 @@ impl Value {
         })
     }
 
+    /// [`Value::plain`], with every digit kept.
+    pub(crate) fn plain_exact(&self) -> hcl::Value {
+        self.plain(false)
+    }
+
+    /// [`Value::plain`], with numbers rounded to 64 bits.
+    pub(crate) fn plain_rounded(&self) -> hcl::Value {
+        self.plain(true)
+    }
+
     /// The value without its type, for decoding blocks. A number that 64 bits would change becomes
     /// its text, which converts to the same string or number, unless `may_round` is set.
     pub(crate) fn plain(&self, may_round: bool) -> hcl::Value {

@@ -1,4 +1,21 @@
-//! `variable` blocks, and the precedence of their values.
+//! Decodes `variable` blocks, and gives each variable its value.
+//!
+//! From lowest to highest precedence, a value comes from:
+//!
+//! 1. the default
+//! 2. `TF_VAR_name`
+//! 3. `KEYHOST_VAR_name`
+//! 4. the module's variables files, such as `terraform.tfvars`
+//! 5. `--var-file`
+//! 6. `--var`
+//! 7. the `var_files` that a `states` block declares for the state's backend settings
+//!
+//! In place of a default, a variable may have a *source*: a `command` or `file` that yields a
+//! secret on first use. Such a variable ignores 2, 4 and 7. `tofu` reads those too, so their values
+//! may be meant for an unrelated variable of the module that has the same name.
+//!
+//! Most of a module's variables have nothing to do with keys. An error in one is therefore kept as
+//! its *fault*, and reported only if the variable is used.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -30,6 +47,8 @@ pub(crate) struct Variable {
     /// The declared type. Without one, a value from the environment or `-var` is a string.
     pub(super) kind: Option<Type>,
     pub(crate) value: Option<Value>,
+    /// The input that last set the variable. If `tofu` has another value, what keyhost does about
+    /// it depends on whether the input was meant for keyhost alone ([`Origin::Given`]).
     pub(crate) origin: Origin,
     pub(crate) default: Option<Value>,
     /// Whether a null value overrides the default.
@@ -44,8 +63,8 @@ pub(crate) struct Variable {
     pub(super) withheld: Option<Message>,
     /// Whether a module file declares the variable, so that it may have nothing to do with keys.
     pub(super) is_in_module: bool,
-    /// The first error in the type or a value of such a variable. It counts only if the variable is
-    /// used.
+    /// The first error in the type or a value of such a variable. A later valid value does not
+    /// clear it.
     pub(crate) fault: Option<ConfigError>,
 }
 
@@ -60,12 +79,14 @@ impl Variable {
         Ok(())
     }
 
-    /// Sets the value that another process passed on as JSON, which has lost its type.
+    /// Sets the value that another process passed on as JSON, which has lost its type. If the value
+    /// does not fit the declaration, the variable has none, and using it is an error.
     pub(super) fn restore(&mut self, name: &str, passed: &serde_json::Value) {
         let default = self
             .value
             .as_ref()
-            .and_then(|value| serde_json::to_value(value.plain(false)).ok());
+            .and_then(|value| serde_json::to_value(value.plain_exact()).ok());
+        // The default still has its exact type. Decoding would turn an untyped set into a tuple.
         if default.as_ref() == Some(passed) {
             return;
         }
@@ -82,7 +103,8 @@ impl Variable {
             .and_then(|value| coerce_to_type(kind, name, value).ok());
     }
 
-    /// Keeps an error as the variable's `fault` if it can wait, and otherwise returns it.
+    /// Keeps an error as the variable's `fault` if it can wait, and otherwise returns it. It cannot
+    /// wait if the variable is written for keyhost: in keyhost's own file, or with a source.
     pub(super) fn defer(&mut self, result: Result<(), ConfigError>) -> Result<(), ConfigError> {
         match result {
             Err(error) if self.is_in_module && self.source.is_none() => {
@@ -111,9 +133,7 @@ fn coerce_to_type(kind: Option<&Type>, name: &str, value: Value) -> Result<Value
 
 type Variables = BTreeMap<String, Variable>;
 
-/// Reads the `variable` blocks and assigns their values. From lowest to highest precedence, a value
-/// comes from the default, the environment, the module's variables files, `-var-file`, `-var`, and
-/// the `var_files` of the `states` block.
+/// Reads the `variable` blocks and assigns their values. `files` are the module's variables files.
 pub(crate) fn variables(
     sources: &Sources,
     body: &Body,
@@ -123,9 +143,10 @@ pub(crate) fn variables(
 ) -> Result<Variables, ConfigError> {
     let mut variables = declarations(sources, body, directory)?;
 
-    if let Some(read) = &inputs.read {
+    // Another process has already applied the inputs and read the sources, so nothing may run here.
+    if let Some(resolved) = &inputs.read {
         for (name, variable) in &mut variables {
-            if let Some(value) = read.get(name) {
+            if let Some(value) = resolved.get(name) {
                 variable.restore(name, value);
             }
             variable.source = None;
@@ -134,15 +155,9 @@ pub(crate) fn variables(
     }
 
     let context = &sources.context;
-    for (name, reason) in &context.withheld {
-        if let Some(variable) = variables.get_mut(name)
-            && variable.source.is_none()
-        {
-            variable.value = None;
-            variable.withheld = Some(reason.clone());
-        }
-    }
+    withhold_defaults(&mut variables, context);
 
+    // Each input overwrites those before it.
     let scope = Scope::of_values();
     set_from_environment(&mut variables, context, inputs, &scope)?;
     for path in files {
@@ -185,6 +200,20 @@ fn declarations(
     }
 
     Ok(variables)
+}
+
+/// Removes the defaults that could select a wrong key, because the real value is missing here. For
+/// example, it was given to an enclosing `keyhost exec` whose agent has stopped, or it comes from
+/// `var_files` and the state's backend settings are not declared.
+fn withhold_defaults(variables: &mut Variables, context: &Context) {
+    for (name, reason) in &context.withheld {
+        if let Some(variable) = variables.get_mut(name)
+            && variable.source.is_none()
+        {
+            variable.value = None;
+            variable.withheld = Some(reason.clone());
+        }
+    }
 }
 
 /// Applies `TF_VAR_NAME`, and then `KEYHOST_VAR_NAME`.
@@ -247,6 +276,7 @@ fn set_from_options(
                 let origin = Origin::Given("--var".to_owned());
                 set_from_string(variable, name, text, scope, origin)?;
             }
+            // One command can load several configurations, and this value may be for another.
             None if context.optional_values.contains(name) => {}
             None => {
                 return Err(ConfigError::new(format!(
@@ -260,7 +290,10 @@ fn set_from_options(
     Ok(())
 }
 
-/// Whether [`Context::outrank`] excludes the sources of this rank for a variable.
+/// Whether an input must be ignored because a missing one overrides it.
+///
+/// Under `keyhost exec --var a=1`, a child process inherits `TF_VAR_a=2` but not the `--var`. If it
+/// has to load the configuration itself, it must fail rather than derive a key from 2.
 fn is_outranked(context: &Context, name: &str, rank: Rank) -> bool {
     context
         .outranked
@@ -268,8 +301,7 @@ fn is_outranked(context: &Context, name: &str, rank: Rank) -> bool {
         .is_some_and(|highest| rank <= *highest)
 }
 
-/// The module's variables files cannot set a variable with a `command` or `file`, because their
-/// values may be meant for an unrelated module variable of the same name.
+/// The variables that a file which is written for `tofu` may set.
 fn without_source(variables: &mut Variables) -> impl Iterator<Item = (&String, &mut Variable)> {
     variables
         .iter_mut()
@@ -440,6 +472,7 @@ fn parse_and_set(
     scope: &Scope,
     origin: Origin,
 ) -> Result<(), ConfigError> {
+    // As in OpenTofu, the declared type decides whether the text is a string or an expression.
     if variable
         .kind
         .as_ref()

@@ -1,4 +1,11 @@
-//! A module's variables: which blocks use them, and their values for a `tofu` that keyhost starts.
+//! Reads the variables of an OpenTofu module: which exist, which blocks use them, and their values.
+//!
+//! keyhost needs them for two purposes. It warns or refuses if `tofu` would use a variable without
+//! the value that was given to keyhost. And when it starts `tofu` itself, as for `rekey`, it passes
+//! on the values that the module's backend and `encryption` block need.
+//!
+//! Only the module's own files count here. A `keyhost.hcl` beside them declares variables for
+//! keyhost, which `tofu` never sees.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -7,7 +14,7 @@ use serde_json::{Map, Value};
 
 use crate::blocks::assemble;
 use crate::language::names::{Symbols, Uses, locals};
-use crate::language::variable::{is_marked, variables};
+use crate::language::variable::{Variable, is_marked, variables};
 use crate::load;
 use crate::load::context::Context;
 use crate::load::inputs::Inputs;
@@ -24,6 +31,7 @@ use crate::source::ConfigError;
 pub fn declares(directory: &Path, name: &str) -> bool {
     let search = || {
         let files = ModuleFiles::list(directory)?;
+        // An override file can change a variable, but cannot introduce one.
         for path in &files.primary {
             let source = load::read::read(path)?;
             if source.text().contains("variable") && source.text().contains(name) {
@@ -38,9 +46,11 @@ pub fn declares(directory: &Path, name: &str) -> bool {
     search().unwrap_or(true)
 }
 
-/// The variables that a module uses in some top-level blocks, directly or through local values.
-/// `counts` takes the type of a block, and whether the variable is marked as secret. Returns `None`
-/// if the module's files are invalid.
+/// The variables that a module uses, directly or through local values. Returns `None` if the
+/// module's files are invalid.
+///
+/// `counts` selects the uses that matter to the caller. It gets the type of the top-level block
+/// that has the use, such as `resource`, and whether the variable is `sensitive` or `ephemeral`.
 pub fn used_variables(
     directory: &Path,
     counts: impl Fn(&str, bool) -> bool,
@@ -53,15 +63,12 @@ pub fn used_variables(
     let references = references(directory)?;
 
     let is_used = |variable: &&Block| {
-        let own = variable.labels.concat();
+        let name = variable.labels.concat();
         let is_secret = is_marked(variable);
         references
             .iter()
-            .filter(|[kind, ..]| counts(kind, is_secret))
-            .any(|[_, root, name]| match symbols.locals.get(name) {
-                Some(local) if root == "local" => symbols.has_variable(&local.expression, &own),
-                _ => root == "var" && *name == own,
-            })
+            .filter(|reference| counts(&reference.block_type, is_secret))
+            .any(|reference| reference.leads_to(&name, &symbols))
     };
 
     let used = body
@@ -72,9 +79,35 @@ pub fn used_variables(
     Some(used)
 }
 
-/// Each reference to a variable or local value, as the type of its top-level block, `var` or
-/// `local`, and the name.
-fn references(directory: &Path) -> Option<BTreeSet<[String; 3]>> {
+/// A reference such as `var.name` or `local["name"]`, in a top-level block.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct BlockReference {
+    block_type: String,
+    /// `var` or `local`.
+    root: String,
+    name: String,
+}
+
+impl BlockReference {
+    fn new(block_type: &str, reference: &scanner::Reference<'_>) -> Self {
+        Self {
+            block_type: block_type.to_owned(),
+            root: reference.root.to_owned(),
+            name: reference.name.to_owned(),
+        }
+    }
+
+    /// Whether this refers to `variable`, or to a local value that depends on it.
+    fn leads_to(&self, variable: &str, symbols: &Symbols) -> bool {
+        if self.root == "var" {
+            return self.name == variable;
+        }
+        let local = symbols.locals.get(&self.name);
+        local.is_some_and(|local| symbols.has_variable(&local.expression, variable))
+    }
+}
+
+fn references(directory: &Path) -> Option<BTreeSet<BlockReference>> {
     let files = ModuleFiles::list(directory).ok()?;
 
     let mut references = BTreeSet::new();
@@ -90,31 +123,31 @@ fn references(directory: &Path) -> Option<BTreeSet<[String; 3]>> {
     Some(references)
 }
 
-fn native_references(text: &str) -> Option<Vec<[String; 3]>> {
+fn native_references(text: &str) -> Option<Vec<BlockReference>> {
     let scanned = scanner::scan(text.as_bytes())?;
 
     let mut references = Vec::new();
     for reference in scanned.references() {
+        // The enclosing block is the last one that starts before the reference.
         let started = scanned
             .items
             .partition_point(|item| item.name.start < reference.offset);
         let block = scanned.items[..started].last()?;
-        let kind = &text[block.name.clone()];
-        references.push([kind, reference.root, reference.name].map(str::to_owned));
+        references.push(BlockReference::new(&text[block.name.clone()], &reference));
     }
     Some(references)
 }
 
-fn json_references(text: &str) -> Option<Vec<[String; 3]>> {
+fn json_references(text: &str) -> Option<Vec<BlockReference>> {
     let mut references = Vec::new();
-    for (kind, body) in serde_json::from_str::<Map<_, _>>(text).ok()? {
+    for (block_type, body) in serde_json::from_str::<Map<_, _>>(text).ok()? {
         for template in templates(&body) {
             // Some strings, such as descriptions, need not be valid templates.
             let Some(scanned) = scanner::scan_template(template.as_bytes()) else {
                 continue;
             };
             for reference in scanned.references() {
-                references.push([kind.as_str(), reference.root, reference.name].map(str::to_owned));
+                references.push(BlockReference::new(&block_type, &reference));
             }
         }
     }
@@ -219,44 +252,56 @@ fn inherited_encryption(inputs: &Inputs) -> Body {
         .unwrap_or_default()
 }
 
-/// The values that `inputs` give to those of `names` that the module declares. Its declarations
-/// decide whether a `-var` value is a string or an expression.
+/// The values of those of `names` that the module declares, as JSON for a `tofu` that keyhost
+/// starts. The module's declarations decide whether a `-var` value is a string or an expression.
+///
+/// `names` should be variables that `inputs` set. Any other has its default, or null without one.
 ///
 /// # Errors
-/// [`ConfigError`] if a file is invalid, or a value that the `encryption` block needs.
+/// [`ConfigError`] if a file is invalid, or a value that the module's own `encryption` block needs.
+/// Any other invalid value is left out.
 pub fn values(
     directory: &Path,
     context: &Context,
     inputs: &Inputs,
     names: &BTreeSet<String>,
 ) -> Result<Map<String, Value>, ConfigError> {
+    // A `--var` may be meant for keyhost's configuration, so the module need not declare it.
     let optional = inputs.values.iter().map(|(name, _)| name.clone());
-    let (sources, body) = read(directory, &context.fork().optional_values(optional))?;
+    let context = context.fork().optional_values(optional);
+    let (sources, body) = read(directory, &context)?;
     let needed = encryption_variables(directory)?;
     let all = variables(&sources, &body, directory, &[], inputs)?;
 
     let mut values = Map::new();
     for (name, variable) in all.into_iter().filter(|(name, _)| names.contains(name)) {
-        let value = match variable.fault {
-            Some(fault) => Err(fault),
-            None => {
-                // A number with too many digits would be rounded, or become a string.
-                let exact = variable.value.as_ref().map(|value| value.plain(false));
-                let rounded = variable.value.as_ref().map(|value| value.plain(true));
-                match serde_json::to_value(&exact) {
-                    Ok(json) if exact == rounded => Ok(json),
-                    _ => Err(ConfigError::new(format!(
-                        "the variable {name} cannot be passed to tofu"
-                    ))),
-                }
+        match exact_json(&name, variable) {
+            Ok(value) => {
+                values.insert(name, value);
             }
-        };
-
-        if value.is_ok() || needed.contains(&name) {
-            values.insert(name, value?);
+            Err(error) if needed.contains(&name) => return Err(error),
+            // Most of a module's variables have nothing to do with keys.
+            Err(_) => {}
         }
     }
     Ok(values)
+}
+
+/// A variable's value as JSON. Fails if its type or value was invalid, or if JSON would change it.
+fn exact_json(name: &str, variable: Variable) -> Result<Value, ConfigError> {
+    if let Some(fault) = variable.fault {
+        return Err(fault);
+    }
+
+    // The two differ for a number with too many digits, which becomes a string or is rounded.
+    let exact = variable.value.as_ref().map(|value| value.plain_exact());
+    let rounded = variable.value.as_ref().map(|value| value.plain_rounded());
+    match serde_json::to_value(&exact) {
+        Ok(json) if exact == rounded => Ok(json),
+        _ => Err(ConfigError::new(format!(
+            "the variable {name} cannot be passed to tofu"
+        ))),
+    }
 }
 
 /// The values that `tofu` finds itself: the defaults, `TF_VAR_…` of `inputs`, and the module's
@@ -275,13 +320,14 @@ pub fn own_values(directory: &Path, inputs: &Inputs) -> Result<Map<String, Value
     let values = variables(&sources, &body, directory, &files, &inputs)?
         .into_iter()
         .filter_map(|(name, variable)| {
-            let value = serde_json::to_value(variable.value?.plain(false)).ok()?;
+            let value = serde_json::to_value(variable.value?.plain_exact()).ok()?;
             Some((name, value))
         })
         .collect();
     Ok(values)
 }
 
+/// Parses and merges the module's files, without keyhost's `own` configuration file.
 fn read(directory: &Path, context: &Context) -> Result<(Sources, Body), ConfigError> {
     let mut sources = Sources::new("the module".to_owned());
     sources.context = context.clone();

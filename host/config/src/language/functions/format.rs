@@ -1,4 +1,9 @@
 //! `format` and `formatlist`. <https://opentofu.org/docs/language/functions/format/>
+//!
+//! The text may name a state or key, so it must be exactly OpenTofu's, oddities included. The rules
+//! are those of go-cty's `stdlib/format.go`, which formats strings itself and leaves numbers to
+//! Go's `big.Int` and `big.Float`. What keyhost does not implement is [`unsupported`]. Unlike an
+//! ordinary error, `try` cannot catch that, because OpenTofu may have a value.
 
 use super::json;
 use super::text::graphemes;
@@ -13,9 +18,10 @@ pub(super) fn format(arguments: &[Value]) -> Result<Value> {
     fill(pattern, arguments).map(Value::from)
 }
 
-/// Formats once for each element of the lists among the arguments.
+/// Formats once for each element of the lists among the arguments. Any other argument is repeated.
 pub(super) fn formatlist(arguments: &[Value]) -> Result<Value> {
     let (pattern, arguments) = arguments.split_first().ok_or("expected a format string")?;
+    // Check the pattern here, because `fill` never runs if the lists are empty.
     pattern.text()?;
 
     let lists: Vec<_> = arguments
@@ -42,12 +48,13 @@ pub(super) fn formatlist(arguments: &[Value]) -> Result<Value> {
     Ok(Value::list(Type::String, texts))
 }
 
+/// Replaces each verb in the pattern with its argument.
 fn fill(pattern: &Value, arguments: &[Value]) -> Result<String> {
     let pattern = pattern.text()?;
     let mut rest = &*pattern;
     let mut text = String::new();
     let mut position = 0;
-    let mut used = 0;
+    let mut highest_position = 0;
 
     while let Some((before, after)) = rest.split_once('%') {
         text.push_str(before);
@@ -58,20 +65,22 @@ fn fill(pattern: &Value, arguments: &[Value]) -> Result<String> {
         }
 
         let verb = Verb::parse(&mut rest)?;
+        // A verb without `[n]` takes the argument after that of the previous verb.
         position = verb.position.unwrap_or(position + 1);
-        used = used.max(position);
+        highest_position = highest_position.max(position);
         let value = arguments
             .get(position - 1)
             .ok_or("too few arguments for the format string")?;
         text.push_str(&verb.apply(value)?);
     }
 
-    if used < arguments.len() {
+    if highest_position < arguments.len() {
         return Err("too many arguments for the format string".into());
     }
     Ok(text + rest)
 }
 
+/// Removes `wanted` from the start of `rest`, and returns whether it was there.
 fn eat(rest: &mut &str, wanted: char) -> bool {
     let Some(after) = rest.strip_prefix(wanted) else {
         return false;
@@ -80,6 +89,7 @@ fn eat(rest: &mut &str, wanted: char) -> bool {
     true
 }
 
+/// Removes and returns the longest prefix that consists of `characters`.
 fn take<'a>(rest: &mut &'a str, characters: &str) -> &'a str {
     let length = rest
         .find(|character| !characters.contains(character))
@@ -89,10 +99,11 @@ fn take<'a>(rest: &mut &'a str, characters: &str) -> &'a str {
     taken
 }
 
+/// Removes a width, precision or position. Without digits it is 0, so `%.f` means `%.0f`.
 fn take_count(rest: &mut &str) -> Result<usize> {
     match take(rest, "0123456789") {
         "" => Ok(0),
-        // Rust pads to no more than this.
+        // Rust's `format!` panics if a width exceeds 16 bits, and an `i16` stays below that.
         digits => digits
             .parse::<i16>()
             .map(|count| count.unsigned_abs().into())
@@ -122,6 +133,8 @@ impl<'a> Verb<'a> {
             None
         };
 
+        // cty allows no leading zero in a position. The `[` then stays, and fails as an unknown
+        // verb.
         let position = if !rest.starts_with("[0") && eat(rest, '[') {
             let position = take_count(rest)?;
             if position == 0 || !eat(rest, ']') {
@@ -152,6 +165,7 @@ impl<'a> Verb<'a> {
         spend(self.width + STEP * self.precision.unwrap_or(0))?;
 
         let text = match (self.letter, value) {
+            // `%v` prints strings and numbers plainly. Any other value is JSON, as is `%#v`.
             ('v', Value::String(_)) if !self.has('#') => value.text()?.to_string(),
             ('v', Value::Number(_)) if !self.has('#') => value.number()?.general(None),
             ('v', _) => {
@@ -160,9 +174,11 @@ impl<'a> Verb<'a> {
             }
             ('s', _) => self.truncate(&value.text()?)?,
             ('q', _) => json::encode(&self.truncate(&value.text()?)?.into()),
+            // cty ignores the width of a Boolean.
             ('t', _) => return Ok(value.flag()?.to_string()),
             ('b' | 'd' | 'f' | 'o' | 'x' | 'X', _) => return self.number(&*value.number()?),
             ('e' | 'E' | 'g' | 'G', _) => {
+                // An argument that is no number fails in OpenTofu too, so `try` may catch that.
                 value.number()?;
                 return Err(unsupported("%e or %g"));
             }
@@ -172,6 +188,7 @@ impl<'a> Verb<'a> {
         self.pad(text, if self.has('0') { "0" } else { " " })
     }
 
+    /// Keeps as many grapheme clusters as the precision says. cty ignores a precision of 0.
     fn truncate(&self, text: &str) -> Result<String> {
         Ok(match self.precision {
             None | Some(0) => text.to_owned(),
@@ -192,6 +209,7 @@ impl<'a> Verb<'a> {
         })
     }
 
+    /// Formats `%f` as `big.Float` does, and the integer verbs as `big.Int` does.
     fn number(&self, number: &Number) -> Result<String> {
         let sign = if number.is_negative() {
             "-"
@@ -208,6 +226,7 @@ impl<'a> Verb<'a> {
             _ if !number.is_integer() => {
                 return Err(format!("%{} requires an integer", self.letter).into());
             }
+            // `big.Int` prints nothing at all for this, not even padding.
             _ if number.is_zero() && self.precision == Some(0) => return Ok(String::new()),
             ('b', magnitude) => ("0b", format!("{magnitude:b}")),
             ('o', magnitude) => ("0", format!("{magnitude:o}")),
@@ -217,13 +236,22 @@ impl<'a> Verb<'a> {
         };
 
         let head = [sign, if self.has('#') { prefix } else { "" }].concat();
-        let length = match self.precision {
-            Some(length) if self.letter != 'f' => length,
-            _ if self.has('0') && (self.letter == 'f' || !self.has('-')) => {
-                self.width.saturating_sub(head.len())
-            }
-            _ => 0,
-        };
+        let length = self.minimum_digits(head.len());
         self.pad(format!("{head}{digits:0>length$}"), " ")
+    }
+
+    /// The length to which zeros pad a number's digits, after a sign and prefix of `head_length`.
+    fn minimum_digits(&self, head_length: usize) -> usize {
+        let is_integer = self.letter != 'f';
+        // An integer's precision is its minimum number of digits, and overrides the `0` flag.
+        if is_integer && let Some(precision) = self.precision {
+            return precision;
+        }
+
+        // Given both flags, `big.Int` obeys `-`, but `big.Float` obeys `0`.
+        if !self.has('0') || (is_integer && self.has('-')) {
+            return 0;
+        }
+        self.width.saturating_sub(head_length)
     }
 }

@@ -1,5 +1,15 @@
-//! `yamldecode`. OpenTofu mixes YAML 1.1 and 1.2, so only the syntax is left to a library.
-//! <https://opentofu.org/docs/language/functions/yamldecode/>
+//! `yamldecode`. <https://opentofu.org/docs/language/functions/yamldecode/>
+//!
+//! OpenTofu uses go-cty-yaml, which has a YAML 1.1 parser and its own rules for what a scalar
+//! means. keyhost leaves the syntax to a YAML 1.2 library, and copies those rules in [`scalar`].
+//!
+//! The result may name a state or key, so it must never differ from OpenTofu's. There are thus two
+//! kinds of error. Text that OpenTofu rejects too is [`INVALID`], which `try` and `can` catch. Text
+//! that the two parsers may read differently is [`disputed`], which nothing catches. When in doubt,
+//! use the second. `tests/expressions` compares the results with `tofu console`.
+//!
+//! A *flow* collection is one in brackets or braces. A *plain* scalar has no quotes, and a *block*
+//! scalar follows `|` or `>`.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -15,13 +25,14 @@ use super::arguments::strings;
 use super::encoding::base64_bytes;
 use crate::language::failure::{Failure, Result, unsupported};
 use crate::language::limit::{STEP, Size, spend};
-use crate::language::number::Number;
+use crate::language::number::{Number, out_of_range};
 use crate::language::types::{Fields, Type};
 use crate::language::value::Value;
 
 const INVALID: &str = "the string is not valid YAML";
 
-/// With `is_in_try`, refuses what only some versions of OpenTofu accept.
+/// `is_in_try` says that the call is inside `try` or `can`, where an error becomes another value.
+/// keyhost then also refuses text that OpenTofu, or some version of it, may reject.
 pub(super) fn yamldecode(arguments: &[Value], is_in_try: bool) -> Result<Value> {
     let [text] = strings(arguments)?;
     spend(text.len().saturating_mul(STEP / 4))?;
@@ -31,7 +42,7 @@ pub(super) fn yamldecode(arguments: &[Value], is_in_try: bool) -> Result<Value> 
     if text.contains(['\u{85}', '\u{2028}', '\u{2029}'])
         || text.lines().any(|line| line.starts_with('\u{feff}'))
     {
-        return Err(unusual());
+        return Err(disputed());
     }
     if text.contains(|character: char| character.is_control() && !"\t\r\n".contains(character)) {
         return Err(INVALID.into());
@@ -46,39 +57,37 @@ pub(super) fn yamldecode(arguments: &[Value], is_in_try: bool) -> Result<Value> 
     };
     let result = decoder.document();
 
-    let syntax = String::from_utf8_lossy(&decoder.syntax);
-    if is_disputed(&syntax, is_in_try, !decoder.anchors.is_empty()) {
-        return Err(unusual());
+    // A dispute also replaces an error, because OpenTofu may not have that error.
+    if decoder.has_disputed_syntax() {
+        return Err(disputed());
     }
     result
 }
 
-/// Whether the library and OpenTofu may disagree about the text. If they only disagree that it is
-/// valid, nothing but `try` and `can` turns that into another value.
-fn is_disputed(syntax: &str, is_in_try: bool, has_anchors: bool) -> bool {
-    if is_in_try && (syntax.trim_start().starts_with("...") || syntax.lines().any(has_odd_start)) {
-        return true;
-    }
-    (is_in_try || has_anchors) && syntax.lines().any(has_odd_anchor)
-}
-
-fn has_odd_start(line: &str) -> bool {
+/// Whether a line starts in a way that only one of the parsers may accept: with a tab or `:`, even
+/// after `- ` or `? `, or with the `|` or `>` of a block scalar. `- |` is not disputed.
+fn has_disputed_start(line: &str) -> bool {
     let start = line.trim_start_matches([' ', '-', '?']);
     start.starts_with(['\t', ':']) || line.trim_start().starts_with(['|', '>'])
 }
 
-fn has_odd_anchor(line: &str) -> bool {
-    let is_odd = |character: char| !character.is_ascii_alphanumeric() && !"_-".contains(character);
+/// Whether a line defines an anchor such as `&a.b` or `&a:b`. YAML 1.2 allows those names, but
+/// OpenTofu's parser ends a name at anything other than an ASCII letter, a digit, `_` or `-`.
+fn has_disputed_anchor(line: &str) -> bool {
+    let ends_name =
+        |character: char| !character.is_ascii_alphanumeric() && !"_-".contains(character);
     line.split_whitespace()
         .take_while(|word| !word.starts_with('#'))
         .filter_map(|word| word.trim_start_matches(['[', '{']).strip_prefix('&'))
-        .any(|name| !name.starts_with('&') && name.contains(is_odd))
+        .any(|name| !name.starts_with('&') && name.contains(ends_name))
 }
 
-fn unusual() -> Failure {
+fn disputed() -> Failure {
     unsupported("YAML that is invalid, or that parsers disagree about")
 }
 
+/// Only the listed errors are taken to be errors in OpenTofu too. Add one only after comparing it
+/// with `tofu console`.
 fn syntax_error(error: ScanError) -> Failure {
     match error.kind() {
         ErrorKind::UnclosedFlowCollection { .. }
@@ -90,7 +99,7 @@ fn syntax_error(error: ScanError) -> Failure {
         | ErrorKind::BlockSequenceEntryNotAllowed
         | ErrorKind::InvalidColonPlacement
         | ErrorKind::MappingValueNotAllowed => INVALID.into(),
-        _ => unusual(),
+        _ => disputed(),
     }
 }
 
@@ -102,26 +111,46 @@ struct Anchor {
 
 struct Decoder<'a> {
     text: &'a str,
-    /// The text, with the contents of strings and blocks masked.
+    /// The text, with `x` in place of the contents of scalars, so that the search for disputed
+    /// syntax does not find it inside a string.
     syntax: Vec<u8>,
     parser: Parser<'a, StrInput<'a>>,
+    /// The anchors of complete nodes, by the ID that the library assigns in the order of the text.
     anchors: BTreeMap<usize, Anchor>,
     is_in_try: bool,
 }
 
 impl Decoder<'_> {
     fn document(&mut self) -> Result<Value> {
+        let is_in_flow = false;
         let value = self
-            .node(0, false)?
+            .node(0, is_in_flow)?
             .ok_or("the string has no YAML document")?;
-        match self.node(0, false)? {
+        match self.node(0, is_in_flow)? {
             None => Ok(value),
             Some(_) => Err("the string has more than one YAML document".into()),
         }
     }
 
+    /// Whether the library and OpenTofu may disagree about the text that was decoded.
+    fn has_disputed_syntax(&self) -> bool {
+        let syntax = String::from_utf8_lossy(&self.syntax);
+
+        // The parsers may disagree on whether these forms are valid. That can lead to another
+        // value only inside `try` or `can`.
+        let starts_with_end_marker = syntax.trim_start().starts_with("...");
+        if self.is_in_try && (starts_with_end_marker || syntax.lines().any(has_disputed_start)) {
+            return true;
+        }
+
+        // If the library has found an anchor, its name can also change a valid document's value.
+        let anchors_matter = self.is_in_try || !self.anchors.is_empty();
+        anchors_matter && syntax.lines().any(has_disputed_anchor)
+    }
+
     /// The next value, or `None` at the end of a collection or of the text.
     fn node(&mut self, depth: usize, is_in_flow: bool) -> Result<Option<Value>> {
+        // Refuse deep nesting before it overflows the stack.
         Size { bytes: 0, depth }.check()?;
 
         let (anchor, value) = loop {
@@ -141,11 +170,11 @@ impl Decoder<'_> {
                     return self.alias(*anchor_id, name.unwrap_or_default()).map(Some);
                 }
                 (Event::Scalar { value, style, .. }, tag) => {
-                    let place = span.byte_range().ok_or_else(unusual)?;
-                    let is_one_line = span.start.line() == span.end.line();
-                    if (is_one_line || !matches!(style, ScalarStyle::Plain { .. }))
-                        && !value.trim().is_empty()
-                    {
+                    let place = span.byte_range().ok_or_else(disputed)?;
+                    // The lines of a plain scalar stay visible to `has_disputed_syntax`.
+                    let is_multiline_plain = matches!(style, ScalarStyle::Plain { .. })
+                        && span.start.line() != span.end.line();
+                    if !is_multiline_plain && !value.trim().is_empty() {
                         self.mask(place.clone());
                     }
 
@@ -159,6 +188,7 @@ impl Decoder<'_> {
                     self.mapping(depth + 1, *style == StructureStyle::Flow)?
                 }
                 _ if event.is_node() => return Err("unknown tag".into()),
+                // Other events, such as the start of a document, have no value.
                 _ => continue,
             };
             break (event.anchor_id(), value);
@@ -179,6 +209,8 @@ impl Decoder<'_> {
         }
     }
 
+    /// Records the anchor of a complete node. Any known anchor with a higher ID is inside that
+    /// node.
     fn define(&mut self, anchor: usize, value: Value) {
         for (_, inner) in self.anchors.range_mut(anchor..) {
             inner.is_inner = true;
@@ -193,9 +225,10 @@ impl Decoder<'_> {
     }
 
     fn alias(&self, anchor: usize, name: &str) -> Result<Value> {
-        let Anchor { value, is_inner } = self.anchors.get(&anchor).ok_or_else(unusual)?;
+        let Anchor { value, is_inner } = self.anchors.get(&anchor).ok_or_else(disputed)?;
 
-        // If an enclosing anchor has the same name, OpenTofu takes that one.
+        // In `&a [&a 1]`, a later `*a` is the inner node for the library, but the outer one for
+        // OpenTofu. So an inner anchor's name must be unique.
         if *is_inner {
             spend(self.text.len())?;
             let definitions = self
@@ -205,14 +238,14 @@ impl Decoder<'_> {
                 .filter(|rest| rest.starts_with(char::is_whitespace))
                 .count();
             if definitions > 1 {
-                return Err(unusual());
+                return Err(disputed());
             }
         }
 
         Ok(value.clone())
     }
 
-    /// The text of a scalar, as OpenTofu's parser reads it.
+    /// The text of a scalar as OpenTofu's parser reads it, given the library's `text`.
     fn contents<'a>(
         &self,
         text: &'a str,
@@ -223,50 +256,28 @@ impl Decoder<'_> {
         let written = self.text.get(place.clone()).unwrap_or_default();
         let after = self.text.get(place.end..).unwrap_or_default().trim_start();
 
+        // In YAML 1.1, a key must fit on one line, even in a flow collection.
+        if is_in_flow && written.contains('\n') && after.starts_with(':') {
+            return Err(disputed());
+        }
+
         match style {
-            _ if is_in_flow && written.contains('\n') && after.starts_with(':') => Err(unusual()),
-            // YAML 1.1 has other rules for where these characters start a key or a value.
-            ScalarStyle::Plain { .. }
-                if is_in_flow
-                    && (text.contains('?')
-                        || text.starts_with(':')
-                        || [":,", ":]", ":}", ":[", ":{"]
-                            .iter()
-                            .any(|start| after.starts_with(start))) =>
-            {
-                Err(unusual())
+            ScalarStyle::Plain { .. } if is_in_flow && has_disputed_indicator(text, after) => {
+                Err(disputed())
             }
-            // YAML 1.1 lacks JSON's escapes for a slash and for surrogates.
-            ScalarStyle::DoubleQuoted { .. } => {
-                let escapes = written.replace(r"\\", "").replace(r"\uD", r"\ud");
-                let has_surrogate = escapes.split(r"\ud").skip(1).any(|digits| digits >= "8");
-                if has_surrogate || escapes.contains(r"\/") {
-                    Err(INVALID.into())
-                } else {
-                    Ok(text)
-                }
+            ScalarStyle::DoubleQuoted { .. } if has_json_only_escape(written) => {
+                Err(INVALID.into())
             }
             // OpenTofu may take this tab for indentation.
             ScalarStyle::Literal { .. } | ScalarStyle::Folded { .. }
                 if text.trim_start_matches('\n').starts_with('\t') =>
             {
-                Err(unusual())
+                Err(disputed())
             }
-            // The library adds a line break if the input does not end with one.
             ScalarStyle::Literal { .. } | ScalarStyle::Folded { .. }
                 if place.end == self.text.len() =>
             {
-                match written.rsplit(['\n', '\r']).next() {
-                    None | Some("") => Ok(text),
-                    Some(last) if last.trim().is_empty() => {
-                        if text.trim_end().len() + 1 >= text.len() && !text.trim().is_empty() {
-                            Ok(text)
-                        } else {
-                            Err(unusual())
-                        }
-                    }
-                    Some(_) => Ok(text.strip_suffix('\n').unwrap_or(text)),
-                }
+                final_block_scalar(text, written)
             }
             _ => Ok(text),
         }
@@ -306,6 +317,8 @@ impl Decoder<'_> {
                 continue;
             }
 
+            // `<<` merges an object, or a list of objects. Only some versions of OpenTofu accept
+            // the list.
             spend(value.size().bytes)?;
             let merged = match &value {
                 Value::Sequence(..) if self.is_in_try => {
@@ -323,6 +336,45 @@ impl Decoder<'_> {
     }
 }
 
+/// Whether a plain scalar in a flow collection has a `?` or `:` for which YAML 1.1 has other rules
+/// on where a key or value starts. `after` is the text that follows the scalar.
+fn has_disputed_indicator(text: &str, after: &str) -> bool {
+    text.contains('?')
+        || text.starts_with(':')
+        || [":,", ":]", ":}", ":[", ":{"]
+            .iter()
+            .any(|start| after.starts_with(start))
+}
+
+/// Whether a quoted scalar escapes a slash or a surrogate. YAML 1.1 lacks these escapes of JSON.
+fn has_json_only_escape(written: &str) -> bool {
+    let escapes = written.replace(r"\\", "").replace(r"\uD", r"\ud");
+    // Surrogates run from `\ud800` to `\udfff`, and hexadecimal letters sort after `8`.
+    let has_surrogate = escapes.split(r"\ud").skip(1).any(|digits| digits >= "8");
+    has_surrogate || escapes.contains(r"\/")
+}
+
+/// Corrects the `text` of a block scalar that ends the input. If the input has no final line break,
+/// the library adds one, but OpenTofu does not.
+fn final_block_scalar<'a>(text: &'a str, written: &str) -> Result<&'a str> {
+    let last_line = written.rsplit(['\n', '\r']).next().unwrap_or_default();
+    if last_line.is_empty() {
+        return Ok(text);
+    }
+    if !last_line.trim().is_empty() {
+        return Ok(text.strip_suffix('\n').unwrap_or(text));
+    }
+
+    // The input ends in blanks. A single line break after the contents is then a written one, but
+    // any more whitespace may have been added.
+    let trailing_whitespace = text.len() - text.trim_end().len();
+    if trailing_whitespace > 1 || text.trim().is_empty() {
+        return Err(disputed());
+    }
+    Ok(text)
+}
+
+/// The name of a standard tag, such as `str` for `!!str`.
 fn tag_name(tag: &Tag) -> Result<String> {
     Ok(tag
         .suffix_in_namespace("tag:yaml.org,2002:")
@@ -330,6 +382,7 @@ fn tag_name(tag: &Tag) -> Result<String> {
         .into_owned())
 }
 
+/// The value of a scalar, as in go-cty-yaml's `resolveScalar`. `tag` is empty if there is none.
 fn scalar(text: &str, style: ScalarStyle, tag: &str) -> Result<Value> {
     match tag {
         "str" => return Ok(text.into()),
@@ -361,12 +414,13 @@ fn scalar(text: &str, style: ScalarStyle, tag: &str) -> Result<Value> {
         (Some(value), _) => Ok(value),
         (None, "") => Ok(time().unwrap_or_else(|| text.into())),
         (None, "null") => Ok(Value::NULL),
+        // With these tags, OpenTofu accepts more forms, such as `1_000`, `0b1` and `Inf`.
         (None, "int" | "float")
             if text.contains(|character: char| {
                 character.is_ascii_digit() || "Ii".contains(character)
             }) =>
         {
-            Err(unusual())
+            Err(disputed())
         }
         _ => match time() {
             Some(time) if tag == "timestamp" => Ok(time),
@@ -396,14 +450,10 @@ fn resolve(text: &str) -> Result<Option<Value>> {
         "n" | "N" | "no" | "No" | "NO" | "off" | "Off" | "OFF" | "false" | "False" | "FALSE" => {
             return Ok(Some(false.into()));
         }
-        ".nan" | ".NaN" | ".NAN" => return Err(unusual()),
-        _ if matches!(
-            text.trim_start_matches(['+', '-']),
-            ".inf" | ".Inf" | ".INF"
-        ) =>
-        {
-            Number::parse("inf")
-        }
+        ".nan" | ".NaN" | ".NAN" => return Err(disputed()),
+        _ if is_infinity(text) => return Err(out_of_range()),
+        // Go's number syntax also has `1p3` and `+Inf`, which YAML's lacks. OpenTofu checks for
+        // YAML's syntax first, unless the text starts with a dot.
         _ if !text.starts_with('.') && text.contains(['p', 'P', 'n']) => return Ok(None),
         _ => Number::parse(text),
     };
@@ -414,7 +464,12 @@ fn resolve(text: &str) -> Result<Option<Value>> {
     }
 }
 
-/// A date or time, in the form of RFC 3339.
+fn is_infinity(text: &str) -> bool {
+    let unsigned = text.trim_start_matches(['+', '-']);
+    matches!(unsigned, ".inf" | ".Inf" | ".INF")
+}
+
+/// Rewrites a date or time in the form of RFC 3339, as OpenTofu does. `None` for any other text.
 fn timestamp(text: &str) -> Option<String> {
     static FORM: LazyLock<Option<Regex>> = LazyLock::new(|| {
         let time = r"([Tt]| +)(\d\d?):(\d\d?):(\d\d?)(?:[.,]\d+)?(Z|[+-](\d\d):(\d\d))?";
@@ -426,24 +481,35 @@ fn timestamp(text: &str) -> Option<String> {
     }
     let found = FORM.as_ref()?.captures(text)?;
     let part = |index| found.get(index).map_or("", |group| group.as_str());
-    let [year, month, day, hour, minute, second, hours, minutes] =
-        [1, 2, 3, 5, 6, 7, 9, 10].map(|index| part(index).parse::<usize>().unwrap_or(0));
+    let [
+        year,
+        month,
+        day,
+        hour,
+        minute,
+        second,
+        zone_hours,
+        zone_minutes,
+    ] = [1, 2, 3, 5, 6, 7, 9, 10].map(|index| part(index).parse::<usize>().unwrap_or(0));
 
     let leap = usize::from(year % 4 == 0 && (year % 100 != 0 || year % 400 == 0));
     let days = *[0, 31, 28 + leap, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31].get(month)?;
-    let zone = match hours * 60 + minutes {
+    let zone = match zone_hours * 60 + zone_minutes {
         0 => "Z".to_owned(),
         offset => format!("{}{:02}:{:02}", &part(8)[..1], offset / 60, offset % 60),
     };
 
-    // A zone follows if, and only if, a `T` precedes the time.
-    let is_valid = part(4).trim().is_empty() == part(8).is_empty()
+    // A zone follows if, and only if, a `T` precedes the time. Go's `time.Parse` allows a zone to
+    // have 24 hours or 60 minutes.
+    let has_t = !part(4).trim().is_empty();
+    let has_zone = !part(8).is_empty();
+    let is_valid = has_t == has_zone
         && (1..=days).contains(&day)
         && hour < 24
         && minute < 60
         && second < 60
-        && hours <= 24
-        && minutes <= 60;
+        && zone_hours <= 24
+        && zone_minutes <= 60;
     is_valid
         .then(|| format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}{zone}"))
 }

@@ -1,5 +1,10 @@
 //! Translates Go's regular expressions for `regex_lite`. Each accepts patterns that the other
 //! rejects or reads differently. <https://pkg.go.dev/regexp/syntax>
+//!
+//! The translator reads Go's grammar by recursive descent. It copies the syntax that both dialects
+//! share, and spells out the rest. A pattern that Go certainly rejects is [`INVALID`], which `try`
+//! can catch. One that Go may accept but that has no translation is [`unsupported_pattern`], which
+//! `try` cannot catch.
 
 use crate::language::failure::{Failure, Result, unsupported};
 use crate::language::limit::spend;
@@ -18,17 +23,23 @@ const NAMED_CLASSES: [&str; 14] = [
     "space", "upper", "word", "xdigit",
 ];
 
+/// A translation, with the facts that the caller needs to refuse a search or to estimate its cost.
 #[derive(Default)]
 pub(super) struct Pattern<'a> {
+    /// The part of Go's pattern that has not been read yet.
     rest: &'a str,
+    /// The pattern for `regex_lite`.
     pub(super) text: String,
-    /// About how many states the automaton has.
+    /// About how many states the automaton has. The cost of a search grows with them.
     pub(super) states: usize,
     /// Whether a group is repeated zero times, in which case the library forgets it.
     pub(super) drops_group: bool,
+    /// Whether a group mentions the flag `i`. The library folds only ASCII letters, so the caller
+    /// refuses this together with `has_non_ascii`.
     pub(super) ignores_case: bool,
-    pub(super) has_other_letters: bool,
-    /// Whether anything follows a repetition.
+    pub(super) has_non_ascii: bool,
+    /// Whether a search may read far past the end of the match that it returns. For example,
+    /// `a*b|a` reads a whole run of `a` to match just one. Finding all matches is then quadratic.
     pub(super) looks_ahead: bool,
 }
 
@@ -39,7 +50,7 @@ enum Item {
     Class(String),
 }
 
-pub(super) fn unusual() -> Failure {
+pub(super) fn unsupported_pattern() -> Failure {
     unsupported("this form of regular expression")
 }
 
@@ -51,6 +62,7 @@ pub(super) fn translate(pattern: &str) -> Result<Pattern<'_>> {
     };
 
     pattern.sequence(0)?;
+    // Only a `)` without a group can be left.
     if !pattern.rest.is_empty() {
         return Err(INVALID.into());
     }
@@ -58,10 +70,12 @@ pub(super) fn translate(pattern: &str) -> Result<Pattern<'_>> {
 }
 
 impl<'a> Pattern<'a> {
-    /// Reads up to `)` or the end. Returns the largest product of nested counts.
+    /// Reads up to `)` or the end. Returns the largest product of nested counts, such as 6 for
+    /// `(a{2}){3}`.
     fn sequence(&mut self, depth: usize) -> Result<usize> {
         let mut largest = 1;
         while !self.rest.is_empty() && !self.rest.starts_with(')') {
+            // There is nothing to repeat here, as in `*a` or `a**`.
             if self.repetition()?.is_some() {
                 return Err(INVALID.into());
             }
@@ -81,15 +95,23 @@ impl<'a> Pattern<'a> {
             };
 
             if let Some(count) = self.repetition()? {
-                self.drops_group |=
-                    is_group && count == 0 && self.text.trim_end_matches('?').ends_with("0}");
+                // `{0,}` has the count 0 too, but has no upper bound.
+                let is_never_matched =
+                    count == 0 && self.text.trim_end_matches('?').ends_with("0}");
+                self.drops_group |= is_group && is_never_matched;
+                // After a long repetition, the rest of the pattern may fail. So may the rest of a
+                // group's next round.
                 self.looks_ahead |= is_group || !self.rest.is_empty();
-                self.states = before + (self.states - before + 1) * count.max(1);
+
+                // The automaton has a copy of the repeated part, and a branch, for each count.
+                let states_per_copy = self.states - before + 1;
+                self.states = before + states_per_copy * count.max(1);
                 product *= count.max(1);
             }
 
+            // Go may still accept this, because it ignores the counts inside a part with `{0}`.
             if product > MAXIMUM_COUNT {
-                return Err(unusual());
+                return Err(unsupported_pattern());
             }
             largest = largest.max(product);
         }
@@ -97,24 +119,27 @@ impl<'a> Pattern<'a> {
         Ok(largest)
     }
 
+    /// Reads a group after its `(`. Returns the same product as [`Self::sequence`].
     fn group(&mut self, depth: usize) -> Result<usize> {
         if depth > MAXIMUM_DEPTH {
-            return Err(unusual());
+            return Err(unsupported_pattern());
         }
 
         if self.copy("?P<") || self.copy("?<") {
-            let name = self.span(|character| character.is_ascii_alphanumeric() || character == '_');
+            let name =
+                self.peek_while(|character| character.is_ascii_alphanumeric() || character == '_');
             if name.is_empty() || !self.copy(&format!("{name}>")) {
                 return Err(INVALID.into());
             }
         } else if self.copy("?") {
-            let flags = self.span(|character| "imsU-".contains(character));
+            let flags = self.peek_while(|character| "imsU-".contains(character));
             self.ignores_case |= flags.contains('i');
             self.copy(flags);
 
+            // `(?i)` only sets flags, and has no contents.
             if self.copy(")") {
                 return match self.repetition()? {
-                    Some(_) => Err(unusual()),
+                    Some(_) => Err(unsupported_pattern()),
                     None => Ok(1),
                 };
             }
@@ -130,7 +155,7 @@ impl<'a> Pattern<'a> {
         Ok(product)
     }
 
-    /// Reads a repetition, and returns its count. A brace that starts none is a literal.
+    /// Reads a repetition, and returns its count, which is 1 for `*`, `+` and `?`.
     fn repetition(&mut self) -> Result<Option<usize>> {
         let count = if self.copy("*") || self.copy("+") || self.copy("?") {
             Some(1)
@@ -144,7 +169,8 @@ impl<'a> Pattern<'a> {
         Ok(count)
     }
 
-    /// Reads `{n}`, `{n,}` or `{n,m}`, and returns the last number.
+    /// Reads `{n}`, `{n,}` or `{n,m}`, and returns the last number. Go takes any other brace for a
+    /// literal, as in `{,2}` or `{01}`.
     fn bounds(&mut self) -> Result<Option<usize>> {
         let Some(rest) = self.rest.strip_prefix('{') else {
             return Ok(None);
@@ -191,6 +217,7 @@ impl<'a> Pattern<'a> {
         Ok(())
     }
 
+    /// Reads a character class after its `[`.
     fn class(&mut self) -> Result<()> {
         self.copy("^");
 
@@ -204,6 +231,7 @@ impl<'a> Pattern<'a> {
 
     fn class_member(&mut self) -> Result<()> {
         if let Some(rest) = self.rest.strip_prefix("[:") {
+            // Each `[:` may search the whole rest of the pattern, which is quadratic work.
             spend(rest.len())?;
             if let Some((name, _)) = rest.split_once(":]") {
                 if !NAMED_CLASSES.contains(&name.strip_prefix('^').unwrap_or(name)) {
@@ -218,6 +246,7 @@ impl<'a> Pattern<'a> {
             Item::Class(class) => self.text += &class,
             Item::Character(first) => {
                 self.literal(first);
+                // A `-` starts a range, unless it ends the class.
                 if !self.rest.starts_with("-]") && self.copy("-") {
                     match self.item()? {
                         Item::Character(last) if last >= first => self.literal(last),
@@ -256,23 +285,22 @@ impl<'a> Pattern<'a> {
                     .ok_or(INVALID)?;
                 self.rest = rest;
                 char::from_u32(u32::from_str_radix(digits, 16).map_err(|_| INVALID)?)
-                    .ok_or_else(unusual)?
+                    .ok_or_else(unsupported_pattern)?
             }
-            '1'..='7'
-                if !self
-                    .rest
-                    .starts_with(|character: char| character.is_digit(8)) =>
-            {
+            // A single digit would be a back-reference, which Go rejects.
+            '1'..='7' if !self.rest.starts_with(|next: char| next.is_digit(8)) => {
                 return Err(INVALID.into());
             }
-            '0'..='7' | 'p' | 'P' | 'Q' => return Err(unusual()),
+            // Go has octal escapes, Unicode classes and `\Q…\E`, which are not translated.
+            '0'..='7' | 'p' | 'P' | 'Q' => return Err(unsupported_pattern()),
             other if other.is_ascii() && !other.is_ascii_alphanumeric() => other,
             _ => return Err(INVALID.into()),
         }))
     }
 
+    /// Writes a character so that it cannot have a special meaning.
     fn literal(&mut self, character: char) {
-        self.has_other_letters |= !character.is_ascii();
+        self.has_non_ascii |= !character.is_ascii();
         // With `(?i)`, the library rejects an escaped letter in a range.
         if character.is_ascii_alphabetic() {
             self.text.push(character);
@@ -281,7 +309,7 @@ impl<'a> Pattern<'a> {
         }
     }
 
-    fn span(&self, is_part: fn(char) -> bool) -> &'a str {
+    fn peek_while(&self, is_part: fn(char) -> bool) -> &'a str {
         self.rest
             .split(|character| !is_part(character))
             .next()
