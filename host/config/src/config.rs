@@ -5,6 +5,10 @@
 
 mod attributes;
 mod dependencies;
+mod review;
+mod secrets;
+mod tokens;
+mod variables;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -115,7 +119,7 @@ impl Config {
                 return None;
             }
 
-            let value = serde_json::to_value(variable.value.as_ref()?.plain(false)).ok()?;
+            let value = serde_json::to_value(variable.value.as_ref()?.plain_exact()).ok()?;
             Some((name.to_owned(), value))
         });
         let inputs = Inputs {

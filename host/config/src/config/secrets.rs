@@ -1,0 +1,236 @@
+//! Reads the secrets of a configuration's variables, and finds those that its keys depend on.
+//!
+//! A variable may have a *source*: a `command` or `file` that yields a secret. Two problems follow:
+//!
+//! - A command may prompt, or fail for a user who lacks that secret. So when keyhost reads ahead,
+//!   or for another process, it selects only the sources that are needed.
+//! - A mistyped or unstable secret gives a key that nobody can derive again. So keyhost lists the
+//!   secrets behind its keys, and *confirms* them by reading their sources a second time.
+
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::path::Path;
+
+use keyhost_policy::kind::PluginKind;
+use keyhost_secrets::secret::Secret;
+use serde_json::{Map, Value};
+
+use super::Config;
+use crate::blocks::target::TargetName;
+use crate::language::evaluate::OtherValue;
+use crate::load::secret_source::{KeySecret, SecretSource};
+use crate::parse::document::Block;
+use crate::parse::reference::Address;
+use crate::source::ConfigError;
+
+impl Config {
+    /// Resolves the variables, including those with a `command` or `file`, so that another process
+    /// can use them as [`Inputs::read`](crate::inputs::Inputs::read).
+    ///
+    /// A source is skipped if its variable is used only by key providers that serve only as members
+    /// of a team key. Such a secret may belong to another member, so this user need not have it.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if a variable's `command` or `file` fails.
+    pub fn read_variables(&self) -> Result<Map<String, Value>, ConfigError> {
+        let skipped = self.member_only_variables();
+        self.read_selected(|name| !skipped.contains(name))
+    }
+
+    /// Reads the same sources as [`Config::read_variables`], while they can still prompt.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if the key of a state or plan needs a source that fails. Any other failure is
+    /// reported when its variable is used.
+    #[doc(hidden)]
+    pub fn read_ahead(&self) -> Result<(), ConfigError> {
+        let providers: Vec<_> = [TargetName::State, TargetName::Plan]
+            .iter()
+            .flat_map(|name| self.providers_of(name).unwrap_or_default())
+            .collect();
+        self.read_behind(&providers)?;
+
+        let skipped = self.member_only_variables();
+        for name in self.scope.variable_names() {
+            if self.scope.source(name).is_some() && !skipped.contains(name) {
+                let _ = self.read_selected(|other| other == name);
+            }
+        }
+        Ok(())
+    }
+
+    /// Like [`Config::read_variables`], but reads only what these ephemeral resources need.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if such a `command` or `file` fails.
+    #[doc(hidden)]
+    pub fn read_variables_for(
+        &self,
+        resources: &[Address],
+    ) -> Result<Map<String, Value>, ConfigError> {
+        // The store is keyhost's encrypted file or database. A resource uses it through the
+        // `storage` grant, or for the metadata of its key providers. `providers_behind` includes
+        // the resource itself.
+        let uses_store = |resource: &Address| {
+            let has_key_provider = self.providers_behind(resource).len() > 1;
+            has_key_provider
+                || self
+                    .component(resource)
+                    .is_ok_and(|component| component.grants.storage)
+        };
+
+        if !self.has_target(&TargetName::Storage) || !resources.iter().any(uses_store) {
+            return self.read_behind(resources);
+        }
+        if let Some(error) = self.storage_error() {
+            return Err(error.clone());
+        }
+
+        let mut values = self.read_for_store(resources)?;
+        // If `TF_ENCRYPTION` replaced a setting, the store first tries the configuration without
+        // it, so that one's secrets are needed too. If they fail, it uses the settings of
+        // `TF_ENCRYPTION`, so their errors do not count here.
+        if let Some(files) = self.without_override() {
+            values.extend(files.read_for_store(&[]).unwrap_or_default());
+        }
+        Ok(values)
+    }
+
+    /// Reads the variables of the store's keys, and those of `resources`.
+    fn read_for_store(&self, resources: &[Address]) -> Result<Map<String, Value>, ConfigError> {
+        self.read_behind(&[resources, &self.providers_of(&TargetName::Storage)?].concat())
+    }
+
+    /// Reads the variables of these blocks, and of the key providers behind them.
+    fn read_behind(&self, users: &[Address]) -> Result<Map<String, Value>, ConfigError> {
+        let needed: BTreeSet<_> = users
+            .iter()
+            .flat_map(|user| self.providers_behind(user))
+            .flat_map(|address| self.variables_of(&address, |_| true))
+            .collect();
+        self.read_selected(|name| needed.contains(name))
+    }
+
+    /// Reads the sources of the selected variables, and returns all values that are known then.
+    fn read_selected(
+        &self,
+        is_selected: impl Fn(&str) -> bool,
+    ) -> Result<Map<String, Value>, ConfigError> {
+        Ok(self
+            .evaluator()
+            .variables(is_selected)?
+            .into_iter()
+            .filter_map(|(name, value)| Some((name, serde_json::to_value(&value).ok()?)))
+            .collect())
+    }
+
+    /// The secrets that a component key provider or a method gets from variables with a `command`
+    /// or `file`, sorted by variable name. Includes only secrets that were already read or that an
+    /// input overrode.
+    ///
+    /// Other providers' secrets, such as a cloud login, are credentials and not inputs of a key.
+    /// They may differ each time that they are read, so a second read cannot confirm them.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if the variables cannot be evaluated.
+    pub fn key_secrets(&self) -> Result<Vec<KeySecret>, ConfigError> {
+        let mut secrets =
+            self.key_secrets_of(|address| self.components.contains_key(address.kind()))?;
+        secrets.extend(self.method_secrets()?);
+
+        secrets.sort_by(|one, other| one.variable.cmp(&other.variable));
+        secrets.dedup_by(|one, other| one.variable == other.variable);
+        Ok(secrets)
+    }
+
+    /// Like [`Config::key_secrets`], for the selected key providers only.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if the variables cannot be evaluated.
+    pub fn key_secrets_of(
+        &self,
+        is_selected: impl Fn(&Address) -> bool,
+    ) -> Result<Vec<KeySecret>, ConfigError> {
+        let mut secrets = self.evaluator().read_secrets()?;
+        secrets.retain(|secret| {
+            self.blocks.iter().any(|(address, provider)| {
+                address.plugin() == PluginKind::KeyProvider
+                    && self.block_uses(&provider.block, secret)
+                    && is_selected(address)
+            })
+        });
+        Ok(secrets)
+    }
+
+    /// Like [`Config::key_secrets`], for the secrets that methods use directly.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if the variables cannot be evaluated.
+    pub fn method_secrets(&self) -> Result<Vec<KeySecret>, ConfigError> {
+        let mut secrets = self.evaluator().read_secrets()?;
+        secrets.retain(|secret| {
+            self.encryption
+                .values()
+                .any(|(block, _)| block.name == "method" && self.block_uses(block, secret))
+        });
+        Ok(secrets)
+    }
+
+    fn block_uses(&self, block: &Block, secret: &KeySecret) -> bool {
+        block.body.attributes.iter().any(|attribute| {
+            self.evaluator()
+                .has_variable(&attribute.value, &secret.variable)
+        })
+    }
+
+    /// Reads a secret from its source again, and compares the values. If the secret was overridden,
+    /// an unreadable source is not an error.
+    ///
+    /// # Errors
+    /// [`ConfigError`] at the variable if the source fails or returns a different value.
+    pub fn confirm(&self, secret: &KeySecret) -> Result<(), ConfigError> {
+        match self.read_again(secret)? {
+            Some(other) => Err(other.error),
+            None => Ok(()),
+        }
+    }
+
+    /// Like [`Config::confirm`], but returns a value that differs, so that the caller can judge it.
+    #[doc(hidden)]
+    pub fn read_again(&self, secret: &KeySecret) -> Result<Option<OtherValue>, ConfigError> {
+        self.evaluator().read_again(secret)
+    }
+
+    /// Reads the variable's `command` or `file`, and returns whether it yields this secret. `None`
+    /// if the variable has no such source or it cannot be read.
+    #[doc(hidden)]
+    pub fn matches_source(&self, secret: &KeySecret) -> Option<bool> {
+        let text = Secret::from(self.scope.source(&secret.variable)?.read().ok()?);
+        Some(text == secret.value)
+    }
+
+    /// The files from which variables read their secrets.
+    pub fn secret_files(&self) -> impl Iterator<Item = &Path> {
+        self.scope.secret_files()
+    }
+
+    /// Identifies a variable's `command` or `file`. If the result is equal for two configurations,
+    /// they are assumed to read the same secret.
+    #[doc(hidden)]
+    pub fn variable_source(&self, variable: &str) -> Option<Vec<OsString>> {
+        self.scope.source(variable).map(SecretSource::identity)
+    }
+
+    /// Whether any variable has a `command`, which may prompt.
+    #[doc(hidden)]
+    pub fn has_secret_command(&self) -> bool {
+        self.scope.has_command()
+    }
+
+    /// Whether evaluating a block runs a variable's `command`, which may prompt.
+    #[doc(hidden)]
+    pub fn runs_command(&self, address: &Address) -> bool {
+        self.attributes(address)
+            .any(|attribute| self.evaluator().runs_command(&attribute.value))
+    }
+}
