@@ -1,5 +1,16 @@
-//! Parses HCL's native syntax. Each attribute that the layout names is parsed on its own, and the
-//! rest is only scanned.
+//! Parses HCL's native syntax.
+//!
+//! The `hcl_edit` parser refuses some expressions that OpenTofu accepts, such as `1e400`. One of
+//! those in a resource must not make a whole module unreadable. So the [`scanner`] first finds a
+//! file's blocks and attributes, and each attribute is then parsed on its own, unless the file's
+//! [`Layout`] (its schema) skips it.
+//!
+//! Three more differences from OpenTofu are handled here:
+//!
+//! - The parser refuses an object with a repeated key. [`parse_with_repeated_keys`] hides those.
+//! - It ends a heredoc at any line that starts with the marker. [`mask_false_terminators`] hides
+//!   such lines, and [`Heredocs`] restores the text afterwards.
+//! - It can take exponential time on invalid input, so every call goes through [`timeout`].
 
 use hcl_edit::visit_mut::VisitMut;
 use hcl_edit::{Span as _, structure};
@@ -23,20 +34,23 @@ pub(crate) fn parse(source: &Source, layout: &Layout) -> Result<Body, ConfigErro
     if let Some(scanned) = scanner::scan(source.text().as_bytes())
         && let Ok(plain) = str::from_utf8(&scanned.plain)
     {
-        let file = File {
+        let file = ScannedFile {
             source,
             plain,
-            is_lazy: layout.is_opentofus(),
+            is_for_opentofu: layout.is_opentofus(),
         };
         return file.body(&scanned.items, layout);
     }
 
-    // The full parser says what is wrong.
+    // The scanner cannot say what is wrong, but the parser can. If the parser accepts the file
+    // after all, its result is used.
     parse_whole(source, layout)
 }
 
 /// Parses an expression that is not in a file, such as the value of a variable.
 pub(crate) fn expression(text: &str) -> Result<hcl_edit::expr::Expression, timeout::ParseError> {
+    // As an attribute, the text gets the same repairs as a file's. The parentheses allow line
+    // breaks, and the last break ends a comment or heredoc.
     let source = Source::secret(String::new(), format!("a = ({text}\n)"));
     let parsed = parse(&source, Layout::unknown())
         .ok()
@@ -46,6 +60,8 @@ pub(crate) fn expression(text: &str) -> Result<hcl_edit::expr::Expression, timeo
 
     match parsed {
         Some(parsed @ hcl_edit::expr::Expression::Parenthesis(_)) => Ok(parsed),
+        // The text is invalid, or escaped from the parentheses, as `1) + (2` does. Parsing it alone
+        // gives an error with a position in the original text.
         _ => timeout::parse(text),
     }
 }
@@ -59,61 +75,70 @@ pub(crate) fn structure(text: &str) -> Option<structure::Body> {
     timeout::parse(&mask_false_terminators(plain.unwrap_or(text))).ok()
 }
 
-struct File<'a> {
+struct ScannedFile<'a> {
     source: &'a Source,
-    /// As [`scanner::Scanned::plain`].
+    /// The text, with spaces in place of comments and of line breaks that have no meaning. Its
+    /// offsets are those of `source`.
     plain: &'a str,
-    /// Whether a syntax error may wait until its attribute is needed.
-    is_lazy: bool,
+    /// Whether the file is written for OpenTofu, and so may use syntax that the parser lacks.
+    is_for_opentofu: bool,
 }
 
 /// A syntax error, with its offset in the file.
-struct Problem {
+struct SyntaxError {
     at: usize,
     message: Message,
 }
 
-impl File<'_> {
+impl ScannedFile<'_> {
     fn body(&self, items: &[Item], layout: &Layout) -> Result<Body, ConfigError> {
         let mut body = Body::default();
         for item in items {
             let name = self.plain.get(item.name.clone()).unwrap_or_default();
-            let inner = match item.body {
+            let block_layout = match item.body {
                 Some(_) => layout.block(name),
                 None => None,
             };
-            if inner.is_none() && layout.skips(name) {
+            if block_layout.is_none() && layout.skips(name) {
                 continue;
             }
 
             let span = self.span(item.name.start, item.end);
             let Some(items) = &item.body else {
+                // keyhost may never need some attributes, such as a module's local values. Their
+                // syntax errors wait until they are evaluated.
+                let error_can_wait = || self.is_for_opentofu && layout.is_lazy(name);
                 let value = match self.value(item) {
                     Ok(value) => value,
-                    Err(Problem { at, message }) if self.is_lazy && layout.is_lazy(name) => {
+                    Err(SyntaxError { at, message }) if error_can_wait() => {
                         unreadable::placeholder(self.span(at, item.end), &message)
                     }
-                    Err(problem) => return Err(self.error(problem)),
+                    Err(error) => return Err(self.error(error)),
                 };
                 let name = name.to_owned();
                 body.attributes.push(Attribute { name, span, value });
                 continue;
             };
 
+            // An unexpected block is kept, so that `Layout::check` can report it.
             body.blocks.push(Block {
                 name: name.to_owned(),
-                labels: self.labels(item).map_err(|problem| self.error(problem))?,
+                labels: self.labels(item).map_err(|error| self.error(error))?,
                 span: self.span(item.name.start, item.name.end),
-                body: self.body(items, inner.map_or(Layout::unknown(), |block| block.body))?,
+                body: self.body(
+                    items,
+                    block_layout.map_or(Layout::unknown(), |block| block.body),
+                )?,
             });
         }
 
         Ok(body)
     }
 
-    fn labels(&self, block: &Item) -> Result<Vec<String>, Problem> {
+    fn labels(&self, block: &Item) -> Result<Vec<String>, SyntaxError> {
+        // A block's item ends at its opening brace, so closing that gives an empty block.
         let parsed = timeout::parse::<structure::Body>(&self.text(block, "}"))
-            .map_err(|error| problem(block, error.offset, &error.message))?;
+            .map_err(|error| syntax_error(block, error.offset, &error.message))?;
         Ok(parsed
             .blocks()
             .flat_map(|block| &block.labels)
@@ -121,14 +146,14 @@ impl File<'_> {
             .collect())
     }
 
-    fn value(&self, attribute: &Item) -> Result<Expression, Problem> {
+    fn value(&self, attribute: &Item) -> Result<Expression, SyntaxError> {
         let mut text = self.text(attribute, "\n");
         let parsed = parse_with_repeated_keys(attribute, &mut text)?;
 
         let is_single = parsed.len() == 1;
         let mut expression = match parsed.into_attributes().next() {
             Some(only) if is_single => only.value,
-            _ => return Err(problem(attribute, 0, "expected one argument")),
+            _ => return Err(syntax_error(attribute, 0, "expected one argument")),
         };
 
         let start = attribute.name.start + expression.span().unwrap_or_default().start;
@@ -145,18 +170,20 @@ impl File<'_> {
         [text.unwrap_or_default(), ending].concat().into()
     }
 
+    /// Converts offsets in this file to a [`Span`], which is unique among a configuration's files.
     fn span(&self, start: usize, end: usize) -> Span {
         self.source.start + start..self.source.start + end
     }
 
-    fn error(&self, Problem { at, message }: Problem) -> ConfigError {
+    fn error(&self, SyntaxError { at, message }: SyntaxError) -> ConfigError {
         self.source.explain_at(&self.span(at, at), message)
     }
 }
 
-fn problem(item: &Item, offset: usize, message: impl Explain) -> Problem {
+/// An error at `offset` from the start of the item.
+fn syntax_error(item: &Item, offset: usize, message: impl Explain) -> SyntaxError {
     let at = item.end.min(item.name.start + offset);
-    Problem {
+    SyntaxError {
         at,
         message: message!("invalid HCL: ", then = message),
     }
@@ -168,7 +195,7 @@ fn problem(item: &Item, offset: usize, message: impl Explain) -> Problem {
 fn parse_with_repeated_keys(
     attribute: &Item,
     text: &mut String,
-) -> Result<structure::Body, Problem> {
+) -> Result<structure::Body, SyntaxError> {
     let mut repeats = 0;
     loop {
         let error = match timeout::parse(&mask_false_terminators(text)) {
@@ -187,12 +214,14 @@ fn parse_with_repeated_keys(
 
         // After a replacement, offsets no longer match the file.
         let offset = if repeats == 0 { error.offset } else { 0 };
-        return Err(problem(attribute, offset, &error.message));
+        return Err(syntax_error(attribute, offset, &error.message));
     }
 }
 
 /// The length of the object key that `text` starts with, and the same key in more parentheses.
 /// `None` unless the key is a name or a string without escapes and templates.
+///
+/// `a` becomes `("a")`. If the object has that key too, the next round makes it `(("a"))`.
 fn parenthesized_key(text: &str) -> Option<(usize, String)> {
     let inner = text.trim_start_matches('(');
     let depth = text.len() - inner.len();
@@ -203,6 +232,7 @@ fn parenthesized_key(text: &str) -> Option<(usize, String)> {
             if content.contains(['\\', '{']) {
                 return None;
             }
+            // Add the two quotes, and `depth` parentheses on each side.
             let key = text.get(..content.len() + 2 * (depth + 1))?;
             (key.len(), format!("({key})"))
         }
@@ -217,11 +247,12 @@ fn parenthesized_key(text: &str) -> Option<(usize, String)> {
         None => return None,
     };
 
+    // The key must end here, and not be the start of a longer expression.
     let is_whole = text[length..].trim_start().starts_with(['=', ':']);
     is_whole.then_some((length, key))
 }
 
-/// Parses a whole file at once.
+/// Parses a whole file at once. Any syntax error or repeated key is an error.
 pub(super) fn parse_whole(source: &Source, layout: &Layout) -> Result<Body, ConfigError> {
     let body = timeout::parse::<structure::Body>(&mask_false_terminators(source.text())).map_err(
         |error| {
@@ -232,6 +263,7 @@ pub(super) fn parse_whole(source: &Source, layout: &Layout) -> Result<Body, Conf
     lower(source, &body, layout)
 }
 
+/// Converts the parser's tree to a [`Body`], without the parts that the layout skips.
 fn lower(source: &Source, body: &structure::Body, layout: &Layout) -> Result<Body, ConfigError> {
     let mut lowered = Body::default();
     for structure in body {
