@@ -1,4 +1,11 @@
-//! Reads a Terragrunt file's dependencies and encryption without evaluating it.
+//! Answers two questions about Terragrunt's files without evaluating them: how many dependencies a
+//! file declares, and whether Terragrunt encrypts a unit's state. A *unit* is a directory with a
+//! `terragrunt.hcl` and its own state.
+//!
+//! Units that depend on each other share download directories, so keyhost must not run them at the
+//! same time. It gets the dependencies from `terragrunt find`, which silently omits some. keyhost
+//! therefore trusts that list only if it is at least as long as the count from this module. A unit
+//! whose count is unknown runs alone.
 
 use std::iter;
 use std::path::{Path, PathBuf};
@@ -15,6 +22,9 @@ use crate::source::Source;
 const UNIT_FILE: &str = "terragrunt.hcl";
 
 const READ_CONFIG: &str = "read_terragrunt_config";
+
+/// The address of the method that Terragrunt generates from `remote_state.encryption`.
+const GENERATED_METHOD: &str = "method.aes_gcm.default";
 
 /// The functions for paths whose result does not depend on the environment.
 const FIXED_FUNCTIONS: [&str; 11] = [
@@ -34,15 +44,18 @@ const FIXED_FUNCTIONS: [&str; 11] = [
 /// Counts the `dependency` blocks and the paths of `dependencies` blocks, in a file of any format
 /// that a unit reads.
 ///
-/// Returns `None` if `terragrunt find` may not see what a run of the unit depends on. It does not
-/// look at files that are read outside `locals`, and it lacks the environment that a wrapper sets
-/// for each unit.
+/// Returns `None` if the count is unknown, or if a run of the unit may have other dependencies than
+/// `terragrunt find` reports. That command misses files that are read outside `locals`, and lacks
+/// the environment that a wrapper script sets for each unit.
 pub fn count_dependencies(path: &Path) -> Option<usize> {
     count_in(&read(path).ok()?)
 }
 
 /// The method that Terragrunt generates for the unit in the absolute `directory`, if `remote_state`
 /// has `encryption` there, or in a parent directory's file that the unit includes by name.
+///
+/// This is a best effort, for suggesting `keyhost rekey --migrate-from`. It reads only the first
+/// `remote_state` block, and misses an include whose path needs evaluating.
 pub fn encryption_method(directory: &Path) -> Option<&'static str> {
     let parse = |path: &Path| native::parse(&read(path).ok()?, Layout::unknown()).ok();
     let unit = parse(&directory.join(UNIT_FILE))?;
@@ -59,13 +72,14 @@ pub fn encryption_method(directory: &Path) -> Option<&'static str> {
     remote_state
         .body
         .attribute("encryption")
-        .map(|_| "method.aes_gcm.default")
+        .map(|_| GENERATED_METHOD)
 }
 
 /// Resolves a path that is a literal or a call of `find_in_parent_folders`.
 fn included_file(directory: &Path, path: &Expression) -> Option<PathBuf> {
     match path {
         Expression::FuncCall(call) if call.name.name.as_str() == "find_in_parent_folders" => {
+            // Without an argument, the function looks for `terragrunt.hcl`.
             let name = call
                 .args
                 .get(0)
@@ -82,73 +96,87 @@ fn included_file(directory: &Path, path: &Expression) -> Option<PathBuf> {
 
 fn count_in(source: &Source) -> Option<usize> {
     let Ok(body) = native::parse(source, Layout::unknown()) else {
+        // A unit also reads JSON and YAML. Such a file can have dependencies only if it names them.
         let may_have_any = ["dependency", "dependencies", READ_CONFIG]
             .iter()
             .any(|word| source.text().contains(word));
         return if may_have_any { None } else { Some(0) };
     };
 
-    let mut search = Search::default();
-    for attribute in &body.attributes {
-        search.visit_expr(&attribute.value.expression);
-    }
-    for Block { name, body, .. } in &body.blocks {
-        search.is_in_locals = name == "locals";
-        for expression in body.expressions() {
-            search.visit_expr(expression);
-        }
-
-        for attribute in &body.attributes {
-            if let ("dependency", "config_path" | "enabled") | ("include", "path") =
-                (name.as_str(), attribute.name.as_str())
-            {
-                search.is_hidden |= Varies::of(&attribute.value.expression);
-            }
-        }
-    }
-    if search.is_hidden {
+    if has_unlisted_read(&body) || body.blocks.iter().any(has_varying_target) {
         return None;
     }
 
-    let paths = body
-        .blocks("dependencies")
-        .filter_map(|block| block.body.attribute("paths"))
-        .map(|paths| Some(paths.value.expression.as_array()?.len()))
-        .sum::<Option<usize>>()?;
-    Some(paths + body.blocks("dependency").count())
+    let mut count = body.blocks("dependency").count();
+    for block in body.blocks("dependencies") {
+        if let Some(paths) = block.body.attribute("paths") {
+            // Only a list in brackets has a known length. Its elements are not examined.
+            count += paths.value.expression.as_array()?.len();
+        }
+    }
+    Some(count)
 }
 
-/// Looks for a configuration that is read unnoticed.
+/// Whether the environment may decide which unit or file a `dependency` or `include` block adds.
+fn has_varying_target(block: &Block) -> bool {
+    let deciding: &[&str] = match block.name.as_str() {
+        "dependency" => &["config_path", "enabled"],
+        "include" => &["path"],
+        _ => return false,
+    };
+    block.body.attributes.iter().any(|attribute| {
+        deciding.contains(&attribute.name.as_str()) && may_vary(&attribute.value.expression)
+    })
+}
+
+/// Whether the file may read a configuration that `terragrunt find` does not list, and whose
+/// dependencies are therefore never counted.
+fn has_unlisted_read(body: &Body) -> bool {
+    let mut search = UnlistedReadSearch::default();
+    for attribute in &body.attributes {
+        search.visit_expr(&attribute.value.expression);
+    }
+    for block in &body.blocks {
+        search.is_in_locals = block.name == "locals";
+        for expression in block.body.expressions() {
+            search.visit_expr(expression);
+        }
+    }
+    search.is_found
+}
+
+/// Looks for a `read_terragrunt_config` that is outside `locals`, or whose path may vary.
 #[derive(Default)]
-struct Search {
+struct UnlistedReadSearch {
     is_in_locals: bool,
-    is_hidden: bool,
+    is_found: bool,
 }
 
-impl Visit for Search {
+impl Visit for UnlistedReadSearch {
     fn visit_func_call(&mut self, node: &FuncCall) {
         if node.name.name.as_str() == READ_CONFIG {
-            self.is_hidden |= !self.is_in_locals || node.args.get(0).is_none_or(Varies::of);
+            self.is_found |= !self.is_in_locals || node.args.get(0).is_none_or(may_vary);
         }
         visit::visit_func_call(self, node);
     }
 }
 
-/// Whether an expression may depend on the environment.
-struct Varies(bool);
-
-impl Varies {
-    fn of(expression: &Expression) -> bool {
-        let mut varies = Self(false);
-        varies.visit_expr(expression);
-        varies.0
-    }
+/// Whether an expression may depend on the environment. Names such as `local.a` are not followed,
+/// so they count too.
+fn may_vary(expression: &Expression) -> bool {
+    let mut search = VariationSearch { is_found: false };
+    search.visit_expr(expression);
+    search.is_found
 }
 
-impl Visit for Varies {
+struct VariationSearch {
+    is_found: bool,
+}
+
+impl Visit for VariationSearch {
     fn visit_expr(&mut self, node: &Expression) {
-        self.0 |= match node {
-            // A stack writes its `values` as literals.
+        self.is_found |= match node {
+            // A Terragrunt stack writes each unit's `values` to a file, as literals.
             Expression::Variable(name) => name.as_str() != "values",
             Expression::FuncCall(call) => !FIXED_FUNCTIONS.contains(&call.name.name.as_str()),
             _ => false,
