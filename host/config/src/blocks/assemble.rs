@@ -65,8 +65,9 @@ pub(crate) fn module(sources: &mut Sources, files: &ModuleFiles) -> Result<Body,
     Ok(base)
 }
 
-/// Merges `TF_ENCRYPTION` over `base`. Returns the settings that the variable replaced in the
-/// keyhost configuration file, such as `state.method`. Those of a module file do not count.
+/// Merges `TF_ENCRYPTION` over `base`, unless it makes `tofu` request its keys from keyhost.
+/// Returns the settings that the variable replaced in the keyhost configuration file, such as
+/// `state.method`. Those of a module file do not count.
 pub(crate) fn environment(
     sources: &mut Sources,
     base: &mut Body,

@@ -36,7 +36,8 @@ pub struct ComponentConfig {
     /// The component's type name, which is the first label of the blocks that use it.
     pub name: String,
     /// The component's file. A relative `path` has already been joined to the configuration's
-    /// directory. For a bundled component, this is the component's name.
+    /// directory. For a bundled component, this is the component's name. For one with a `source`
+    /// but no `sha256`, it is the directory of downloaded components.
     pub path: PathBuf,
     /// The matching bundled component, or `None` for a component from a file or registry.
     pub official: Option<&'static Official>,

@@ -14,9 +14,9 @@ use crate::source::ConfigError;
 /// The name of the configuration file.
 pub const FILE_NAME: &str = "keyhost.hcl";
 
-/// Directories that hold copied or downloaded modules. For a path inside one, the search
-/// for a configuration starts at that directory's parent, so that the enclosing project
-/// chooses the key.
+/// Directories that hold copied or downloaded modules. For a path inside one, the search for a
+/// configuration starts at that directory's parent, so that the enclosing project chooses the key.
+/// But [`find`] takes a `keyhost.hcl` in the starting directory first.
 pub(super) const CACHES: [&str; 2] = [".terragrunt-cache", ".terraform"];
 
 /// The configuration that applies to `directory`.

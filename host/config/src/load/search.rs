@@ -123,7 +123,8 @@ fn selected_files(selected: &Path) -> Vec<PathBuf> {
         .collect()
 }
 
-/// The path without `.` components. The working directory itself is the empty path.
+/// The path without `.` components. An absolute path to a file or directory is resolved, and made
+/// relative to the working directory, which itself is the empty path.
 fn relative(path: &Path) -> PathBuf {
     // A pipe, as in `<(git show …)`, has no location in a checkout.
     let is_stored = path.is_file() || path.is_dir();
