@@ -111,7 +111,7 @@ impl Callback {
 
         // The agent compares `tofu`'s environment with its own when `tofu` starts and asks for the
         // key to write with. A `tofu` that encrypts nothing may only probe or read instead. The
-        // agent must still check that it misses no `TF_VAR_…` that `exec` hides as a secret.
+        // agent must still check that `tofu` needs no `TF_VAR_…` that `exec` hides as a secret.
         let sends_environment = self.call.is_first(stored.as_ref())
             || matches!(self.call.role, Role::Probe | Role::Read { .. });
         let response = match Client::from_environment(&self.config) {

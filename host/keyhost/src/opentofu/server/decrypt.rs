@@ -6,7 +6,8 @@
 //! state that was decrypted this way with the next apply.
 //!
 //! An external method gets no metadata. The *candidates* for it are what `tofu` has sent to the key
-//! providers before, which the agent keeps in its journal. With each candidate, [`decrypt`] tries:
+//! providers before, and the metadata in a local state file. The agent keeps them in its journal.
+//! [`decrypt`] tries these in order, each with every candidate:
 //!
 //! 1. The methods of the module's own configuration.
 //! 2. Those of its *relatives*: other configurations whose keys may read its data, such as that of
@@ -243,8 +244,8 @@ fn warn_about_relative(
     other: &Session,
 ) {
     let ResolvedCall { call, unit, .. } = resolved;
-    // `rekey --migrate-from parent` reports the change itself. `expected` is set for every `tofu`
-    // that keyhost starts, whereas `is_rekey` would miss the reads before the rewrite.
+    // `rekey --migrate-from parent` reports the change itself. `expected` is set for each `tofu`
+    // that `rekey` runs, whereas `is_rekey` would miss the reads before the rewrite.
     let is_moving = call.keys == Keys::WithParents && call.expected.is_some();
     // keyhost does not know which configuration such a Terragrunt dependency has.
     let is_unidentified = unit.site.origin == Origin::Dependency;

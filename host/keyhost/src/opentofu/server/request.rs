@@ -335,9 +335,9 @@ fn new_key(agent: &Agent, session: &Session, address: &Address) -> Result<Respon
     ))
 }
 
-/// Refuses a `tofu` that keyhost started, if a wrapper such as a version manager's shim has changed
-/// its [expected](Call::expected) directory or workspace. Returns a response only for
-/// [`Role::Check`], whose sole purpose is this comparison.
+/// Refuses a `tofu` that keyhost runs itself, if a wrapper such as a version manager's shim has
+/// changed an [expected](Call::expected) setting, like its directory or workspace. Returns a
+/// response only for [`Role::Check`], whose sole purpose is this comparison.
 fn check_expected(agent: &Agent, call: &Call, caller: &Caller) -> Result<Option<Response>> {
     if let Some(expected) = &call.expected
         && let Some(setting) = expected.difference(caller)
@@ -428,8 +428,8 @@ fn respond_to_tofu(
     }
     check_call(agent, resolved, stored.as_ref())?;
 
-    // `tofu` encrypts with its own `aes_gcm` method. `Role::Encrypt` is put where it must not
-    // write: on a state or plan with read-only access, and on every remote state.
+    // `tofu` encrypts with a target's first method. That is `Role::Encrypt` where it must not
+    // write: for a state or plan with read-only access, and for an encrypted remote state.
     match call.role {
         Role::Encrypt if call.exceeds_access() => {
             agent
@@ -458,8 +458,8 @@ fn check_call(
     } = resolved;
     let command = &caller.command;
 
-    // A `tofu` that can write makes one of these calls when it starts. It must not write with a key
-    // that a leftover `TF_ENCRYPTION` has put in place of the configured one.
+    // `tofu` makes these calls when it starts, before any write. It must not write with a key that
+    // a leftover `TF_ENCRYPTION` has put in place of a team key or a `strict` configuration's.
     let precedes_writes = matches!(
         call.role,
         Role::Write { .. } | Role::Export(_) | Role::Probe

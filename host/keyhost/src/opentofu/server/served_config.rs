@@ -5,8 +5,8 @@
 //! own inputs would select another key, as in `KEYHOST_VAR_env=prod keyhost state …` in a shell
 //! under `exec`.
 //!
-//! Otherwise it serves the *root* configuration, with which `exec` started. It serves another one
-//! only if the client could not do without it, because `exec` has a variable that the client lacks.
+//! Otherwise it serves the *root* configuration, with which `exec` started. If a request names
+//! another one, the agent serves that only if it uses a variable that the client did not inherit.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -370,7 +370,7 @@ impl Doubts {
         }
     }
 
-    /// Each cause must have advice, because the warning continues its first line.
+    /// Each cause must have advice, because the warning appends a clause to its first advice.
     fn add_differences(&mut self, causes: impl IntoIterator<Item = Message>) {
         for cause in causes {
             let help = cause.advice().first().cloned().unwrap_or_default();

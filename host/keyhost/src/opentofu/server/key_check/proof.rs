@@ -142,7 +142,8 @@ impl From<Proof> for Evidence {
 enum PulledState {
     Decrypted(StateContents, StoredMetadata),
     Missing,
-    /// The state is unencrypted or has another key, or `tofu`'s output could not be parsed.
+    /// The state is unencrypted or has another key, the key is unavailable, or `tofu`'s output
+    /// could not be parsed.
     Failed,
 }
 
@@ -157,7 +158,7 @@ struct StateContents {
 /// What the saved plan that `tofu` applies shows about the keys at `addresses`.
 ///
 /// `tofu apply PLAN` does not show its variables. But they were known when the plan was saved, and
-/// selected the plan's key. If keyhost's present values decrypt the plan, they are the same ones.
+/// selected the plan's key. So the plan can confirm the key that keyhost's present values select.
 pub(super) fn of_plan(
     providers: &KeyProviders<'_>,
     tofu: Tofu<'_>,

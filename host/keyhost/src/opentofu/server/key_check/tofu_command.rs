@@ -97,7 +97,8 @@ fn check_reading(
         return Ok(());
     };
 
-    // `rekey` and `status` run `tofu` in a scratch module, a temporary stand-in for the real one.
+    // `scratch` has each directory in which keyhost runs `tofu` itself, as for `rekey`. That is a
+    // temporary stand-in for the module or, for some migrations, the module itself.
     let is_run_by_keyhost = lock(&agent.resolver.scratch).contains_key(caller.directory());
     // keyhost's own `state push` only saves or restores a spare copy. The rewrite is checked.
     if is_run_by_keyhost && caller.command.words().starts_with(&["state", "push"]) {

@@ -7,7 +7,7 @@
 //! - It *confirms* the key if it fits, and would not have with another key. An *opaque* block, such
 //!   as an `external` program, may decrypt the data whichever key it names, so its data only fits.
 //! - A write *may change the readers* if the data decrypts, but has other readers or was decrypted
-//!   with a recovery identity at hand. `tofu` would then carry on, and re-encrypt it unnoticed.
+//!   with a recovery identity at hand. `tofu` can read it, so it would go on to re-encrypt it.
 //!
 //! In general, data that fits settles a doubt. One that remains causes a warning, which the
 //! `strict` setting turns into a refusal if the command writes. [`verdict`] has the exact rules,
@@ -166,7 +166,7 @@ fn verdict(
         {
             Allow
         }
-        // A new, empty state would get the wrong key, so even `init` warns. A workspace whose state
+        // A new, empty state could get the wrong key, so even `init` warns. A workspace whose state
         // fits exists already, and is only selected.
         DoubtKind::PassedOver | DoubtKind::PassedOverOpaque
             if creates_state && !state.fits_key() =>
