@@ -78,8 +78,9 @@ pub struct Agent {
     pub(crate) socket: OnceLock<PathBuf>,
     /// The command with which `tofu` calls this agent.
     pub(crate) callback_program: OnceLock<Vec<String>>,
-    /// The identity of the configuration that was unlocked last, which is that of the module that
-    /// the user's command names. The variables given to the command are meant for it.
+    /// The identity of the configuration of the module or directories that the user's command
+    /// names. The variables given to the command are meant for it. [`Self::unlock_unit`] sets it,
+    /// and so does `Inventory::scan`.
     pub(crate) named: Mutex<Option<PathBuf>>,
     pub(crate) journal: Journal,
     pub(crate) watches: Watches,

@@ -7,8 +7,8 @@
 //!
 //! "Own" is keyhost's side, and "theirs" the client's. Each side's value has an [`Origin`]:
 //!
-//! - `Given`: meant for keyhost alone, as with `--var`, `KEYHOST_VAR_…` or a location's
-//!   `var_files`.
+//! - `Given`: meant for keyhost alone, as with `--var`, `KEYHOST_VAR_…`, a location's `var_files`,
+//!   or the variable's own `command` or `file`.
 //! - `Named`: `TF_VAR_…`, or `tofu`'s `-var`.
 //! - `File`: `terraform.tfvars`, `*.auto.tfvars`, or `tofu`'s `-var-file`.
 //! - `Default` and `ModuleDefault`: the default in `keyhost.hcl`, or in the module.

@@ -282,8 +282,8 @@ impl Invocation {
     }
 }
 
-/// The mode that serves every version of `tofu`. OpenTofu 1.13 and earlier versions can *read* one
-/// command differently, such as an argument with white space around it.
+/// The mode that serves every version of `tofu`. OpenTofu 1.13 has a new parser, so a command can
+/// have two *readings*, for example if an argument has white space around it.
 fn tofu_mode(line: &CommandLine) -> Mode {
     let mode = mode_of_reading(line);
     match line.other_reading() {

@@ -3,14 +3,14 @@
 //! A connection carries one [`AgentRequest`] and one [`Response`]. Each is a line of JSON,
 //! optionally followed by a binary payload.
 //!
-//! `tofu` does not connect itself. Each key provider and method in the generated `TF_ENCRYPTION`
-//! starts keyhost with a [`Callback`] as its argument, and that process forwards the [`Call`] in
-//! it.
+//! `tofu` does not connect itself. The `external` key providers and methods in the generated
+//! `TF_ENCRYPTION` start keyhost with a [`Callback`] as its argument, and that process forwards the
+//! [`Call`] in it.
 //!
 //! A client may be another release of keyhost than the agent, so the serialized names must stay,
 //! and a new field of a request needs `serde(default)`. An earlier client must not get a response
-//! that it does not know. The exception is [`Operation::Tofu`], whose sender is the agent's own
-//! program.
+//! that it does not know, so only [`Operation::Tofu`], whose sender is the agent's own program,
+//! gets [`Response::Outdated`].
 
 use std::collections::BTreeMap;
 use std::env;
@@ -128,7 +128,7 @@ pub(crate) struct Call {
 
 impl Call {
     /// Whether this is the request for a new key that `tofu` makes when it starts. The agent checks
-    /// the key then, before any resource changes. The keys of `Probe` and `Check` protect no data.
+    /// the key then, before any resource changes. A `tofu` that encrypts nothing makes none.
     pub(crate) fn is_first(&self, stored: Option<&StoredMetadata>) -> bool {
         stored.is_none() && matches!(self.role, Role::Write { .. } | Role::Export(_))
     }
@@ -211,10 +211,10 @@ enum SerializedTarget {
 /// What one block of the generated `TF_ENCRYPTION` is for. `encryption::writer` combines them.
 ///
 /// A writable target starts with an `aes_gcm` method whose key comes from `Write`. Its fallbacks
-/// get their keys from `Read`, and the last one is `Decrypt`. For example, to read a state that has
-/// an old key, `tofu` sends its metadata to the key providers, fails to decrypt with their keys,
-/// and then passes the ciphertext to `Decrypt`. A target that must not be written starts with
-/// `Encrypt` instead.
+/// get their keys from `Read`, and the last one is usually `Decrypt`. For example, if a state still
+/// has a parent directory's key, `tofu` sends its metadata to the key providers, fails to decrypt
+/// with their keys, and then passes the ciphertext to `Decrypt`. A target that must not be written
+/// starts with `Encrypt` instead.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Role {
     /// The key provider of the method that encrypts. `aad` is that method's associated data.

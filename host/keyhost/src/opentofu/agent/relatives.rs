@@ -110,8 +110,8 @@ fn may_have_other_keys(agent: &Agent, relative: &Session, unit: &Unit) -> bool {
         return true;
     }
 
-    // The starting configuration records no workspace. It was loaded for the one that is selected
-    // in its own directory.
+    // The starting configuration's variant records no workspace, so the one that is selected in its
+    // directory stands in for the one that it was loaded for.
     let config = relative.config();
     config.depends_on_workspace()
         && agent.environment().workspace(config.directory()) != unit.workspace

@@ -54,8 +54,9 @@ const IGNORED_SETTINGS: [&str; 10] = [
     "GRAPH",
     "NO_STACK_GENERATE",
     "WORKING_DIR",
-    // These would hide the `init` call.
+    // This would hide the `init` call.
     "NO_AUTO_INIT",
+    // This would start a provider cache, although keyhost installs no providers.
     "PROVIDER_CACHE",
     // This would change the backend.
     "BACKEND_BOOTSTRAP",
@@ -305,8 +306,9 @@ impl<'a> Terragrunt<'a> {
 
     /// Runs Terragrunt with a stand-in for `tofu`, which relays each call to this process.
     ///
-    /// Only `output` gets a real response, because Terragrunt needs the outputs of dependencies.
-    /// Every other call succeeds without output and does nothing, so that Terragrunt carries on.
+    /// Of the relayed calls, only `output` gets a real response, because Terragrunt needs the
+    /// outputs of dependencies. The others succeed without output, so that Terragrunt carries on
+    /// until the [`FINAL_CALL`], after which the stand-in kills it.
     fn relayed(&self, mode: RelayMode, program: &OsStr, outputs: &Outputs) -> Result<Relayed> {
         let relays_only_final_call = mode == RelayMode::InitWithDependencies;
         let relay = Relay::new(&self.runner.encryption, relays_only_final_call)?;

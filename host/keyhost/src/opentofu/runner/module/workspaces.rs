@@ -135,8 +135,7 @@ impl Module<'_> {
             .collect()
     }
 
-    /// The gap of a wildcard that affects none of the `listed` workspaces, and so has matched
-    /// nothing.
+    /// The gap of a wildcard that affects none of the `listed` workspaces.
     pub(crate) fn wildcard_gap(&self, listed: &[String]) -> Option<Gap> {
         if !self.location.has_wildcard || !self.telling_workspaces(listed).is_empty() {
             return None;
