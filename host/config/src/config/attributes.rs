@@ -82,8 +82,8 @@ impl Config {
     }
 
     /// Decodes a block again, after [`Config::read_again`] found that a secret has changed. The
-    /// caller compares the results, to see whether the change affects a key. The earlier
-    /// [`Config::decode`] already watches the recipients file.
+    /// caller runs the provider with the result, to see whether it still gets the same key. The
+    /// earlier [`Config::decode`] already watches the recipients file.
     #[doc(hidden)]
     pub fn decode_with(
         &self,

@@ -91,7 +91,7 @@ impl Config {
     /// One member of an object whose other members may be secret, such as `url` in `login = { url =
     /// "…", password = var.password }`.
     ///
-    /// Returns `Some(Null)` if the object is known to have no such member. Returns `None` if the
+    /// Returns `Some(Null)` if the member is known to be absent or null. Returns `None` if the
     /// attribute is unset, or the result needs a secret or a variable without a value.
     #[doc(hidden)]
     pub fn plain_member(&self, address: &Address, attribute: &str, member: &str) -> Option<Value> {

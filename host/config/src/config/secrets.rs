@@ -128,8 +128,10 @@ impl Config {
     /// or `file`, sorted by variable name. Includes only secrets that were already read or that an
     /// input overrode.
     ///
-    /// Other providers' secrets, such as a cloud login, are credentials and not inputs of a key.
-    /// They may differ each time that they are read, so a second read cannot confirm them.
+    /// A provider that is no component uses its secrets only as credentials, which may differ each
+    /// time that they are read, so a second read cannot confirm them. The same is true of a KMS
+    /// component, whose secrets are listed here all the same. [`Config::key_secrets_of`] can leave
+    /// them out.
     ///
     /// # Errors
     /// [`ConfigError`] if the variables cannot be evaluated.

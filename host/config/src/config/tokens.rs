@@ -55,8 +55,8 @@ impl Config {
                 };
                 let entry_host: Option<HostName> =
                     name?.as_str().and_then(|name| name.parse().ok());
-                // Blank the token of another host. A key that is no host name stays as it is, so
-                // that `evaluate_tokens` reports it.
+                // Blank the token of another host. `evaluate_tokens` reports a key that is no host
+                // name.
                 if entry_host.is_some_and(|entry_host| entry_host != *host) {
                     *value.expr_mut() = "".into();
                 }

@@ -109,10 +109,12 @@ impl Config {
         let Ok(own) = self.directory.join(".").canonicalize() else {
             return false;
         };
+        if own == module {
+            return false;
+        }
 
         let cwd = self.context().working_directory.clone();
-        let cwd = cwd.or_else(|| env::current_dir().ok());
-        own != module && cwd == Some(own)
+        cwd.or_else(|| env::current_dir().ok()) == Some(own)
     }
 
     /// Whether the `var_files` of the state's location set a variable of the configuration.

@@ -461,7 +461,8 @@ impl<'a> Evaluator<'a> {
         let workspace = context.workspace.as_ref().unwrap_or(&self.scope.workspace);
         let paths = match &context.working_directory {
             // `Context::beside` evaluates as if keyhost ran in the configuration's directory, so
-            // that keys do not depend on where it was started. From there, `path.module` is `.`.
+            // that keys do not depend on where it was started. A backend block is likewise
+            // evaluated in its module's directory. From there, `path.module` is `.`.
             Some(directory) => paths(Path::new(""), directory),
             None => self.scope.paths.clone(),
         };

@@ -236,7 +236,8 @@ impl Number {
         Self::new(self.is_negative, self.magnitude() + step, 0, self.precision)
     }
 
-    /// A sum is at most twice its larger operand, so its range is not checked.
+    /// Unlike a product, a sum is not checked for its range. It is at most twice its larger
+    /// operand.
     pub(crate) fn add(&self, other: &Self) -> Self {
         let exponent = self.exponent.min(other.exponent);
         let a = shift(&self.mantissa, self.exponent - exponent);

@@ -11,8 +11,8 @@
 //! 7. the `var_files` that a `states` block declares for the state's backend settings
 //!
 //! In place of a default, a variable may have a *source*: a `command` or `file` that yields a
-//! secret on first use. Such a variable ignores 2, 4 and 7. `tofu` reads those too, so their values
-//! may be meant for an unrelated variable of the module that has the same name.
+//! secret on first use. Such a variable ignores 2, 4 and 7. Those are written for `tofu`, so their
+//! values may be meant for an unrelated variable of the module that has the same name.
 //!
 //! Most of a module's variables have nothing to do with keys. An error in one is therefore kept as
 //! its *fault*, and reported only if the variable is used.
@@ -143,7 +143,8 @@ pub(crate) fn variables(
 ) -> Result<Variables, ConfigError> {
     let mut variables = declarations(sources, body, directory)?;
 
-    // Another process has already applied the inputs and read the sources, so nothing may run here.
+    // An earlier load, usually in another process, has already applied the inputs and read the
+    // sources, so nothing may run here.
     if let Some(resolved) = &inputs.read {
         for (name, variable) in &mut variables {
             if let Some(value) = resolved.get(name) {
