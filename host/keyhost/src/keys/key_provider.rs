@@ -18,6 +18,7 @@
 //!
 //! The first two use a [recovery](crate::recovery) identity if one is set. Within the crate,
 //! `local_stored_key` and `shared_provider_key` are their counterparts that ignore it.
+//! `local_stored_key` also bypasses the agent.
 
 pub mod metadata;
 pub mod output;
@@ -506,7 +507,7 @@ impl<'a> KeyProviders<'a> {
             },
             metadata: new.metadata,
         };
-        // Add the copy of the key that is encrypted for the recovery keys and a team's members.
+        // Any key gets its copy for the recovery keys here, whether or not it is a team key.
         team::recovery::add_entry(self, &chain, &mut output)?;
         Ok((output, recovery))
     }

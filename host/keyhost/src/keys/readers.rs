@@ -3,8 +3,9 @@
 //! Only a data key that is wrapped with age shows its readers. Two kinds of entry hold one:
 //!
 //! - The entry of an `age` provider lists that provider's *recipients*.
-//! - The *recovery entry*, [`RECOVERY_KEY`], lists the *recovery keys*. With a team key, it first
-//!   lists the *members* that have a public key, so that they can decrypt without keyhost.
+//! - The *recovery entry*, [`RECOVERY_KEY`], lists the *recovery keys*. If a team key is the
+//!   only secret behind the data key, the entry first lists the *members* that have a public key,
+//!   so that they can decrypt without keyhost.
 //!
 //! Metadata is unauthenticated. Use this module for reports, never to choose recipients.
 
@@ -24,7 +25,7 @@ use super::team::trace::Trace;
 pub use keyhost_native::Recipient;
 
 /// The name of the metadata entry that holds the data key, encrypted to the recovery recipients
-/// and to the public keys of a team's members.
+/// and, if a team key is its only secret, to the public keys of that team's members.
 pub const RECOVERY_KEY: &str = "keyhost.recovery";
 
 /// Stands for the provider of a team's member, whose public key is listed in the recovery entry.
@@ -310,8 +311,8 @@ impl Readers {
 /// Whether the recipients that seem to be removed may be those that seem to be added. That is also
 /// true if there are none.
 ///
-/// Older metadata has only the age header, where a recipient has no fingerprint and an age key is
-/// anonymous. Such a recipient may be any age key, but no SSH key, which the header identifies.
+/// Older metadata has only the age header. That identifies an SSH key, but not an age key, which
+/// therefore has no fingerprint. Such a recipient may be any age key, but no SSH key.
 fn may_be_same_keys(removed: &[Recipient], added: &[Recipient]) -> bool {
     removed.len() == added.len()
         && removed.iter().all(|old| old.fingerprint.is_none())

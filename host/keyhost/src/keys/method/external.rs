@@ -120,7 +120,7 @@ fn parse_body(body: &[u8]) -> Result<Secret, &'static str> {
 
     let decoded = match payload {
         Cow::Borrowed(text) => STANDARD.decode(text),
-        // Serde copies any string inside an `Option`. Wrapped base64 has line breaks to remove.
+        // Serde never borrows a `Cow` inside an `Option`. Wrapped base64 has line breaks to remove.
         Cow::Owned(text) => {
             let mut text = Zeroizing::new(text);
             text.retain(|character| !matches!(character, '\r' | '\n'));

@@ -139,8 +139,8 @@ impl Drift {
         let mut lines = Vec::new();
         let (members, others) = self.stored.split_team();
         let (configured_members, configured_others) = self.configured.split_team();
-        // A stored generation that is neither the current nor an earlier one is not in the key
-        // file. It gets no line, because the team key refuses to decrypt such data.
+        // A stored generation with a higher number, or the current number and another ID, is not in
+        // the key file. It gets no line, because the team key refuses to decrypt such data.
         if stored == current {
             for reader in self.stored.unlisted(&self.configured) {
                 lines.push(TeamError::UnlistedReader(reader).to_string());

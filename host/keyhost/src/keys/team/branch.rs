@@ -10,8 +10,8 @@
 //!
 //! | Function | Looks for | Called for |
 //! |---|---|---|
-//! | [`outdated`] | Both | A key that `tofu` requests |
-//! | [`check`] | A removal | Any data that keyhost encrypts itself |
+//! | [`outdated`] | Both | A key that `tofu` requests, and a state that `rekey` is about to write |
+//! | [`check`] | A removal | A state or plan that keyhost encrypts itself |
 //! | [`nearer_file`] | A nearer file | A module's state that `keyhost state` writes |
 //!
 //! The default branch's files are not authenticated, so only `strict` turns the warning into an

@@ -50,8 +50,8 @@ pub(crate) fn confirm_all(providers: &KeyProviders<'_>) -> Result<()> {
         return Ok(());
     }
 
-    // Whole chains come first. A variable is confirmed only once, and only a chain can use a
-    // verifier or accept a token.
+    // Whole chains come first, because a variable is confirmed only once, and only a chain can use
+    // a verifier.
     let decrypting = confirm_targets(providers)?;
     confirm_network_keys_of_plugins(providers)?;
 
