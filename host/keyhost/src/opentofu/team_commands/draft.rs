@@ -274,8 +274,8 @@ impl TeamKey<'_> {
         }
     }
 
-    /// Creates a sample *recovery entry*, and returns its size. Every state has such an entry: a
-    /// copy of its data key, encrypted to the recovery keys and the members' public keys.
+    /// Creates a sample *recovery entry*, and returns its size. In a state, that entry has a copy
+    /// of the data key for the recovery keys, and usually for the members' public keys too.
     fn recovery_entry_size(&self, contents: &Contents) -> Result<usize> {
         let prompter = self.providers.user.prompter();
         let include_members = true;

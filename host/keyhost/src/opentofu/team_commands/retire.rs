@@ -419,8 +419,8 @@ impl Retirement<'_> {
         Obstacles { gaps, failure }
     }
 
-    /// For a module that reads this key only with `--migrate-from parent`. This user may have no
-    /// access to another team's backend, so a failure is only a warning, and gaps are ignored.
+    /// For a module that reads this key only with `--migrate-from parent`. Its gaps are ignored. A
+    /// failure is only a warning, because this user may have no access to another team's backend.
     fn own_key_warning(&self, name: &str, obstacles: Obstacles) -> Option<String> {
         let failure = obstacles.failure?.explain();
         let file = self.key.block.name();

@@ -267,10 +267,7 @@ fn refuse_varying(
             .any(|attribute| attribute.name == name && attribute.kind.is_hidden())
     };
 
-    let selects_other_keys = |name: &str| {
-        if IDENTITY_ATTRIBUTES.contains(&name) {
-            return false;
-        }
+    let may_differ = |name: &str| {
         if !is_secret(name) {
             return true;
         }
@@ -284,7 +281,7 @@ fn refuse_varying(
     let varying = config
         .varying_attributes(address)
         .into_iter()
-        .find(|name| selects_other_keys(name));
+        .find(|name| may_differ(name) && !IDENTITY_ATTRIBUTES.contains(name));
     match varying {
         None => Ok(()),
         Some(name) => Err(several_keys(&format!("{name} of {address}"))),
@@ -292,7 +289,7 @@ fn refuse_varying(
 }
 
 /// Whether keyhost gives every state the same value for an expression that depends on `variables`.
-/// `None` means that it may depend on the workspace too.
+/// `None` means that it may also depend on the workspace, or on a variable that it does not name.
 ///
 /// Only `var_files` count, because `--var` and the environment apply to all states of a command.
 fn is_fixed(config: &Config, variables: Option<BTreeSet<String>>, var_files: &[PathBuf]) -> bool {

@@ -184,8 +184,8 @@ fn unrecorded_removals(base: &Contents, file: &Contents) -> Vec<Holder> {
 fn changes_without_generation(base: &Contents, file: &Contents) -> Vec<String> {
     let mut causes = Vec::new();
 
-    // `secret` is the secret as encrypted for the member. For a provider, a change of that
-    // ciphertext is the only sign of another passphrase or key.
+    // A provider keeps its ID when it gets another passphrase or key. What shows the change is
+    // `secret`, the team's secret as encrypted for that member.
     let is_provider = |member: &&Member| matches!(member.holder, Holder::Provider(_));
     for old in base.members.iter().filter(is_provider) {
         let id = old.holder.id();

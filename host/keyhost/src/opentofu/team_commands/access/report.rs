@@ -179,7 +179,8 @@ fn committed_versions(
     let suffixes: BTreeSet<_> = names.chain([".team"]).map(str::to_owned).collect();
     let roots: BTreeSet<_> = files.keys().filter_map(|path| repository(path)).collect();
 
-    // Other programs may have `*.team` files too, so only a key file's own name has to parse.
+    // Other programs may have `*.team` files too. So a version that does not parse is reported only
+    // if it has the name of a key file.
     let is_key_file = |path: &Path| files.keys().any(|own| own.file_name() == path.file_name());
 
     let mut committed = Vec::new();
@@ -289,7 +290,7 @@ impl Check<'_> {
             .collect();
         let is_bypassed = self.check_fallbacks(&users);
 
-        // If no configuration here encrypts states with the file, its states are elsewhere.
+        // If no configuration here encrypts states with the file, it may have states elsewhere.
         // Changing it could strand them, or fork another team's file, so no command is advised.
         let Some(user) = users.iter().find(|team| team.is_for_states) else {
             if is_exposed {
@@ -374,7 +375,8 @@ impl Check<'_> {
         let who = self.who;
         let path = user.file.as_path();
 
-        // The user has to make the option true first. It is there only if some provider stays.
+        // The user has to revoke the access before a command confirms that it is gone.
+        // `check_holders` adds the option only if a provider stays, so `shared` is not empty.
         if arguments.iter().any(|argument| argument == REVOKED) {
             let shared: Vec<_> = contents
                 .providers()
@@ -526,8 +528,8 @@ impl Check<'_> {
 
         let module = Step::RekeyModule(state.directory.clone(), options);
         if !options.is_empty() {
-            // Each of the options admits a state that its own key does not authenticate. A plain
-            // `rekey` of the key file's states would fail on it, so this step comes first.
+            // Each of the options admits a state that the configured key does not authenticate. A
+            // plain `rekey` of the key file's states would fail on it, so this step comes first.
             self.add_manual_step(format!(
                 "Review the state of {name}, which {who} could have forged."
             ));

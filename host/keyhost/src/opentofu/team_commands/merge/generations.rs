@@ -308,9 +308,9 @@ impl<'a> Evidence<'a> {
     /// Whether this version shows that the other is wrong to accept a generation. It does if it
     /// lacks the removal, and may have given that generation to the holders, like 2b above.
     fn shows_exposure(&self, generation: &Generation) -> bool {
-        // A removal looks retired once a generation directly before it is. If this version retired
-        // that generation, the other may have got that from here, and never have run `retire` after
-        // the removal. It would then be right to accept generations that the holders know.
+        // A removal looks retired once a generation directly before it is. If this version has
+        // retired that generation, the other version may only have merged that change, and never
+        // have run `retire` after the removal. It is then right to accept what the holders know.
         let may_only_look_retired =
             history::follows_retired(&self.version.contents.generations, self.removal);
 

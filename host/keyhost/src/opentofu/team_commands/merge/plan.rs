@@ -176,7 +176,8 @@ impl MergedHolders {
                 let has_twin = sides[1 - side].recovery.iter().any(|twin| twin.id() == id);
                 let is_member = self.contents.member(&id).is_some();
 
-                // A version that lists a key after removing it has added that key again.
+                // A removal does not count if the key has a twin, because the version that removed
+                // the key still lists it, and so has added it again.
                 if is_member || !has_twin && is_removed(&holder, side) {
                     self.dropped[side].push(holder.removal());
                 } else if side == 0 || !has_twin {
