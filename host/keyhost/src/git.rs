@@ -34,7 +34,7 @@ pub(crate) const DEFAULT_BRANCHES: [&str; 6] = [
 
 /// The concatenated versions of some absolute paths on these remote branches, as last fetched. Every
 /// plan waits for this, so it starts only one process. Files outside the last one's worktree are
-/// skipped. The caller splits the text into key files again.
+/// skipped.
 ///
 /// The text is empty without a worktree or without Git. `None` means that Git failed.
 pub(crate) fn on_remote_branches(files: &[PathBuf], branches: &[&str]) -> Option<String> {
@@ -75,8 +75,8 @@ pub(crate) fn was_committed(file: &Path) -> Option<bool> {
     is_shallow.starts_with(b"false").then_some(false)
 }
 
-/// Reads `path`, which is relative to `directory`, from the index. `None` if it has a conflict, or
-/// if a filter may make Git store other bytes than the file's.
+/// Reads `path`, which is relative to `directory`, from the index. `None` if Git fails, if the file
+/// has a conflict, or if a filter may make Git store other bytes than the file's.
 pub(crate) fn read_unfiltered_from_index(directory: &Path, path: &Path) -> Option<Vec<u8>> {
     let query = ["check-attr", "-z", "filter", "--"].map(OsStr::new);
     let answer = try_output(directory, &[&query[..], &[path.as_os_str()]].concat())?;

@@ -365,7 +365,8 @@ impl Backend {
     }
 
     /// The backend's type and the location of a workspace's state in it. This is not only for
-    /// messages: [`Backend::is_at`] compares the results, so they must keep locations apart.
+    /// messages: [`Backend::is_at`] compares the results, so it cannot tell apart two connection
+    /// strings that have the same description.
     pub(crate) fn describe(&self, workspace: &str, environment: &Environment) -> String {
         let get = |name: &str| self.text(name).unwrap_or_default();
         let or_variable = |name: &str, variable: &str, default: &'static str| {

@@ -3,8 +3,8 @@
 //! One `keyhost.hcl` can select another key for each workspace, and for each backend location's
 //! `var_files`. So it is evaluated once for each such [`Variant`]. If a file changes later:
 //!
-//! - A configuration or variables file makes loading fail, because the command's inputs, which can
-//!   be secrets, were given to the earlier contents.
+//! - A configuration or variables file makes loading fail. The command's inputs, which can be
+//!   secrets, are meant only for the earlier contents.
 //! - A data file, such as a passphrase or a list of recipients, makes the variant *stale*, and it
 //!   is evaluated again.
 
@@ -41,7 +41,7 @@ pub(crate) struct Loaded {
 pub(crate) struct Variant {
     pub(crate) identity: PathBuf,
     /// `None` if the configuration does not depend on the workspace. It is also `None` for
-    /// [`Loader::root`], which has the workspace that the command started in.
+    /// [`Loader::root`], which by default has the workspace of its own directory.
     pub(crate) workspace: Option<String>,
     pub(crate) variables: StateVariables,
 }
@@ -161,7 +161,7 @@ impl Loader {
         let file = files.entry(identity.clone()).or_insert_with(|| {
             // A fork shares the files already read, but watches only those of this configuration.
             let context = self.root.config.context().fork();
-            // Only the starting configuration can have been named by the user.
+            // Every other configuration counts as found, even one that a client's request names.
             let is_found = true;
             ConfigFile {
                 path: path.to_owned(),
@@ -218,7 +218,8 @@ impl Loader {
     }
 }
 
-/// When a file's contents or metadata last changed.
+/// A file's `ctime`, by which [`Context::written_before`] refuses it. Unlike the modification time,
+/// it cannot be set back to hide a write.
 fn change_time(path: &Path) -> Option<SystemTime> {
     let metadata = fs::metadata(path).ok()?;
     let since_epoch = Duration::new(

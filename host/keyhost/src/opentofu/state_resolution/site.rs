@@ -456,8 +456,8 @@ pub(crate) struct Location {
     /// Whether only `.terraform` names this location, so that `tofu` has to confirm that it is
     /// current.
     pub(crate) may_be_stale: bool,
-    /// A sign of a missed state, such as a local state that the checkout lacks. It is reported only
-    /// when a command lists this location's workspaces.
+    /// A sign of a missed state, such as a local state that the checkout lacks. It counts only once
+    /// a command has opened this location.
     pub(crate) gap: Option<Gap>,
 }
 

@@ -34,7 +34,8 @@ use crate::paths::{canonical, directory_of, identity, repository};
 ///
 /// # Errors
 /// If the configuration is in a parent directory and belongs to another user, if a Terragrunt stack
-/// copied it from a unit's source, or if the directory is a copy of a unit that cannot be found.
+/// copied it from a unit's source, if a sparse checkout omits it, if a `keyhost.json` is nearer, or
+/// if the directory is a copy of a unit that cannot be found.
 pub fn find_config(directory: &Path) -> Result<Option<PathBuf>> {
     let environment = Environment::current();
     let caller = Caller::new(&environment, directory);
@@ -44,7 +45,7 @@ pub fn find_config(directory: &Path) -> Result<Option<PathBuf>> {
 
     let source = match lookup.origin(&caller) {
         Origin::Source(source) => source,
-        // Terragrunt only reads a dependency's outputs here, and has no unit to start a search at.
+        // Terragrunt only reads a dependency's outputs here, and the path does not name the unit.
         Origin::Dependency => return Ok(None),
         // The original may have a configuration, so "none" would be a guess.
         Origin::UnknownUnit => {
@@ -163,7 +164,7 @@ fn check_exported(exported: &Path, inputs: &Inputs) -> Result<()> {
 }
 
 /// Chooses between the `nearest` configuration and the one that `keyhost exec` would use. They
-/// differ if the nearest encrypts neither states nor plans.
+/// can differ only if the nearest encrypts neither states nor plans.
 fn choose_for_provider(nearest: PathBuf, address: &Address, inputs: &Inputs) -> Result<PathBuf> {
     // If the file does not load, an agent may still serve it. Otherwise the caller reports the
     // error.

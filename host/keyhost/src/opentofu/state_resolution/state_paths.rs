@@ -298,7 +298,7 @@ fn context_for(path: &Path, variables: &StateVariables, config: &Config) -> Cont
 }
 
 /// Whether a location's `var_files` would change a variable of `config`, which is at `path`.
-/// Variables with a `command` or `file` are not compared. If the configuration does not load with
+/// They cannot set one that has a `command` or `file`. If the configuration does not load with
 /// those files, nothing shows that the key is the same, so that counts as a change.
 fn has_other_values(
     lookup: &Lookup,

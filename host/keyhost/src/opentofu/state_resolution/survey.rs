@@ -6,8 +6,8 @@
 //! the `unencrypted` method in it.
 //!
 //! Data sources are found by searching the text, because Terragrunt generates files from strings.
-//! Finding too many is the safer mistake: it costs that warning, while a missed one may get no
-//! `default`, and could then not read an encrypted state.
+//! A missed one may get no `default`, and could then not read an encrypted state. A false match can
+//! cause that warning, or stop a module that requires encrypted remote states under a wrapper.
 
 use std::collections::BTreeSet;
 use std::path::Path;
