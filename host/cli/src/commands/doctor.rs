@@ -265,8 +265,8 @@ fn check_secrets(global: &Global, config: &Config, report: &mut Report) {
         report.add("variables", Err(error.into()));
     }
 
-    // Check the passphrase file of `keyhost init` even if the configuration does not name it: a
-    // variable's `command` may read it.
+    // Check the passphrase file of `keyhost init` even if the configuration does not name it. The
+    // user may have changed to another secret, and left that file behind.
     let own = own_config(global).with_file_name(passphrase::FILE);
     let files: BTreeSet<_> = config.secret_files().chain([&*own]).collect();
     for file in files {

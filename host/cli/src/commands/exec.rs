@@ -1,6 +1,6 @@
 //! `keyhost exec`: runs a command, and serves its requests, such as `tofu`'s requests for keys.
 //!
-//! Up to three keyhost processes take part:
+//! `exec` itself consists of up to three processes:
 //!
 //! - This process runs the command. It hosts the *agent*, which holds the keys and serves them on a
 //!   socket. Under another `exec` it is *nested*, and leaves the requests to the outer agent.
@@ -160,7 +160,7 @@ fn run_prepared(
     }
 
     // The mark is an environment variable by which `wait_for_orphans` recognizes the command's
-    // descendants. That wait only keeps leases open, so a command without leases needs no mark.
+    // descendants. That wait is for the sake of the leases, so a command without them gets no mark.
     let mark = (!command.addresses.is_empty()).then(Mark::new);
 
     // Start the waiting thread before the command. In the other order, a failure to start the

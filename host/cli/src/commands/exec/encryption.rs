@@ -1,13 +1,15 @@
 //! Sets up encryption for the command of `keyhost exec`, and warns before and after it runs.
 //!
 //! `tofu` gets a generated `TF_ENCRYPTION` that makes it request its keys from the *agent*, the key
-//! server in this process. What a problem in the setup means depends on the command's [`Mode`]:
+//! server in this process. If keyhost cannot generate that value or unlock the key for new data,
+//! the command's [`Mode`] decides what happens, unless the user has asked for a migration:
 //!
-//! - `tofu` itself is certain to need its keys, so `exec` fails before it starts.
-//! - A *wrapper* is any other program, such as Terragrunt or a script. It may never start `tofu`,
-//!   so it runs anyway, and the problem is left for a `tofu` that it does start.
+//! - For `tofu` itself, `exec` fails before it starts the command. But a `tofu` that only reads
+//!   can run without the key for new data.
 //! - A *stateless* `tofu` command, such as `validate`, and `terraform`, which has no state
-//!   encryption, need no key.
+//!   encryption, need no key, so they run.
+//! - A *wrapper* is any other program, such as Terragrunt or a script. It may never start `tofu`,
+//!   so it runs too, and the problem is left for a `tofu` that it does start.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -376,7 +378,7 @@ pub(super) fn warn_after(command: &Exec, setup: &Setup, exit_code: u8) {
     // A failed decryption is also a failed request, which `report_failed_requests` covers.
     findings.retain(|finding| !matches!(finding, Finding::Unreadable(_)));
     if succeeded {
-        // With a remote state's public metadata, the next run can start to derive its key early.
+        // If the backend is remote, this lets the next run start to derive the state's key early.
         setup.agent.remember_metadata(&setup.invocation);
     } else {
         let hidden = diagnosis::hidden_variables(&setup.agent, &setup.invocation);

@@ -9,7 +9,7 @@
 //! - A module whose own `encryption` block encrypts its state needs no guard. It gets the steps for
 //!   moving to keyhost.
 //!
-//! Functions that return a `String` return lines of the report, which is empty if all is well.
+//! Functions that return a `String` return lines of the report, or none if there is nothing to say.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

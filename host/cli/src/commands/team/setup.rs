@@ -3,9 +3,10 @@
 //! A team key has two parts: a `key_provider "team"` block in the configuration, and the *key
 //! file*, which holds a secret that is encrypted for each member. `init` adds what is missing:
 //!
-//! - If the block exists, it creates only the key file.
+//! - If this directory's configuration has the block, it leaves that unchanged, and creates the key
+//!   file. It does the same if the block is a parent's, and its key file is missing.
 //! - If this directory's configuration encrypts no states, it extends that with the block.
-//! - If this directory has no configuration, it writes one, which overrides any parent's.
+//! - Otherwise, if this directory has no configuration, it writes one that overrides any parent's.
 //!
 //! `convert` is for a configuration that already has another key, which becomes the fallback.
 //!

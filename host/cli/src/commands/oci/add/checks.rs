@@ -295,7 +295,8 @@ pub(super) fn check_metadata(
     let is_found = global.named_config().is_none();
     let environments = unit::environments(&global.config_path(), is_found, &global.inputs()?);
 
-    // A block may exist only for some workspaces or variables, so look in every environment.
+    // A block may also come from `TF_ENCRYPTION` or from the module beside the configuration.
+    // `environment.configs` has the configuration as loaded in each of those ways.
     let is_used = environments
         .iter()
         .flat_map(|environment| &environment.configs)
@@ -355,7 +356,8 @@ fn compare_releases(
     installed: &Installed,
     new: Candidate<'_>,
 ) -> anyhow::Result<Outcome> {
-    // Unlike the suite, this check can do without a case file, since it has the configured blocks.
+    // Unlike the suite, this check does not require a case file. It can also compare the configured
+    // blocks, and its outcome is `Skipped` if it has too little to compare.
     let cases = match &command.cases {
         Some(path) => Some(path.clone()),
         None => new
