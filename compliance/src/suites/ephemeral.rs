@@ -1,21 +1,30 @@
-//! Checks opening, renewing and closing an ephemeral resource.
+//! Checks that an ephemeral resource opens, renews and closes its leases correctly.
+//!
+//! `open` returns outputs and a *lease*: a renewal time, and the *private state* that `renew` and
+//! `close` need. A lease is *remote* if `open` sends a request to a service. That service is the
+//! user's *mock* server, or else is *simulated* from the case file's examples, without any state.
+//!
+//! Leases are costly, so most checks here judge the same recordings. [`cycle`] makes them for the
+//! *main block* (that of `[ephemeral]`) and for other blocks of the case file. Each [`Cycle`] opens
+//! a lease, may renew it, closes it, and then tries to renew and to close it again. A check that
+//! needs other calls makes them on a [`main_resource`].
+//!
+//! A finding fails the component, and a note does not.
 
 mod blame;
 mod cycle;
+mod outages;
+mod separation;
 mod times;
 
 use std::collections::BTreeSet;
 
-use keyhost::key_provider::kms::unquoted;
-use keyhost_sandbox::observer::Outage;
 use keyhost_sandbox::plugins::ephemeral_resource::own_state;
 
 use super::variations;
 use crate::check::{Check, CheckResult, Finding, completed, is_refusal, not_applicable};
 use crate::context::{Context, describe_result};
-use crate::interruption::{self, Interruption, OUTAGES};
 use crate::recorded::{Cycle, Leases, Sequence};
-use crate::service::Variation;
 use crate::skip::Skip;
 use crate::subject::{Ephemeral, Failure, FailureKind, Opened, Settings};
 
@@ -73,7 +82,7 @@ pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "ephemeral/fresh",
         "Revocable leases have distinct secrets, so that each can be revoked separately.",
-        fresh,
+        separation::fresh,
     ),
     Check::new(
         "ephemeral/revokes",
@@ -83,10 +92,11 @@ pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "ephemeral/service-failure",
         "If open, renew or close sends a request and the service fails, that call returns an error and can be repeated.",
-        service_failure,
+        outages::service_failure,
     ),
 ];
 
+// The reasons for skipping a check.
 const LOCAL: &str = "`open` sends no request";
 const NEEDS_STATE: &str = "which needs a stateful service; pass --mock";
 const NEVER_RENEWED: &str = "the lease is never renewed";
@@ -104,10 +114,11 @@ fn opens(context: &Context<'_>) -> CheckResult {
             continue;
         };
         let suffix = &block.suffix;
-        let is_first = suffix.is_empty() && block.cycles.is_empty();
+        let is_first_lease = is_main(block) && block.cycles.is_empty();
 
-        // The mock need not have the role or path of every valid block.
-        if is_first || failure.kind == FailureKind::Trap {
+        // Only the very first lease must open. The mock need not have the role or path of every
+        // valid block.
+        if is_first_lease || failure.kind == FailureKind::Trap {
             findings.push(Finding::new(
                 format!("opening{suffix}"),
                 "no error",
@@ -147,25 +158,24 @@ fn expected_values(context: &Context<'_>) -> CheckResult {
 }
 
 fn renews(context: &Context<'_>) -> CheckResult {
-    each_cycle(
-        context,
-        Some((is_renewed, NEVER_RENEWED)),
-        |_, cycle| match cycle.terms.len() {
+    each_cycle(context, Cycles::Renewable, |_, cycle| {
+        // A cycle has a term for `open`, and one for each renewal that succeeded.
+        match cycle.terms.len() {
             1 => failed("a renewal", &cycle.renewed),
             _ => failed("a second renewal", &cycle.renewed),
-        },
-    )
+        }
+    })
 }
 
 fn closes(context: &Context<'_>) -> CheckResult {
-    each_cycle(context, None, |_, cycle| {
+    each_cycle(context, Cycles::All, |_, cycle| {
         failed(closing(cycle), &cycle.closed)
     })
 }
 
 fn closes_again(context: &Context<'_>) -> CheckResult {
     require_closing(context)?;
-    each_cycle(context, None, |_, cycle| match cycle.closed {
+    each_cycle(context, Cycles::All, |_, cycle| match cycle.closed {
         Ok(()) => failed("closing again", &cycle.closed_again),
         Err(_) => None,
     })
@@ -174,32 +184,43 @@ fn closes_again(context: &Context<'_>) -> CheckResult {
 fn closed_is_closed(context: &Context<'_>) -> CheckResult {
     require_closing(context)?;
 
-    let is_revoked = !context
+    let can_revoke = !context
         .declared()
         .is_some_and(|declared| declared.no_revocation);
-    let is_unknown = is_revoked
+    // A simulated service does not remember a revocation. So if a closed lease was *revived*, that
+    // is, its renewal was not refused, only a mock could show whether the component is at fault.
+    let needs_mock = can_revoke
         && is_simulated(context)?
         && leases(context)?
             .iter()
             .flat_map(|block| &block.cycles)
             .any(|cycle| cycle.revived.is_some());
 
-    let (findings, summary) = each_cycle(context, None, |_, cycle| match cycle.records_left {
-        // A service may give a renewed lease a new ID, which was lost too.
-        _ if cycle.closed.is_err() || cycle.sequence == Sequence::LostRenewal => None,
-        0 if !is_revoked || is_unknown => None,
-        0 => {
-            let case = format!("renewing after {}", closing(cycle));
-            not_refused(&case, cycle.revived.as_ref()?)
+    let (findings, summary) = each_cycle(context, Cycles::All, |_, cycle| {
+        // `ephemeral/closes` reports a failure.
+        if cycle.closed.is_err() {
+            return None;
         }
-        left => Some(Finding::new(
-            "the store",
-            "no records of the lease",
-            format!("{left} records"),
-        )),
+        // A service may give a renewed lease a new ID. If that result is lost, `close` cannot know
+        // what to end.
+        if cycle.sequence == Sequence::LostRenewal {
+            return None;
+        }
+
+        let left = cycle.records_left;
+        if left > 0 {
+            let actual = format!("{left} records");
+            return Some(Finding::new("the store", "no records of the lease", actual));
+        }
+
+        if !can_revoke || needs_mock {
+            return None;
+        }
+        let case = format!("renewing after {}", closing(cycle));
+        not_refused(&case, cycle.revived.as_ref()?)
     })?;
 
-    if is_unknown && findings.is_empty() {
+    if needs_mock && findings.is_empty() {
         return Err(Skip::Blocked(format!(
             "renewing a closed lease, {NEEDS_STATE}"
         )));
@@ -217,6 +238,7 @@ fn require_closing(context: &Context<'_>) -> Result<(), Skip> {
 
 fn foreign_private(context: &Context<'_>) -> CheckResult {
     let resource = &*main_resource(context)?;
+    // The host adds to the private state, so take only the part that the component parses.
     let own = own_state(&opened(resource)?.lease.private).to_owned();
     let mut inputs = vec![
         String::new(),
@@ -243,128 +265,51 @@ fn foreign_private(context: &Context<'_>) -> CheckResult {
     completed(findings, format!("{} inputs", inputs.len()))
 }
 
-fn fresh(context: &Context<'_>) -> CheckResult {
-    if is_simulated(context)? {
-        return Err(Skip::Blocked(format!("two leases at once, {NEEDS_STATE}")));
-    }
-
-    let resource = &*main_resource(context)?;
-    let first = opened(resource)?;
-    if first.lease.renew_at.is_none() {
-        return separate_revocations(context, resource, &first);
-    }
-
-    let second = second_lease(resource)?;
-    // A service may issue a new password for the same user, and leave some outputs empty.
-    let same: Vec<_> = first
-        .secrets
-        .iter()
-        .filter(|secret| second.secrets.contains(secret))
-        .collect();
-    let is_distinct = resource.requests() > 0 && same.len() < first.secrets.len();
-
-    let mut findings = Vec::new();
-    if !is_distinct {
-        for (name, _) in same {
-            findings.push(Finding::new(
-                name,
-                "a different secret",
-                "the same secret in both leases",
-            ));
-        }
-    }
-
-    if works(context)?
-        && second.lease.renew_at.is_some()
-        && resource.close(&first.lease.private).is_ok()
-    {
-        let renewed = resource.renew(&second.lease.private);
-        findings.extend(failed("renewing a lease after closing another", &renewed));
-    }
-
-    completed(findings, "2 openings")
-}
-
-/// Without renewals, only the requests of `close` show whether two leases are really one.
-fn separate_revocations(
-    context: &Context<'_>,
-    resource: &dyn Ephemeral,
-    first: &Opened,
-) -> CheckResult {
-    let usual = first_cycle(context)?;
-    let Some(revocation) = &usual.revocation else {
-        return not_applicable(NEVER_RENEWED);
-    };
-
-    // If the service names the lease, equal requests only show that the mock repeats a name.
-    let sent = usual.opening.sent.concat();
-    let is_named_by_service = usual.opening.fields.iter().any(|field| {
-        let value = unquoted(&field.value);
-        !value.is_empty() && revocation.matches(&value).count() > sent.matches(&value).count()
-    });
-    if is_named_by_service {
-        return not_applicable("the service names each lease");
-    }
-
-    let second = second_lease(resource)?;
-    let [one, two] = [first, &second].map(|opened| {
-        let (_, traffic) = context
-            .service
-            .watch(Variation::None, || resource.close(&opened.lease.private));
-        traffic.sent
-    });
-
-    let finding = (one == two && first.secrets != second.secrets).then(|| {
-        Finding::new(
-            "closing two leases",
-            "a request that names its own lease",
-            "the same request for both",
-        )
-    });
-    completed(finding, "2 openings")
-}
-
-fn second_lease(resource: &dyn Ephemeral) -> Result<Opened, Skip> {
-    resource.open().map_err(|failure| {
-        Skip::Blocked(format!(
-            "two leases cannot be open at once: {}",
-            failure.message
-        ))
-    })
-}
-
 fn revokes(context: &Context<'_>) -> CheckResult {
-    let actual = "`open` sends a request and `close` sends none, so the credential stays valid until it expires";
-    let expected = "a request that revokes the lease, or `no_revocation = true` under [declared] if this is intended";
-
-    let (mut findings, summary) = each_cycle(context, Some((is_remote, LOCAL)), |block, cycle| {
-        match (cycle.sequence, &block.cycles[0].revocation) {
-            (Sequence::TwoRenewals, Some(first)) => other_revocation(&block.settings, first, cycle),
-            (Sequence::NoRenewal, None) => match context.declared() {
-                Some(declared) if declared.no_revocation => None,
-                // Another block may read a secret that has no lease.
-                Some(_) if block.suffix.is_empty() => {
-                    Some(Finding::new("closing", expected, actual))
-                }
-                _ => {
-                    context.note(&format!("{actual}{}", block.suffix));
-                    None
-                }
-            },
+    let (mut findings, summary) = each_cycle(context, Cycles::Remote, |block, cycle| {
+        // A *revocation* is the text of the requests that `close` sent. A block's first cycle has
+        // no renewal, and shows the usual one.
+        let usual = &block.cycles[0].revocation;
+        match (cycle.sequence, usual) {
+            (Sequence::NoRenewal, None) => missing_revocation(context, block),
+            (Sequence::TwoRenewals, Some(usual)) => {
+                changed_revocation(&block.settings, usual, cycle)
+            }
             _ => None,
         }
     })?;
 
+    // The examples also run with empty values in their responses. An `open` that rejects one must
+    // revoke the lease itself, because keyhost does not call `close` then.
     findings.extend_from_slice(&variations::results(context).abandoned);
     completed(findings, summary)
 }
 
-/// Compares the requests that closed a renewed lease with the `first` ones, which had no renewal.
-fn other_revocation(block: &Settings, first: &str, renewed: &Cycle) -> Option<Finding> {
+/// Judges a block whose `open` sends a request, and whose `close` sends none.
+fn missing_revocation(context: &Context<'_>, block: &Leases) -> Option<Finding> {
+    let actual = "`open` sends a request and `close` sends none, so the credential stays valid until it expires";
+    let expected = "a request that revokes the lease, or `no_revocation = true` under [declared] if this is intended";
+
+    match context.declared() {
+        Some(declared) if declared.no_revocation => None,
+        Some(_) if is_main(block) => Some(Finding::new("closing", expected, actual)),
+        // Another block may read a secret that has no lease. And a version 1 case file has no
+        // `[declared]`, in which it could say that the service cannot revoke.
+        _ => {
+            context.note(&format!("{actual}{}", block.suffix));
+            None
+        }
+    }
+}
+
+/// Detects a `renew` that drops something from the private state, such as a namespace, so that
+/// `close` no longer sends its `usual` revocation.
+fn changed_revocation(block: &Settings, usual: &str, renewed: &Cycle) -> Option<Finding> {
     let expected = match &renewed.revocation {
         None => "a request".to_owned(),
         Some(sent) => {
-            let lost = &words(first) - &words(sent);
+            // The IDs of two leases differ anyway, so only the words of an attribute count.
+            let lost = &words(usual) - &words(sent);
             let is_lost = |text| !words(text).is_disjoint(&lost);
             let (name, _) = block
                 .attributes
@@ -385,124 +330,18 @@ fn words(text: &str) -> BTreeSet<&str> {
         .collect()
 }
 
-fn service_failure(context: &Context<'_>) -> CheckResult {
-    if !first_cycle(context)?.is_remote {
-        return not_applicable(LOCAL);
-    }
-
-    let mut findings = interrupted_openings(context)?;
-    let resource = &*main_resource(context)?;
-    let mut fails =
-        |name, call: &dyn Fn() -> _| fails_in_outages(resource, name, call, &mut findings);
-    fails("opening", &|| resource.open().map(drop));
-
-    let mut lease = opened(resource)?.lease;
-    let mut retries = Vec::new();
-    if fails("renewing", &|| resource.renew(&lease.private).map(drop))
-        && works(context)?
-        && lease.renew_at.is_some()
-    {
-        let renewed = resource.renew(&lease.private);
-        retries.extend(failed("renewing once the service is back", &renewed));
-        lease = renewed.unwrap_or(lease);
-    }
-
-    let close = || resource.close(&lease.private);
-    if fails("closing", &close) && works(context)? {
-        let case = "closing once the service is back";
-        let (closed, has_request) = with_request(resource, close);
-        if has_request {
-            retries.extend(failed(case, &closed));
-        } else {
-            retries.push(Finding::new(case, "a request that revokes it", "none"));
-        }
-    }
-
-    findings.extend(retries);
-    if findings.is_empty() {
-        findings = variations::report_outages(context);
-    }
-
-    variations::note_hidden_rejections(context, |rejection| hides_rejection(context, rejection));
-    completed(findings, format!("{} outages", OUTAGES.len()))
+/// Which cycles a check applies to.
+#[derive(Clone, Copy)]
+enum Cycles {
+    All,
+    Renewable,
+    Remote,
 }
 
-/// Whether `close` succeeds for the main block, although each of its requests gets this response.
-fn hides_rejection(context: &Context<'_>, rejection: Outage) -> bool {
-    let Ok(resource) = main_resource(context) else {
-        return false;
-    };
-    let Ok(opened) = resource.open() else {
-        return false;
-    };
-
-    // The requests still reach the mock, because `close` may forget the lease afterwards.
-    let variation = Variation::LosesAfter(0, rejection);
-    let (closed, traffic) = context
-        .service
-        .watch(variation, || resource.close(&opened.lease.private));
-    closed.is_ok() && traffic.requests > 0
-}
-
-/// Makes a call during each outage. Returns whether it needs the service, and has reported each
-/// failure.
-fn fails_in_outages(
-    resource: &dyn Ephemeral,
-    name: &str,
-    call: &dyn Fn() -> Result<(), Failure>,
-    findings: &mut Vec<Finding>,
-) -> bool {
-    let count = findings.len();
-    let mut needs_service = false;
-
-    for outage in OUTAGES {
-        resource.set_outage(Some(outage));
-        let (result, has_request) = with_request(resource, call);
-        if has_request {
-            needs_service = true;
-            let case = format!("{name} while {}", interruption::describe(outage));
-            findings.extend(not_refused(&case, &result));
-        }
-    }
-    resource.set_outage(None);
-
-    needs_service && findings.len() == count
-}
-
-/// Fails each later request of `open`. It is not sent, because nobody could close its lease.
-fn interrupted_openings(context: &Context<'_>) -> Result<Vec<Finding>, Skip> {
-    let requests = first_cycle(context)?.opening.requests;
-
-    let mut findings = Vec::new();
-    for Interruption { after, outage } in
-        Interruption::all(&[Outage::Status(503)], requests).skip(1)
-    {
-        let resource = main_resource(context)?;
-        let variation = Variation::FailsOnceAfter(after, outage);
-        let (result, traffic) = context.service.watch(variation, || resource.open());
-
-        let case = format!("opening, if request {} fails", after + 1);
-        if result.is_err() {
-            findings.extend(not_refused(&case, &result));
-            if traffic.requests == after + 1 {
-                context.note(&format!(
-                    "{case}: no request undoes the earlier ones, so a login may stay open"
-                ));
-                break;
-            }
-        }
-    }
-
-    Ok(findings)
-}
-
-/// Which cycles a check applies to, and why there may be none.
-type Selection = (fn(&Cycle) -> bool, &'static str);
-
-/// Reports the first finding among the cycles of each block.
+/// Reports the first finding among the selected cycles of each block.
 fn each_cycle(
     context: &Context<'_>,
-    only: Option<Selection>,
+    selection: Cycles,
     check: impl Fn(&Leases, &Cycle) -> Option<Finding>,
 ) -> CheckResult {
     let main = first_cycle(context)?;
@@ -511,7 +350,12 @@ fn each_cycle(
     let mut count = 0;
     for block in leases(context)? {
         for cycle in &block.cycles {
-            if only.is_some_and(|(applies, _)| !applies(cycle)) {
+            let is_selected = match selection {
+                Cycles::All => true,
+                Cycles::Renewable => is_renewable(cycle),
+                Cycles::Remote => cycle.is_remote,
+            };
+            if !is_selected {
                 continue;
             }
 
@@ -537,8 +381,9 @@ fn each_cycle(
         }
     }
 
-    match only {
-        Some((_, reason)) if count == 0 => not_applicable(reason),
+    match selection {
+        Cycles::Renewable if count == 0 => not_applicable(NEVER_RENEWED),
+        Cycles::Remote if count == 0 => not_applicable(LOCAL),
         _ => completed(findings, format!("{count} leases")),
     }
 }
@@ -548,14 +393,16 @@ fn is_simulated(context: &Context<'_>) -> Result<bool, Skip> {
     Ok(context.service.is_simulated() && first_cycle(context)?.is_remote)
 }
 
-fn is_remote(cycle: &Cycle) -> bool {
-    cycle.is_remote
+/// A block's `suffix` tells it from the main block in messages, so only that one has none.
+fn is_main(block: &Leases) -> bool {
+    block.suffix.is_empty()
 }
 
-fn is_renewed(cycle: &Cycle) -> bool {
+fn is_renewable(cycle: &Cycle) -> bool {
     cycle.opened.lease.renew_at.is_some()
 }
 
+/// How findings name the cycle's call of `close`.
 fn closing(cycle: &Cycle) -> &'static str {
     match cycle.sequence {
         Sequence::NoRenewal => "closing",
@@ -564,15 +411,16 @@ fn closing(cycle: &Cycle) -> &'static str {
     }
 }
 
-/// Whether the main block's leases can normally be renewed and closed. If not, other checks say so.
-fn works(context: &Context<'_>) -> Result<bool, Skip> {
+/// Whether the main block's leases can normally be renewed and closed. If not, `ephemeral/renews`
+/// or `ephemeral/closes` says so, and other checks need not repeat that failure.
+fn renews_and_closes(context: &Context<'_>) -> Result<bool, Skip> {
     Ok(leases(context)?[0]
         .cycles
         .iter()
         .all(|cycle| cycle.renewed.is_ok() && cycle.closed.is_ok()))
 }
 
-/// The first block is the main one.
+/// The cycles of each block, starting with the main block. The first call records them.
 fn leases<'a>(context: &'a Context<'_>) -> Result<&'a [Leases], Skip> {
     let all = context
         .recorded
@@ -581,6 +429,7 @@ fn leases<'a>(context: &'a Context<'_>) -> Result<&'a [Leases], Skip> {
     all.as_deref().map_err(Clone::clone)
 }
 
+/// The main block's cycle without a renewal.
 fn first_cycle<'a>(context: &'a Context<'_>) -> Result<&'a Cycle, Skip> {
     leases(context)?[0]
         .cycles
@@ -588,18 +437,21 @@ fn first_cycle<'a>(context: &'a Context<'_>) -> Result<&'a Cycle, Skip> {
         .ok_or_else(|| Skip::blocked(OPEN_FAILED))
 }
 
-/// The recorded cycles run first, because a service may lend only one lease at a time.
+/// A new resource for the main block. This records the cycles first, because a service may lend
+/// only one lease at a time.
 fn main_resource<'a>(context: &Context<'a>) -> Result<Box<dyn Ephemeral + 'a>, Skip> {
     resource(context, &leases(context)?[0].settings)
 }
 
+/// A resource with an empty store. Dropping it closes the leases that are still open on the mock.
 fn resource<'a>(
     context: &Context<'a>,
     settings: &Settings,
 ) -> Result<Box<dyn Ephemeral + 'a>, Skip> {
+    let is_seeded = false;
     context
         .subject
-        .ephemeral(settings, false)
+        .ephemeral(settings, is_seeded)
         .map_err(|failure| Skip::Blocked(failure.to_string()))
 }
 

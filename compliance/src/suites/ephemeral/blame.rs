@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 use percent_encoding::percent_decode_str;
 
-use super::{is_renewed, words};
+use super::{is_renewable, words};
 use crate::generator::unquoted;
 use crate::recorded::{BlockOrigin, Cycle, Leases};
 use crate::subject::FailureKind;
@@ -36,7 +36,7 @@ fn has_trapped(cycle: &Cycle) -> bool {
 /// Whether `close` reported success for a lease that the mock could have ended, but still renews.
 fn is_left_valid(cycle: &Cycle, main: &Cycle) -> bool {
     // A mock without state renews every lease, whether it was closed or not.
-    let mock_ends_leases = is_renewed(main) && main.revived.is_none();
+    let mock_ends_leases = is_renewable(main) && main.revived.is_none();
 
     mock_ends_leases
         && cycle.closed.is_ok()

@@ -1,8 +1,15 @@
-//! Takes leases from `open` to `close`, one at a time, and records what happens for the checks.
+//! Records the life of leases, from `open` to `close`, for the checks of ephemeral resources.
+//!
+//! Nothing is judged here. A [`Cycle`] opens a lease, renews it as its [`Sequence`] says, closes
+//! it, and then tries to renew and to close it again. Cycles run one at a time, because a service
+//! may lend only one lease.
+//!
+//! The *main block* is that of the case file's `[ephemeral]` section. The service is the user's
+//! *mock* server, or else is simulated from the responses in the case file's examples.
 
 use serde_json::Value;
 
-use super::{resource, with_request};
+use super::{is_renewable, resource, with_request};
 use crate::check::is_refusal;
 use crate::context::Context;
 use crate::recorded::{BlockOrigin, Cycle, Leases, Sequence, Term};
@@ -13,7 +20,8 @@ use crate::subject::{Ephemeral, Failure, Lease, Settings};
 /// The maximum number of blocks whose leases are opened.
 const MAXIMUM_BLOCKS: usize = 16;
 
-/// Runs the main block, then each other block that names the mock.
+/// Runs the main block, and then each other block that has the test service's address, `{{mock}}`.
+/// The component can reach no other address. Without network access, only the main block runs.
 pub(super) fn run_all(context: &Context<'_>) -> Result<Vec<Leases>, Skip> {
     let (_, main) = context.ephemeral_case()?;
     let first = run_block(context, main.clone(), BlockOrigin::Case, String::new())?;
@@ -58,7 +66,7 @@ fn other_blocks(context: &Context<'_>) -> impl Iterator<Item = (Settings, BlockO
     cases.chain(examples)
 }
 
-/// The words that tell a block from the main one.
+/// The words that tell a block from the main one in messages. Only the main block has none.
 fn suffix(settings: &Settings, main: &Settings) -> String {
     let mut own = settings.attributes.clone();
     own.retain(|name, value| main.attributes.get(name) != Some(value));
@@ -70,39 +78,51 @@ fn suffix(settings: &Settings, main: &Settings) -> String {
     }
 }
 
-/// Runs each sequence that applies to the leases of one block.
+/// Runs each sequence that applies to the leases of one block. The main block gets a cycle or a
+/// failure. Another block gets neither if the examples lack a response for its first cycle.
 fn run_block(
     context: &Context<'_>,
     settings: Settings,
     origin: BlockOrigin,
     suffix: String,
 ) -> Result<Leases, Skip> {
+    let is_main = suffix.is_empty();
     let mut cycles = Vec::new();
     let mut failure = None;
 
+    // `NoRenewal` must come first: this loop and the checks expect it in `cycles[0]`.
     for sequence in [
         Sequence::NoRenewal,
         Sequence::TwoRenewals,
         Sequence::LostRenewal,
     ] {
+        // Forget the requests of earlier calls.
         context.service.take_unanswered();
         let result = run_cycle(context, &*resource(context, &settings)?, sequence);
-        let unanswered = context.service.take_unanswered();
-        if let Some(request) = &unanswered {
+
+        if let Some(request) = context.service.take_unanswered() {
             context.note(&format!(
                 "not covered: {request}, which got status 404 because no example has it"
             ));
+
+            // Only the main block must have examples.
+            if !is_main {
+                break;
+            }
+            // A renewal may change the lease's ID. An example shows only one renewal and one
+            // `close`, so it can lack a request for that ID, or for the old one. The 404 is then
+            // not the component's fault.
+            let was_renewed = result.as_ref().is_ok_and(|cycle| cycle.terms.len() > 1);
+            if was_renewed {
+                continue;
+            }
         }
 
         match result {
-            // Only the main block must have examples.
-            _ if unanswered.is_some() && !suffix.is_empty() => break,
-            // An example has one renewal, after which the lease may have another ID.
-            Ok(cycle) if unanswered.is_some() && cycle.terms.len() > 1 => {}
             Ok(cycle) => cycles.push(cycle),
             Err(error) => failure = Some(error),
         }
-        if failure.is_some() || cycles[0].opened.lease.renew_at.is_none() {
+        if failure.is_some() || !is_renewable(&cycles[0]) {
             break;
         }
     }
@@ -116,12 +136,14 @@ fn run_block(
     })
 }
 
+/// Fails only if `open` does. The failures of later calls are part of the recording.
 fn run_cycle(
     context: &Context<'_>,
     resource: &dyn Ephemeral,
     sequence: Sequence,
 ) -> Result<Cycle, Failure> {
-    let records = resource.records().len();
+    // A closed lease must leave no record in the component's store.
+    let records_before = resource.records().len();
     let (opened, opening) = context.service.watch(Variation::None, || resource.open());
     let opened = opened?;
     let first = &opened.lease;
@@ -131,16 +153,19 @@ fn run_cycle(
     let mut terms = vec![Term::of(resource, first)];
     let renewed = renew(resource, sequence, is_remote, &mut last, &mut terms);
 
+    // If the result of a renewal is lost, the host knows only the private state from `open`.
     let known = if sequence == Sequence::LostRenewal {
         first
     } else {
         &last
     };
+    // `has_request` also counts a request that got no response, which `traffic.sent` lacks.
     let close = || with_request(resource, || resource.close(&known.private));
     let ((closed, has_request), traffic) = context.service.watch(Variation::None, close);
-    let records_left = resource.records().len().saturating_sub(records);
+    let records_left = resource.records().len().saturating_sub(records_before);
 
     let revived = revive(resource, first, known);
+    // A client may retry `close`.
     let closed_again = resource.close(&known.private);
 
     Ok(Cycle {
@@ -159,7 +184,7 @@ fn run_cycle(
     })
 }
 
-/// Makes the renewals of a sequence. Each replaces `lease`, and adds its term.
+/// Makes the renewals of a sequence. Each replaces `lease`, and adds its times to `terms`.
 fn renew(
     resource: &dyn Ephemeral,
     sequence: Sequence,
@@ -176,7 +201,8 @@ fn renew(
     for _ in 0..renewals {
         let Some(at) = lease.renew_at else { break };
 
-        // A service does not follow the simulated clock.
+        // Advance the clock to just before the lease is due, when it cannot have ended yet. A
+        // service does not follow that clock, so a remote lease is renewed at once.
         if !is_remote {
             let due = at.min(resource.ends_at().unwrap_or(at));
             resource.set_now(due.saturating_sub(1).max(resource.now()));

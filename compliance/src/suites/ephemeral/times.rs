@@ -1,13 +1,19 @@
-//! Checks when a lease ends, and when it is renewed.
+//! Checks the times that `open` and `renew` return: when to renew a lease, and when it ends.
+//!
+//! If these are later than the service's own, a credential expires while it is in use. A [`Term`]
+//! holds both times, and that of the call. All are in seconds since the Unix epoch.
+//!
+//! The component's clock stands still unless a check sets it, so a local lease can live through its
+//! whole lifetime at once. A *remote* lease comes from a service, which does not follow that clock.
+//! For it, the suite shortens the *grant* instead: the duration in the service's response, whose
+//! field and unit the case file declares in `granted_duration`.
 
 use std::time::Instant;
 
 use chrono::{DateTime, FixedOffset, SecondsFormat};
 use serde_json::Value;
 
-use super::{
-    NEVER_RENEWED, each_cycle, first_cycle, is_renewed, leases, main_resource, not_refused, opened,
-};
+use super::{Cycles, each_cycle, first_cycle, leases, main_resource, not_refused, opened};
 use crate::case::{GrantedDuration, TimeUnit};
 use crate::check::{CheckResult, Finding, completed, not_applicable};
 use crate::context::Context;
@@ -15,18 +21,27 @@ use crate::recorded::Term;
 use crate::service::{Field, Variation};
 use crate::skip::Skip;
 
-/// The time zone of a shortened time, in seconds east of UTC. Ignoring it gives a later time.
+/// The time zone of a shortened end time, +05:30, in seconds east of UTC. A component that ignores
+/// the zone reads a later time, and so fails the check.
 const ZONE: i32 = 19_800;
+const UTC: i32 = 0;
 
 /// The maximum number of renewals that the lifetime check performs. A lease that never expires is
 /// still caught, because the check ends by renewing after the maximum lifetime.
 const MAXIMUM_RENEWALS: u32 = 1_000;
 
-/// The smallest ratio between two units of time.
+/// The renewals of a remote lease. No time passes for its service, so more would show nothing new.
+const REMOTE_RENEWALS: u32 = 2;
+
+/// The calls whose grant is shortened, each with its divisor. The renewal gets less than `open`, so
+/// that a component fails if it assumes the same duration again.
+const SHORTENED_CALLS: [(&str, u64); 2] = [("open", 2), ("renew", 4)];
+
+/// The smallest ratio between two units of time, as between minutes and seconds.
 const UNIT_RATIO: u64 = 60;
 
 pub(super) fn renew_at(context: &Context<'_>) -> CheckResult {
-    each_cycle(context, Some((is_renewed, NEVER_RENEWED)), |_, cycle| {
+    each_cycle(context, Cycles::Renewable, |_, cycle| {
         ["open", "renew", "the second renewal"]
             .into_iter()
             .zip(&cycle.terms)
@@ -34,6 +49,7 @@ pub(super) fn renew_at(context: &Context<'_>) -> CheckResult {
     })
 }
 
+/// A finding unless the renewal time is after the call, and no later than the lease's end.
 fn untimely(call: &str, term: Term) -> Option<Finding> {
     let at = term.renew_at?;
     if at <= term.now {
@@ -46,6 +62,7 @@ fn untimely(call: &str, term: Term) -> Option<Finding> {
     Some(Finding::new(call, "a time before the end", actual))
 }
 
+/// Renews a lease again and again. No term may reach beyond the case file's `maximum_lifetime`.
 pub(super) fn maximum_lifetime(context: &Context<'_>) -> CheckResult {
     let (case, _) = context.ephemeral_case()?;
     let Some(maximum) = case.maximum_lifetime else {
@@ -59,8 +76,12 @@ pub(super) fn maximum_lifetime(context: &Context<'_>) -> CheckResult {
     let is_remote = resource.requests() > 0;
 
     let mut findings = Vec::new();
-    // A service does not follow the simulated clock, so further renewals would show nothing.
-    let mut renewals = context.until_timeout(0..if is_remote { 2 } else { MAXIMUM_RENEWALS });
+    let limit = if is_remote {
+        REMOTE_RENEWALS
+    } else {
+        MAXIMUM_RENEWALS
+    };
+    let mut renewals = context.until_timeout(0..limit);
     loop {
         let end = end.saturating_add(if is_remote { drift(start) } else { 0 });
         let term = Term::of(resource, &lease);
@@ -74,6 +95,8 @@ pub(super) fn maximum_lifetime(context: &Context<'_>) -> CheckResult {
         if !is_remote {
             resource.set_now(at);
         }
+        // A refusal cannot make the lease last too long. `ephemeral/renews` tests that renewals
+        // work.
         let Ok(renewed) = resource.renew(&lease.private) else {
             break;
         };
@@ -94,18 +117,19 @@ pub(super) fn granted_duration(context: &Context<'_>) -> CheckResult {
         .declared()
         .and_then(|declared| declared.granted_duration.as_ref())
     else {
-        if first_cycle(context)
-            .is_ok_and(|cycle| cycle.is_remote && cycle.terms[0].ends_at.is_some())
-        {
+        let may_have_grant = first_cycle(context)
+            .is_ok_and(|cycle| cycle.is_remote && cycle.terms[0].ends_at.is_some());
+        if may_have_grant {
             context.note("not covered: a shorter lease; if the service returns its duration, declare `granted_duration`");
         }
         return not_applicable("the case file declares no granted_duration");
     };
 
     match shorter_leases(context, duration, ZONE) {
-        // A component may accept only UTC, if its service sends nothing else.
+        // A component may accept only UTC, if its service sends nothing else. Its error then skips
+        // the first attempt. A skip with another cause simply recurs.
         Err(_) if matches!(duration.unit, TimeUnit::Rfc3339) => {
-            shorter_leases(context, duration, 0)
+            shorter_leases(context, duration, UTC)
         }
         result => result,
     }
@@ -113,56 +137,58 @@ pub(super) fn granted_duration(context: &Context<'_>) -> CheckResult {
 
 /// Opens and renews a lease while the service grants only a part of its usual duration.
 fn shorter_leases(context: &Context<'_>, duration: &GrantedDuration, zone: i32) -> CheckResult {
-    let cycles = &leases(context)?[0].cycles;
+    let usual_cycles = &leases(context)?[0].cycles;
     let start = Instant::now();
     let resource = &*main_resource(context)?;
-    let mut findings = Vec::new();
-    let mut private: Option<String> = None;
-    let mut values = Vec::new();
-    let mut is_tested = false;
 
-    for (step, (call, divisor)) in [("open", 2), ("renew", 4)].into_iter().enumerate() {
+    let mut findings = Vec::new();
+    // The lease's private state, once it is open.
+    let mut private: Option<String> = None;
+    // The first value of the declared field, even if it is not a duration.
+    let mut first_value = None;
+    let mut has_shortened = false;
+
+    for (index, (call, divisor)) in SHORTENED_CALLS.into_iter().enumerate() {
         let variation = shortening(duration, resource.now(), divisor, zone);
         let (lease, traffic) = context.service.watch(variation, || match &private {
             None => resource.open().map(|opened| opened.lease),
             Some(private) => resource.renew(private),
         });
         let lease = match lease {
+            Ok(lease) => lease,
             Err(failure) if findings.is_empty() => {
                 return Err(Skip::Blocked(format!("{call} failed: {}", failure.message)));
             }
+            // A skip would discard the findings about `open`.
             Err(_) => break,
-            Ok(lease) => lease,
         };
 
-        let granted = granted(duration, &traffic.fields, resource.now());
-        for field in traffic.fields {
-            if field.name == duration.field {
-                values.push(field.value);
-            }
-        }
+        let declared_field = traffic
+            .fields
+            .iter()
+            .find(|field| field.name == duration.field);
+        first_value = first_value.or_else(|| Some(declared_field?.value.clone()));
 
-        if let Some(&seconds) = granted.last() {
-            let case = format!("{call}, if the service grants {seconds} seconds");
+        // The response to a login may have the field too, so any grant may be the lease's. Each
+        // test takes the one that favours the component.
+        let grants = sorted_grants(duration, &traffic.fields, resource.now());
+        if let (Some(&shortest), Some(&longest)) = (grants.first(), grants.last()) {
             let term = Term::of(resource, &lease);
-            let end = (term.now + drift(start)).saturating_add(seconds);
-            findings.extend(match term.ends_at.or(term.renew_at) {
-                None => Some(Finding::new(case, "a lease that ends", "an endless one")),
-                Some(_) => outlives(&case, term, end).or_else(|| untimely(&case, term)),
-            });
+            findings.extend(exceeds_grant(call, term, longest, start));
 
-            // A later call's term may still depend on what an earlier call was granted.
-            if !is_tested && let Some(usual) = cycles.iter().find_map(|cycle| cycle.terms.get(step))
-            {
-                let shortened = Shortened {
+            // Only the first shortened call tests the unit, because a later call's term may also
+            // depend on what that one was granted.
+            let usual = usual_cycles.iter().find_map(|cycle| cycle.terms.get(index));
+            if !has_shortened && let Some(usual) = usual {
+                let shortened = ShortenedCall {
                     call,
                     divisor,
-                    granted: granted[0],
+                    granted: shortest,
                     term,
                 };
                 findings.extend(oversized_unit(context, duration, *usual, &shortened));
             }
-            is_tested = true;
+            has_shortened = true;
         }
 
         if lease.renew_at.is_none() {
@@ -171,28 +197,44 @@ fn shorter_leases(context: &Context<'_>, duration: &GrantedDuration, zone: i32) 
         private = Some(lease.private);
     }
 
-    let field = &duration.field;
-    if values.is_empty() {
-        let expected = format!("a response with `{field}`, which `granted_duration` names");
-        findings.push(Finding::new("open and renew", expected, "none"));
-    } else if !is_tested && has_other_unit(&values[0], duration.unit) {
-        let expected = format!("a `unit` in `granted_duration` that fits `{field}`");
-        findings.push(Finding::new(
-            "open and renew",
-            expected,
-            format!("the value {}", values[0]),
-        ));
-    } else if !is_tested {
-        return Err(Skip::Blocked(format!(
-            "a shorter lease, because `{field}` is not a plain duration in the declared unit"
-        )));
+    if !has_shortened {
+        findings.push(wrong_declaration(duration, first_value)?);
     }
-
     completed(findings, "1 lease")
 }
 
+/// A finding unless the lease ends, and is renewed, within the granted `seconds`.
+fn exceeds_grant(call: &str, term: Term, seconds: u64, start: Instant) -> Option<Finding> {
+    let case = format!("{call}, if the service grants {seconds} seconds");
+    let end = (term.now + drift(start)).saturating_add(seconds);
+    match term.ends_at.or(term.renew_at) {
+        None => Some(Finding::new(case, "a lease that ends", "an endless one")),
+        Some(_) => outlives(&case, term, end).or_else(|| untimely(&case, term)),
+    }
+}
+
+/// Explains why no grant could be shortened, given the first `value` of the declared field. A value
+/// such as `"1h"` or 0 shows no mistake in the case file, and only skips the check.
+fn wrong_declaration(duration: &GrantedDuration, value: Option<Value>) -> Result<Finding, Skip> {
+    let case = "open and renew";
+    let field = &duration.field;
+    match value {
+        None => {
+            let expected = format!("a response with `{field}`, which `granted_duration` names");
+            Ok(Finding::new(case, expected, "none"))
+        }
+        Some(value) if has_other_unit(&value, duration.unit) => {
+            let expected = format!("a `unit` in `granted_duration` that fits `{field}`");
+            Ok(Finding::new(case, expected, format!("the value {value}")))
+        }
+        Some(_) => Err(Skip::Blocked(format!(
+            "a shorter lease, because `{field}` is not a plain duration in the declared unit"
+        ))),
+    }
+}
+
 /// A call for which the service's usual duration was divided.
-struct Shortened {
+struct ShortenedCall {
     call: &'static str,
     divisor: u64,
     /// The divided duration in seconds, if the declared unit is right.
@@ -201,19 +243,25 @@ struct Shortened {
 }
 
 /// Detects a declared unit that is too large, with which any lease would seem to end in time.
+///
+/// Suppose that the field is in milliseconds, but is declared in seconds. The `usual` term, which
+/// had the whole grant, is then a tiny part of that grant, and yet shrinks in proportion to it.
 fn oversized_unit(
     context: &Context<'_>,
     duration: &GrantedDuration,
     usual: Term,
-    shortened: &Shortened,
+    shortened: &ShortenedCall,
 ) -> Option<Finding> {
     let usual_length = length(usual)?;
     let usual_grant = shortened.granted.saturating_mul(shortened.divisor);
-    if duration.unit == TimeUnit::Rfc3339 || usual_length > usual_grant / UNIT_RATIO {
+    let fits_unit = usual_length > usual_grant / UNIT_RATIO;
+    // An end time has no unit to mistake.
+    if duration.unit == TimeUnit::Rfc3339 || fits_unit {
         return None;
     }
 
     // A lease that does not shrink in proportion may have a limit or a safety margin of its own.
+    // And if it has no end, `length` is only the time until its renewal.
     let scaled_length = length(shortened.term)?.saturating_mul(shortened.divisor);
     let is_proportional = scaled_length.abs_diff(usual_length) < usual_length / 3;
 
@@ -247,19 +295,20 @@ fn has_other_unit(value: &Value, unit: TimeUnit) -> bool {
     }
 }
 
-/// How far a real clock may be ahead of the simulated one, which stopped after `start`. Both are
-/// rounded to seconds.
+/// How many seconds a service's clock may be ahead of the component's, which stopped after `start`.
+/// Each clock is rounded to seconds, which can add one.
 fn drift(start: Instant) -> u64 {
     start.elapsed().as_secs() + 2
 }
 
+/// A finding if the lease ends, or is to be renewed, after `end`.
 fn outlives(case: &str, term: Term, end: u64) -> Option<Finding> {
     let last = term.ends_at.max(term.renew_at).filter(|last| *last > end)?;
     let actual = format!("one that lasts at least {} seconds longer", last - end);
     Some(Finding::new(case, "a lease that ends by then", actual))
 }
 
-/// Divides the granted duration in every response.
+/// Divides the grant in every response. An end time is written in the time zone `zone`.
 fn shortening(duration: &GrantedDuration, now: u64, divisor: u64, zone: i32) -> Variation {
     let duration = duration.clone();
     Variation::Edited(Box::new(move |field| {
@@ -296,8 +345,8 @@ fn amount(duration: &GrantedDuration, field: &Field, now: u64) -> Option<u64> {
     (amount > 0).then_some(amount)
 }
 
-/// The durations in the fields, in seconds, from the shortest to the longest. A login may have one too.
-fn granted(duration: &GrantedDuration, fields: &[Field], now: u64) -> Vec<u64> {
+/// The grants in the fields, in seconds, from the shortest to the longest.
+fn sorted_grants(duration: &GrantedDuration, fields: &[Field], now: u64) -> Vec<u64> {
     let seconds = |amount: u64| match duration.unit {
         TimeUnit::Nanoseconds => amount.div_ceil(1_000_000_000),
         TimeUnit::Milliseconds => amount.div_ceil(1_000),
