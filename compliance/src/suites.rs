@@ -23,8 +23,7 @@ use crate::subject::Kind;
 
 /// Every check, in the order in which they run.
 pub fn checks() -> Vec<Check> {
-    let kms: Vec<_> = kms::CHECKS
-        .iter()
+    let kms: Vec<_> = kms::checks()
         .map(|check| check.requires(Requirement::Kms))
         .collect();
     let suites = [

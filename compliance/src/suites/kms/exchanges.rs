@@ -1,0 +1,190 @@
+//! Compares a KMS component with the *exchanges* of its case file: the example requests and
+//! responses that its author takes from the service's API reference.
+//!
+//! The comparison goes both ways. Each request for the *provide case*, the block of `[provide]`,
+//! must match an exchange. And some valid case must reach each exchange, or that example would test
+//! nothing. A *round trip* wraps a new key, and unwraps it with the resulting metadata.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{description, incomplete, kms, round_trip, valid_cases};
+use crate::check::{CheckResult, Finding, completed, not_applicable};
+use crate::context::Context;
+use crate::kms::{Exchange, Server};
+use crate::skip::Skip;
+use crate::subject::{Failure, Kms};
+
+pub(super) fn requests(context: &Context<'_>) -> CheckResult {
+    let kms = kms(context)?;
+    let (_, settings) = context.provide_case()?;
+
+    let mismatch = RefCell::new(None);
+    let result = round_trip(kms, &settings, &|url, body| {
+        kms.replay()
+            .respond(url, body)
+            .inspect_err(|error| *mismatch.borrow_mut() = Some(error.clone()))
+    });
+
+    // A mismatch also fails the round trip. Any other failure belongs to another check.
+    match (mismatch.into_inner(), result) {
+        (Some(mismatch), _) => {
+            let finding = Finding::new("the provide case", "an example request", mismatch);
+            completed([finding], "")
+        }
+        (None, Err(error)) => Err(incomplete(&error)),
+        (None, Ok(())) => completed([], "2 requests"),
+    }
+}
+
+pub(super) fn exchanges(context: &Context<'_>) -> CheckResult {
+    let kms = kms(context)?;
+    let all = &kms.replay().exchanges;
+    let usage = ExchangeUsage::record(context, kms)?;
+
+    let findings = context
+        .until_timeout(0..all.len())
+        .filter_map(|index| usage.finding(all, index));
+    completed(findings, format!("{} exchanges", all.len()))
+}
+
+/// Which example exchanges the valid cases reach, by index.
+#[derive(Default)]
+struct ExchangeUsage {
+    /// Those that matched any request.
+    used: BTreeSet<usize>,
+    /// Those that were part of a complete round trip.
+    paired: BTreeSet<usize>,
+    /// The wrap exchanges after which every round trip failed, each with the last such trip.
+    broken: BTreeMap<usize, BrokenTrip>,
+}
+
+struct BrokenTrip {
+    /// The URL of the unwrap request, or of the wrap request if the trip failed before that.
+    last_url: String,
+    failure: Failure,
+}
+
+impl ExchangeUsage {
+    fn record(context: &Context<'_>, kms: &dyn Kms) -> Result<Self, Skip> {
+        let mut usage = Self::default();
+
+        let (_, settings) = context.provide_case()?;
+        let (result, sent) = watch(kms, |server| round_trip(kms, &settings, server));
+        result.map_err(|error| incomplete(&error))?;
+        usage.paired.extend(sent.matched);
+
+        for (settings, metadata) in context.until_timeout(valid_cases(context)?) {
+            let (result, sent) = watch(kms, |server| round_trip(kms, &settings, server));
+            usage.used.extend(&sent.matched);
+            match result {
+                Ok(()) => usage.paired.extend(sent.matched),
+                // A trip ends if its wrap request has no exchange, so any first match is the wrap.
+                Err(error) => {
+                    if let Some(&wrap) = sent.matched.first() {
+                        let trip = BrokenTrip {
+                            last_url: sent.last_url,
+                            failure: error.failure,
+                        };
+                        usage.broken.insert(wrap, trip);
+                    }
+                }
+            }
+
+            // A case's own metadata may reach another unwrap exchange. Only the request matters.
+            if let Some(metadata) = metadata {
+                let (_, sent) = watch(kms, |server| kms.unwrap(&settings, &metadata, server));
+                usage.used.extend(sent.matched);
+            }
+        }
+
+        usage.broken.retain(|wrap, _| !usage.paired.contains(wrap));
+        Ok(usage)
+    }
+
+    fn finding(&self, all: &[Exchange], index: usize) -> Option<Finding> {
+        if self.paired.contains(&index) {
+            return None;
+        }
+
+        let exchange = &all[index];
+        let case = format!("exchange {}, to {}", index + 1, exchange.url);
+
+        // A round trip may fail just because its unwrap request has no example. But this exchange
+        // is that example if it has the same URL, and `continues` the wrap exchange by sending a
+        // value, such as the ciphertext, from its response. The component has then sent a wrong
+        // request for new data. This comes before `used`, because stored metadata that reaches the
+        // exchange proves nothing about new data.
+        for (wrap, trip) in &self.broken {
+            if exchange.url == trip.last_url && exchange.continues(&all[*wrap]) {
+                let expected = format!(
+                    "a listed unwrap request after the response of exchange {}",
+                    wrap + 1
+                );
+                return Some(Finding::new(case, expected, &trip.failure.message));
+            }
+        }
+
+        if self.used.contains(&index) {
+            return None;
+        }
+        let expected = "a valid case that sends this request";
+        Some(Finding::new(case, expected, "none"))
+    }
+}
+
+/// The requests of one call.
+#[derive(Default)]
+struct SentRequests {
+    /// The indices of the exchanges that they matched, in the order of the requests.
+    matched: Vec<usize>,
+    last_url: String,
+}
+
+/// Makes a call to which the exchanges respond, and also returns what it sent.
+fn watch<T>(kms: &dyn Kms, call: impl FnOnce(Server<'_>) -> T) -> (T, SentRequests) {
+    let all = &kms.replay().exchanges;
+    let sent = RefCell::new(SentRequests::default());
+
+    let result = call(&|url, body| {
+        let request = serde_json::from_slice(body).unwrap_or_default();
+        let matching = (0..all.len()).filter(|index| all[*index].matches(url, &request));
+
+        let mut sent = sent.borrow_mut();
+        sent.matched.extend(matching);
+        sent.last_url = url.to_owned();
+        kms.replay().respond(url, body)
+    });
+    (result, sent.into_inner())
+}
+
+/// An exchange has `$KEY` in place of the data key, which matches any encoding. So only the
+/// exchange's `encoding` setting can show a wrong one.
+pub(super) fn encoding(context: &Context<'_>) -> CheckResult {
+    let kms = kms(context)?;
+    let (_, settings) = context.provide_case()?;
+    let description = description(kms, &settings)?;
+    let actual = description["encoding"].as_str().unwrap_or_default();
+
+    let stated: BTreeSet<_> = kms
+        .replay()
+        .exchanges
+        .iter()
+        .filter_map(|exchange| Some(exchange.encoding?.name()))
+        .collect();
+
+    // That setting is required for `kms-provider-v2`, and optional for the first interface.
+    if stated.is_empty() && !kms.is_first_interface() {
+        let expected = r#"an exchange with encoding = "base64" or "base64url", from the service's API reference"#;
+        return completed([Finding::new("the case file", expected, "none")], "");
+    }
+    if stated.is_empty() {
+        return not_applicable("no exchange states an encoding");
+    }
+
+    let wrong = stated.into_iter().filter(|stated| *stated != actual);
+    completed(
+        wrong.map(|stated| Finding::new("the provide case", stated, actual)),
+        actual,
+    )
+}
