@@ -1,5 +1,12 @@
-//! Asks for a second new key. With `choose_keys`, the host accepts any salt, so nothing else notices
-//! that every state and plan gets the same key.
+//! Detects a provider that returns the same "new" key every time.
+//!
+//! The host normally requires a new salt for each new key. But with the `choose_keys` grant it
+//! accepts any salt, and a network provider may get its key from its service. Nothing else would
+//! then notice that all states and plans share one key.
+//!
+//! A constant key can be right, because a service may have only one. So two equal keys fail a
+//! provider only with evidence that they were meant to differ: it sends the key to its service, or
+//! it stores a salt of its own.
 
 use serde_json::Value;
 
@@ -13,13 +20,14 @@ use crate::subject::{Provided, Settings};
 
 const NOTE: &str = "two new keys were equal, so all states and plans share one key; use a new salt for each, or state the key as `encryption_key` in [provide] if this is intended";
 
-/// Fails a key that was evidently meant to be new. Any other may be the service's single key.
+/// Requests a second new key for the `[provide]` block, and compares it with the `first`.
 pub(super) fn check(context: &Context<'_>, first: &Provided) -> Option<Finding> {
     let chooses_keys = |hosted: &HostedComponent| hosted.component().grants().choose_keys;
     if !context.uses_network() && !context.hosted.is_some_and(chooses_keys) {
         return None;
     }
 
+    // `first_response` is not cached: it calls the provider again.
     let (response, traffic) = context
         .service
         .watch(Variation::None, || context.first_response());
@@ -28,6 +36,8 @@ pub(super) fn check(context: &Context<'_>, first: &Provided) -> Option<Finding> 
         return None;
     }
 
+    // A provider that sends the key, as to have it wrapped, has generated it, and must do so at
+    // random. This comes first, because stating the key in the case file does not excuse it.
     if contains_whole(&traffic.sent.concat(), &first.key) {
         return Some(finding(
             "a new key from the host's random bytes in each call",
@@ -35,9 +45,15 @@ pub(super) fn check(context: &Context<'_>, first: &Provided) -> Option<Finding> 
         ));
     }
 
+    // The author states the key to declare that it is constant on purpose.
     let (case, _) = context.provide_case().ok()?;
-    // The key of a referenced provider is constant only in the case file.
-    if case.encryption_key.is_some() || !settings.keys.is_empty() {
+    if case.encryption_key.is_some() {
+        return None;
+    }
+
+    // The block takes a key from another provider. The case file fixes that input, but in real use
+    // it can be new each time.
+    if !settings.keys.is_empty() {
         return None;
     }
 
@@ -48,12 +64,14 @@ pub(super) fn check(context: &Context<'_>, first: &Provided) -> Option<Finding> 
         ));
     }
 
+    // The suite cannot tell whether the service has only this key, so it asks the author.
     if context.uses_network() {
         context.note(NOTE);
     }
     None
 }
 
+/// Whether the provider only passes on a key from its block: a secret, or another provider's key.
 fn is_configured(settings: &Settings, key: &[u8]) -> bool {
     let is_secret = settings
         .secrets
@@ -67,15 +85,15 @@ fn is_configured(settings: &Settings, key: &[u8]) -> bool {
     is_secret || is_referenced
 }
 
-/// Whether the metadata has a salt that the component made itself. A value from the block or the
-/// service, such as a version, is stored for other reasons. So is plain text, such as a tag or a path,
-/// because random bytes need an encoding.
+/// Whether the metadata has a salt that the component made itself. Storing such a salt shows that
+/// it was meant to be random.
 fn stores_own_salt(
     context: &Context<'_>,
     settings: &Settings,
     provided: &Provided,
     traffic: &Traffic,
 ) -> bool {
+    // Only keyhost's own sandbox (`hosted`) shows the salts of a key's derivations.
     let (Some(hosted), Some(metadata)) = (context.hosted, &provided.decision.metadata) else {
         return false;
     };
@@ -88,13 +106,18 @@ fn stores_own_salt(
         .map(Value::to_string)
         .collect();
 
-    let is_plain_text =
-        |salt: &[u8]| str::from_utf8(salt).is_ok_and(|text| metadata.contains(text));
     let derivations = hosted.derivations(settings).unwrap_or_default();
     derivations.iter().any(|kdf| {
-        kdf.salt.len() >= MINIMUM_LENGTH
-            && contains_whole(metadata, &kdf.salt)
-            && !is_plain_text(&kdf.salt)
-            && !contains_whole(&given, &kdf.salt)
+        let salt = &kdf.salt;
+        // `contains_whole` also finds encodings such as base64. A short salt would match by chance.
+        if salt.len() < MINIMUM_LENGTH || !contains_whole(metadata, salt) {
+            return false;
+        }
+
+        // Random bytes need an encoding, so a salt that is stored verbatim is a label, such as a
+        // tag or a path.
+        let is_label = str::from_utf8(salt).is_ok_and(|text| metadata.contains(text));
+        // A value from the block or the service, such as a version, is stored for other reasons.
+        !is_label && !contains_whole(&given, salt)
     })
 }
