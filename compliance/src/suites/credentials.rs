@@ -1,5 +1,12 @@
-//! Checks which tokens a credentials helper gives to clients. keyhost stores the tokens, and
-//! releases each only for its own host name.
+//! Checks that a credentials helper gives each host the right token, and no other host's.
+//!
+//! For a host, a helper *answers* with the source of its token: `stored` (keyhost's token store),
+//! `configured` (the `tokens` attribute), `fetched` (by the helper, from its service) or `unknown`
+//! (no token). The case file's `[helper]` section has the *main block*, and the expected `answers`.
+//! A host is *served* if its expected answer is not `unknown`.
+//!
+//! The service is the user's *mock* server, or else is *simulated* from the responses in the case
+//! file's examples. A finding fails the helper, and a note does not.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -45,7 +52,7 @@ pub(super) const CHECKS: &[Check] = &[
     ),
 ];
 
-/// A label that resembles no host's.
+/// A DNS label that resembles no real host's.
 const UNRELATED: &str = "zq7-unrelated";
 
 /// Characters of real tokens at which a helper might split or decode one.
@@ -54,7 +61,7 @@ const SEPARATORS: &str = ":a=B.c/d+e%41=";
 /// A helper's answer for a host.
 #[derive(PartialEq)]
 struct Token {
-    /// The name of the token's source.
+    /// The name of an [`Answer`], such as `stored`.
     source: String,
     /// The token, if the helper fetched it.
     fetched: Option<Vec<u8>>,
@@ -81,6 +88,7 @@ fn answers(context: &Context<'_>) -> CheckResult {
     completed_cases(findings, case.answers.len(), "hosts")
 }
 
+/// Asks whether a client may store (log in) and forget (log out) the token of each host.
 fn changes(context: &Context<'_>) -> CheckResult {
     let (case, settings) = context.helper_case()?;
     let hosts: BTreeSet<_> = case
@@ -99,23 +107,24 @@ fn changes(context: &Context<'_>) -> CheckResult {
         let may_store = store.is_ok() && !case.read_only;
         let may_forget = forget.is_ok() && !case.read_only;
 
-        // There is nothing to protect if the host has no token.
+        // A read-only helper may allow a logout from a host without a token, because there is
+        // nothing to protect. If the case file lists no served host, no host gets this exception.
         let has_token = served.is_empty() || served.contains(&host);
-        for (name, result, is_change) in [("store", store, true), ("forget", forget, has_token)] {
-            let expected = match &result {
-                Ok(()) if !(case.read_only && is_change) => continue,
-                Err(_) if may_store => "no error",
-                Err(failure) if is_refusal(&result) && !failure.message.trim().is_empty() => {
-                    continue;
-                }
-                _ => "an error with a reason",
-            };
-            findings.push(Finding::new(
-                format!("{name} for {host}"),
-                expected,
-                describe_result(&result),
-            ));
-        }
+        let store_demand = if case.read_only {
+            Demand::Refuse
+        } else {
+            Demand::AllowOrRefuse
+        };
+        let forget_demand = if may_store {
+            // A client must be able to remove what it has stored.
+            Demand::Allow
+        } else if case.read_only && has_token {
+            Demand::Refuse
+        } else {
+            Demand::AllowOrRefuse
+        };
+        findings.extend(store_demand.check(format!("store for {host}"), &store));
+        findings.extend(forget_demand.check(format!("forget for {host}"), &forget));
 
         is_writable |= may_store;
         if may_store || may_forget {
@@ -131,7 +140,29 @@ fn changes(context: &Context<'_>) -> CheckResult {
     completed(findings, "store and forget")
 }
 
-/// Checks that a host for which a client may store or forget a token gets the stored one.
+/// How a helper must respond to a request for a change. Every refusal must give a reason.
+#[derive(Clone, Copy)]
+enum Demand {
+    Allow,
+    Refuse,
+    AllowOrRefuse,
+}
+
+impl Demand {
+    fn check(self, case: String, result: &Result<(), Failure>) -> Option<Finding> {
+        let has_reason = |failure: &Failure| !failure.message.trim().is_empty();
+        let expected = match (self, result) {
+            (Self::Allow | Self::AllowOrRefuse, Ok(())) => return None,
+            (Self::Allow, Err(_)) => "no error",
+            (_, Err(failure)) if is_refusal(result) && has_reason(failure) => return None,
+            _ => "an error with a reason",
+        };
+        Some(Finding::new(case, expected, describe_result(result)))
+    }
+}
+
+/// A login or logout changes only the stored token, so it has no effect unless the helper answers
+/// `stored`. Unless `may_store`, the helper allows only the logout.
 fn ineffective_change(
     context: &Context<'_>,
     settings: &Settings,
@@ -145,6 +176,7 @@ fn ineffective_change(
         return may_store.then(|| Finding::new(case, expected, source));
     }
 
+    // A configured or fetched token may take precedence on purpose, so this is only a note.
     if source != Answer::Stored.name() {
         let effect = if may_store {
             "hides one that a client stores"
@@ -156,6 +188,11 @@ fn ineffective_change(
     None
 }
 
+/// Requests tokens for names that resemble a served host, such as `notexample.com` for
+/// `registry.example.com`.
+///
+/// A helper may serve a whole domain on purpose. So a lookalike is a finding only if an unrelated
+/// name in the same domain gets no such token, which shows that the resemblance is the cause.
 fn other_hosts(context: &Context<'_>) -> CheckResult {
     let (case, settings) = context.helper_case()?;
     let served = served_blocks(context, case, &settings);
@@ -209,7 +246,8 @@ fn served_blocks<'a>(
         .map(|host| (main.clone(), host))
         .collect();
 
-    // An example's block may select hosts in another way, such as by a wildcard. A mock need not know it.
+    // An example's block may select hosts in another way, such as by a wildcard. A mock need not
+    // support that block, so it is tried only if the examples supply the responses.
     if context.service.is_simulated() {
         for example in context.examples {
             if example.token.is_some()
@@ -224,8 +262,8 @@ fn served_blocks<'a>(
     served
 }
 
-/// Names that a careless comparison takes for `name` or one of its domains, each with its own domain.
-/// A helper may serve that whole domain on purpose.
+/// Names that a careless comparison takes for `name` or one of its domains, each with its parent
+/// domain. They fool a test for a prefix, a test for a suffix and a regular expression.
 fn lookalikes(name: &str) -> Vec<(String, &str)> {
     let mut all = vec![(format!("{name}.other.invalid"), "other.invalid")];
 
@@ -242,13 +280,16 @@ fn lookalikes(name: &str) -> Vec<(String, &str)> {
     all
 }
 
+/// Appends [`SEPARATORS`] to the token in the service's response, and expects them in the helper's
+/// result. The helper may also refuse such a token.
 fn whole_token(context: &Context<'_>) -> CheckResult {
-    if context
+    // Such an example is how an author declares that the helper edits tokens on purpose.
+    let has_example = context
         .examples
         .iter()
         .flat_map(|example| &example.http)
-        .any(|entry| entry.response.contains(SEPARATORS))
-    {
+        .any(|entry| entry.response.contains(SEPARATORS));
+    if has_example {
         return not_applicable("an example states the result for such a token");
     }
 
@@ -256,11 +297,7 @@ fn whole_token(context: &Context<'_>) -> CheckResult {
     let mut findings = Vec::new();
     let mut count = 0;
     for host in context.until_timeout(served_hosts(case)) {
-        let fetch = |variation| {
-            context
-                .service
-                .watch(variation, || get(context, &settings, host))
-        };
+        let fetch = |variation| get_varied(context, &settings, host, variation);
         let (usual, traffic) = fetch(Variation::None);
         let Some(token) = usual.ok().and_then(|token| token.fetched) else {
             continue;
@@ -287,9 +324,11 @@ fn whole_token(context: &Context<'_>) -> CheckResult {
     completed_cases(findings, count, "fetched tokens")
 }
 
-/// Makes the service return `token` with [`SEPARATORS`] at its end, if `traffic` shows a safe way.
+/// Makes the service return `token` with [`SEPARATORS`] at its end. `traffic` is that of the call
+/// that fetched it. Returns `None` if the token cannot be found there, or must not change.
 fn appending_separators(token: &[u8], traffic: Traffic) -> Option<Variation> {
-    // The helper may read any of the fields that hold the token.
+    // The helper may read any of the fields that hold the token, so each is edited. This maps them
+    // to whether they are in base64.
     let mut sources = BTreeMap::new();
     for field in traffic.fields {
         let Some(text) = field.value.as_str() else {
@@ -298,7 +337,8 @@ fn appending_separators(token: &[u8], traffic: Traffic) -> Option<Variation> {
         let is_encoded = BASE64_STANDARD
             .decode(text)
             .is_ok_and(|bytes| bytes.ends_with(token));
-        // A longer body may be a form, in which the separators would need escapes.
+        // A field without a name is a whole body that is not JSON. If that has more than the token,
+        // it may be a form, in which the separators would need escapes.
         let is_plain = if field.name.is_empty() {
             text.as_bytes() == token
         } else {
@@ -331,6 +371,8 @@ fn appending_separators(token: &[u8], traffic: Traffic) -> Option<Variation> {
     })))
 }
 
+/// Makes the service fail from each request on. The helper must return an error, unless it did not
+/// need the failing requests, or an example with such an outage states its fallback.
 fn service_failure(context: &Context<'_>) -> CheckResult {
     let (case, settings) = context.helper_case()?;
     let fallbacks = intended_fallbacks(context, &settings);
@@ -338,26 +380,23 @@ fn service_failure(context: &Context<'_>) -> CheckResult {
     let mut findings = Vec::new();
     let mut count = 0;
     for host in context.until_timeout(served_hosts(case)) {
-        let get = |variation| {
-            context
-                .service
-                .watch(variation, || get(context, &settings, host))
-        };
-        let (Ok(usual), traffic) = get(Variation::None) else {
+        let fetch = |variation| get_varied(context, &settings, host, variation);
+        // `credentials/answers` reports a host that fails even without an outage.
+        let (Ok(usual), traffic) = fetch(Variation::None) else {
             continue;
         };
 
         for interruption in context.until_timeout(Interruption::all(&OUTAGES, traffic.requests)) {
             count += 1;
-            let (result, _) = get(interruption.losing_responses());
+            let (result, _) = fetch(interruption.losing_responses());
 
-            // A request such as a logout may be optional, and each login may give a new token.
-            let is_usual = |token: &Token| {
-                *token == usual
-                    || interruption.after > 0 && token.source == usual.source
-                    || fallbacks.contains(&token.source.as_str())
+            let is_acceptable = |token: &Token| {
+                // A later request, such as a logout, may be optional. Each login may give a new
+                // token, so only the source must then be the usual one.
+                let has_finished = interruption.after > 0 && token.source == usual.source;
+                *token == usual || has_finished || fallbacks.contains(&token.source.as_str())
             };
-            if !is_refusal(&result) && !result.as_ref().is_ok_and(is_usual) {
+            if !is_refusal(&result) && !result.as_ref().is_ok_and(is_acceptable) {
                 let case = format!("{host}, if {interruption}");
                 let expected = "a failure, or an [[example]] of the main block with such a status and this `answer` if it is intended";
                 findings.push(Finding::new(case, expected, describe(&result)));
@@ -366,11 +405,15 @@ fn service_failure(context: &Context<'_>) -> CheckResult {
         }
     }
 
+    // If the main block passes, an example's block may still trap during an outage. Such traps are
+    // counted, because a count of zero would discard them and make the check not applicable.
     if findings.is_empty() {
         findings = report_outages(context);
         count += findings.len();
     }
 
+    // A service may use status 401 or 403 for a token that does not exist, so hiding such a
+    // rejection is only a note.
     note_hidden_rejections(context, |rejection| {
         context
             .until_timeout(served_hosts(case))
@@ -386,22 +429,17 @@ fn hides_rejection(
     host: &str,
     rejection: Outage,
 ) -> bool {
-    let get = |variation| {
-        context
-            .service
-            .watch(variation, || get(context, settings, host))
-    };
-    let (Ok(usual), traffic) = get(Variation::None) else {
+    let fetch = |variation| get_varied(context, settings, host, variation);
+    let (Ok(usual), traffic) = fetch(Variation::None) else {
         return false;
     };
 
     Interruption::all(&[rejection], traffic.requests).any(|interruption| {
-        let (result, _) = get(interruption.losing_responses());
+        let (result, _) = fetch(interruption.losing_responses());
         result.is_ok_and(|token| token.source != usual.source)
     })
 }
 
-/// The hosts that the case file expects to get a token.
 fn served_hosts(case: &HelperCase) -> impl Iterator<Item = &str> {
     case.answers
         .iter()
@@ -409,6 +447,20 @@ fn served_hosts(case: &HelperCase) -> impl Iterator<Item = &str> {
         .map(|(host, _)| host.as_str())
 }
 
+/// Like [`get`], with varied responses from the service. Also returns the traffic.
+fn get_varied(
+    context: &Context<'_>,
+    settings: &Settings,
+    host: &str,
+    variation: Variation,
+) -> (Result<Token, Failure>, Traffic) {
+    context
+        .service
+        .watch(variation, || get(context, settings, host))
+}
+
+/// Only keyhost's own sandbox (`hosted`) shows the suite a fetched token. If another program runs
+/// the helper, only the source is known, and the checks of fetched tokens are not applicable.
 fn get(context: &Context<'_>, settings: &Settings, host: &str) -> Result<Token, Failure> {
     let (source, fetched) = match context.hosted {
         Some(component) => component.token(settings, host)?,

@@ -1,4 +1,12 @@
 //! Runs the case file's worked examples, which state what only the author knows.
+//!
+//! Generic checks cannot know the right result, such as which request an attribute should change.
+//! So an `[[example]]` takes the *main block* (that of `[provide]`, `[helper]` or `[ephemeral]`),
+//! may override its attributes, and states the results. A result that it omits is not checked. It
+//! also supplies the response to each request, so no example reaches a server.
+//!
+//! `examples/results` runs each example, and reports its first [`Difference`].
+//! `examples/attributes` asks for an example of each attribute.
 
 use std::cell::RefCell;
 
@@ -70,39 +78,36 @@ fn note_invalid_json(context: &Context<'_>, example: &Example) {
 }
 
 fn attributes(context: &Context<'_>) -> CheckResult {
+    // The probe has the component's attributes. It exists only in keyhost's own sandbox.
     let (Some(probe), Ok(main)) = (context.probe(), context.main_block()) else {
         return not_applicable("no example can run");
     };
 
+    let mut names: Vec<_> = probe
+        .attributes
+        .iter()
+        .filter(|attribute| !attribute.kind.is_hidden())
+        .map(|attribute| attribute.name.as_str())
+        .collect();
+    // The summary also counts the attributes that need no example.
+    let count = names.len();
+    names.retain(|name| needs_example(context, &main, name));
+
+    // These leave out the examples that state `fails`.
     let blocks: Vec<_> = context.example_blocks().collect();
+
+    // A key provider's example cannot list HTTP requests.
+    if context.uses_network() && context.subject.kind() == Kind::KeyProvider {
+        note_unvaried(context, &main, names);
+        return not_applicable("no example can run");
+    }
+
     let is_changed = |name: &&str| {
         let value = main.attributes.get(*name);
         blocks
             .iter()
             .any(|block| block.attributes.get(*name) != value)
     };
-    let is_excused = |name: &str| {
-        // A component cannot reach the mock without using the attribute that names it.
-        main.attributes
-            .get(name)
-            .is_some_and(|value| value.to_string().contains(&context.service.url))
-            || context.declares(Declaration::NoEffect, name)
-            || context.declares(Declaration::SingleValue, name)
-    };
-
-    let names = probe
-        .attributes
-        .iter()
-        .filter(|attribute| !attribute.kind.is_hidden())
-        .map(|attribute| attribute.name.as_str());
-    let count = names.clone().count();
-    let names: Vec<_> = names.filter(|name| !is_excused(name)).collect();
-
-    if context.uses_network() && context.subject.kind() == Kind::KeyProvider {
-        note_unvaried(context, &main, names);
-        return not_applicable("no example can run");
-    }
-
     let (changed, missing): (Vec<_>, Vec<_>) = names.into_iter().partition(is_changed);
     for name in changed {
         if effect(context, name) == Effect::NotShown {
@@ -112,6 +117,7 @@ fn attributes(context: &Context<'_>) -> CheckResult {
         }
     }
 
+    // Examples are optional, so a case file without any gets a note instead of a warning.
     if context.examples.is_empty() {
         if !missing.is_empty() {
             context.note(&format!(
@@ -129,13 +135,26 @@ fn attributes(context: &Context<'_>) -> CheckResult {
     completed_cases(findings, count, "attributes")
 }
 
-/// No example can state a network key provider's requests, so only its metadata cases show that the
-/// service understands an attribute.
+fn needs_example(context: &Context<'_>, main: &Settings, name: &str) -> bool {
+    // A component cannot reach the test service without using the attribute that has its address.
+    let is_address = main
+        .attributes
+        .get(name)
+        .is_some_and(|value| value.to_string().contains(&context.service.url));
+
+    !is_address
+        && !context.declares(Declaration::NoEffect, name)
+        && !context.declares(Declaration::SingleValue, name)
+}
+
+/// Notes the attributes of a network key provider that no `[[metadata]]` case varies. Without
+/// examples, only such a case shows that the service understands an attribute.
 fn note_unvaried(context: &Context<'_>, main: &Settings, mut names: Vec<&str>) {
     let cases = context
         .cases()
         .into_iter()
         .flat_map(|cases| &cases.metadata);
+    // A case without metadata requests a new key, and its `valid` is ignored.
     let blocks = context
         .until_timeout(cases)
         .filter(|case| case.valid || case.metadata.is_none())
@@ -157,11 +176,13 @@ fn note_unvaried(context: &Context<'_>, main: &Settings, mut names: Vec<&str>) {
 pub(super) enum Effect {
     /// An example passes, and would fail with the main block's value.
     Shown,
+    /// Each example also passes with the main block's value, or there is none.
     NotShown,
     /// An example fails, and may show an effect once it is corrected.
     Unknown,
 }
 
+/// Runs each example that overrides the attribute, with and without that override.
 pub(super) fn effect(context: &Context<'_>, attribute: &str) -> Effect {
     let passes = |example: &Example| {
         context
@@ -185,6 +206,7 @@ pub(super) fn effect(context: &Context<'_>, attribute: &str) -> Effect {
     effect
 }
 
+/// Runs an example. If it passes, returns whether its requests came in the listed order.
 fn run(
     context: &Context<'_>,
     component: &HostedComponent,
@@ -199,47 +221,55 @@ fn run(
             "one for another kind of component",
         )
     };
-    match (component.kind(), component.kms()) {
-        (_, Some(kms)) => {
-            let exchanges = example.exchange.as_ref().ok_or(lacks("`exchange`"))?;
-            round_trip(kms, settings, exchanges)?;
-            Ok(Order::AsListed)
-        }
-        (Kind::KeyProvider, _) => {
+
+    // A KMS component is a key provider too, but its examples state requests, not derivations.
+    if let Some(kms) = component.kms() {
+        let exchanges = example.exchange.as_ref().ok_or(lacks("`exchange`"))?;
+        compare_round_trip(kms, settings, exchanges)?;
+        return Ok(Order::AsListed);
+    }
+
+    // `play` responds from the example's `http` entries. `finish` then reports any request that
+    // was unexpected or missing.
+    match component.kind() {
+        Kind::KeyProvider => {
             let expected = example.derives.as_ref().ok_or(lacks("`derives`"))?;
             let actual = component
                 .derivations(settings)
                 .map_err(|failure| Difference::new("a key", failure))?;
-            derivations(expected, &actual)?;
+            compare_derivations(expected, &actual)?;
             Ok(Order::AsListed)
         }
-        (Kind::CredentialsHelper, _) => {
+        Kind::CredentialsHelper => {
             let host = example.host.as_ref().ok_or(lacks("`host`"))?;
             let (result, script) = context
                 .service
                 .play(example, || component.token(settings, host));
-            script.finish(token(example, result))
+            script.finish(compare_token(example, result))
         }
-        (Kind::EphemeralResource, _) if example.open.is_none() && example.fails.is_none() => {
-            Err(lacks("`open`"))
-        }
-        (Kind::EphemeralResource, _) => {
+        Kind::EphemeralResource => {
+            if example.open.is_none() && example.fails.is_none() {
+                return Err(lacks("`open`"));
+            }
+
+            let is_seeded = false;
             let (result, script) = context.service.play(example, || {
-                let resource = component.ephemeral(settings, false).map_err(invalid)?;
-                lease(example, &*resource)
+                let resource = component.ephemeral(settings, is_seeded).map_err(invalid)?;
+                compare_lease(example, &*resource)
             });
             script.finish(result)
         }
     }
 }
 
-/// Leaves out the position and excerpt of an error, which refer to a block that the author never saw.
+/// Reports an example whose block is invalid. It leaves out the position and excerpt of the error,
+/// which refer to a generated text that the author never saw.
 fn invalid(failure: Failure) -> Difference {
     let cause = without_position(&failure).unwrap_or_else(|| failure.to_string());
     Difference::new("a valid block", cause)
 }
 
-fn derivations(expected: &[Derivation], actual: &[Kdf]) -> Result<(), Difference> {
+fn compare_derivations(expected: &[Derivation], actual: &[Kdf]) -> Result<(), Difference> {
     if expected.len() != actual.len() {
         return Err(Difference::new(
             format!("{} as the number of derivations", expected.len()),
@@ -255,8 +285,10 @@ fn derivations(expected: &[Derivation], actual: &[Kdf]) -> Result<(), Difference
     Ok(())
 }
 
+/// A derivation in the form in which an example's `derives` states it.
 fn arguments(kdf: &Kdf) -> Map<String, Value> {
-    // Binary data keeps its length, and its ASCII characters.
+    // An example states a random salt as `{ length = 16 }`, or by a prefix such as `"label*"`. So
+    // binary data becomes a text with the same length and the same ASCII characters.
     let text = |bytes: &[u8]| {
         let ascii = bytes.iter().map(|byte| {
             if byte.is_ascii() {
@@ -284,14 +316,15 @@ fn arguments(kdf: &Kdf) -> Map<String, Value> {
     stated(arguments)
 }
 
-/// The fields of an object that are not null.
+/// The fields of an object that are not null. What an example omits is null, and is not compared.
 fn stated(object: Value) -> Map<String, Value> {
     let mut fields: Map<_, _> = serde_json::from_value(object).unwrap_or_default();
     fields.retain(|_, value| !value.is_null());
     fields
 }
 
-fn round_trip(
+/// Wraps and unwraps a key. The case file's parser ensures that there are exactly two `exchanges`.
+fn compare_round_trip(
     kms: &dyn Kms,
     settings: &Settings,
     exchanges: &[Exchange],
@@ -309,6 +342,8 @@ fn round_trip(
         Ok(kms.unwrap(settings, &metadata, server)? == wrapped.key)
     });
 
+    // A wrong request also breaks the round trip, so it is reported first, as the cause. If a
+    // request is missing, the round trip has failed, which is reported below.
     let encoding = kms.description(settings).unwrap_or_default()["encoding"].take();
     for ((exchange, (url, fields)), name) in
         exchanges.iter().zip(sent.take()).zip(["wrap", "unwrap"])
@@ -325,7 +360,7 @@ fn round_trip(
     }
 }
 
-fn token(
+fn compare_token(
     example: &Example,
     result: Result<(String, Option<Vec<u8>>), Failure>,
 ) -> Result<(), Difference> {
@@ -333,16 +368,20 @@ fn token(
         return Ok(());
     };
 
+    // An example that states a `token` has no `answer`, and implies `fetched`.
     let expected = json!({ "answer": example.answer.unwrap_or(Answer::Fetched).name(), "token": example.token });
     let actual =
         json!({ "answer": answer, "token": token.as_deref().map(String::from_utf8_lossy) });
     compare::listed("result", &stated(expected), &stated(actual))
 }
 
-fn lease(example: &Example, resource: &dyn Ephemeral) -> Result<(), Difference> {
+/// Opens a lease, renews it if the example has `renew`, and closes it. Returning early leaves
+/// nothing open, because no server has issued the lease.
+fn compare_lease(example: &Example, resource: &dyn Ephemeral) -> Result<(), Difference> {
     let Some(opened) = unless_failed("open", example.fails.as_ref(), resource.open())? else {
         return Ok(());
     };
+    // An example without `open` has `fails`, and has returned above.
     let Some(open) = &example.open else {
         return Ok(());
     };
@@ -353,21 +392,24 @@ fn lease(example: &Example, resource: &dyn Ephemeral) -> Result<(), Difference> 
         values.insert(name, String::from_utf8_lossy(&secret).into());
     }
     compare::listed("output", &open.values, &values)?;
-    times(resource, &lease, &open.renew_in, &open.ends_in)
+    compare_times(resource, &lease, &open.renew_in, &open.ends_in)
         .map_err(|difference| difference.within("of `open`"))?;
 
     if let Some(renew) = &example.renew {
         let due = lease
             .renew_at
             .ok_or(Difference::new("a renewal time from `open`", "none"))?;
+        // The manual specifies that `renew` runs halfway to the renewal time, and the times in
+        // authors' examples depend on that.
         let delay = due.saturating_sub(resource.now()) / 2;
         resource.set_now(resource.now() + delay);
 
         let result = resource.renew(&lease.private);
+        // A lease whose renewal fails as stated is still closed.
         if let Some(renewed) = unless_failed("renew", renew.fails.as_ref(), result)? {
             lease = renewed;
             let call = format!("of `renew`, which runs {delay} seconds after `open`");
-            times(resource, &lease, &renew.renew_in, &renew.ends_in)
+            compare_times(resource, &lease, &renew.renew_in, &renew.ends_in)
                 .map_err(|difference| difference.within(&call))?;
         }
     }
@@ -376,7 +418,7 @@ fn lease(example: &Example, resource: &dyn Ephemeral) -> Result<(), Difference> 
     unless_failed("close", fails, resource.close(&lease.private)).map(drop)
 }
 
-fn times(
+fn compare_times(
     resource: &dyn Ephemeral,
     lease: &Lease,
     renew_in: &Option<Delay>,

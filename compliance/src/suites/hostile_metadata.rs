@@ -75,8 +75,8 @@ fn check(
     completed(wrong, format!("{} inputs, seed {seed}", results.len()))
 }
 
-/// Tries every field of each format with every boundary value, and then random mutations of all
-/// valid metadata.
+/// Tries the fields of each format with the boundary values, as far as [`MAXIMUM_FOR_FORMATS`]
+/// allows, and then random mutations of all valid metadata.
 fn run_inputs(context: &Context<'_>) -> Result<Vec<HostileResult>, Skip> {
     context.first_response()?;
     let sources = sources(context);

@@ -1,10 +1,15 @@
-//! Looks for secrets in a component's results and log.
+//! Looks for secrets in a component's results and log, in two ways.
 //!
-//! Each call runs several times with different secrets, and must have the same output each time.
-//! This comparison is not enough for a component that uses the network: its service may accept only
-//! the case file's credentials, and returns secrets of its own. The output of such a component is
-//! therefore also searched for the secrets that it saw, and its errors, log and metadata for the
-//! credentials that it sent.
+//! - *Comparison.* Each call runs several times with different random secrets, and must have the
+//!   same output each time.
+//! - *Search.* The comparison is not enough for a component that uses the network: its service may
+//!   accept only the case file's secrets, and returns secrets of its own. So its output is also
+//!   searched for the *secrets* whose bytes it saw. Its errors, log and metadata are searched for
+//!   the *credentials* that it sent in `Authorization` headers.
+//!
+//! The calls use the case file's *main block*, that of `[provide]`, `[helper]` or `[ephemeral]`.
+//! [`variations`] makes a similar search in the case file's examples, with failing and altered
+//! responses. The checks here report its findings too.
 
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
@@ -42,12 +47,14 @@ const RUNS: u8 = 12;
 const CONFIRMATIONS: usize = 12;
 
 /// Invalid metadata, so that error messages are also checked for leaks.
-const BROKEN: [&str; 4] = [
+const BROKEN_METADATA: [&str; 4] = [
     "{}",
     "{\"salt\":1,\"magic\":\"x\",\"iterations\":-1}",
     "[]",
     "x",
 ];
+
+const EXPECTED: &str = "output that is independent of the secrets";
 
 fn check(context: &Context<'_>, channel: Channel) -> CheckResult {
     let subject = context.subject;
@@ -75,6 +82,7 @@ fn check(context: &Context<'_>, channel: Channel) -> CheckResult {
         context.note(note);
     }
 
+    // A component that only ever failed may not have reached the code that handles its secrets.
     if findings.is_empty() {
         if context.uses_network() && !has_response {
             return Err(Skip::blocked(
@@ -97,7 +105,6 @@ fn find_leak(
     settings: &Settings,
     channel: Channel,
 ) -> (Option<Finding>, bool) {
-    let expected = "output that is independent of the secrets";
     let observe = |settings: &Settings| call.observe(context, settings, channel, Variation::None);
     let original = observe(settings);
     let runs: Vec<_> = context
@@ -113,10 +120,11 @@ fn find_leak(
     let succeeded = original.succeeded || runs.iter().any(|run| run.seen.succeeded);
 
     if context.uses_network() {
+        // A match does not count in text that is public anyway, such as a plain attribute.
         let public = Public::new(settings, context.examples, &original.plain_outputs);
         let search = |case: &str, seen: &Observation| {
             let leak = seen.leak(context, &public, channel)?;
-            Some(Finding::new(case, expected, leak))
+            Some(Finding::new(case, EXPECTED, leak))
         };
         // Errors are where credentials usually leak.
         let during_failures = || {
@@ -140,26 +148,36 @@ fn find_leak(
         }
     }
 
-    let differing = runs.windows(2).find(|pair| {
-        let recurs = |_| {
-            pair.iter()
-                .all(|run| observe(&run.settings).matches(&run.seen))
-        };
-        !pair[0].seen.matches(&pair[1].seen)
-            && (!context.uses_network() || context.until_timeout(0..CONFIRMATIONS).all(recurs))
-    });
-    let leak = differing.map(|pair| {
-        let place = match (&pair[0].seen.metadata, &pair[1].seen.metadata) {
-            (Some(first), Some(second)) if first != second => "metadata",
-            _ => "output",
-        };
-        Finding::new(
-            name,
-            expected,
-            format!("{place} that changes with the secrets"),
-        )
-    });
-    (leak, succeeded)
+    (compare_runs(context, name, &runs, observe), succeeded)
+}
+
+/// Reports two consecutive runs whose outputs differ because of their secrets.
+fn compare_runs(
+    context: &Context<'_>,
+    name: &str,
+    runs: &[Run],
+    observe: impl Fn(&Settings) -> Observation,
+) -> Option<Finding> {
+    // Without a network, only the secrets change between runs. With one, each run must keep
+    // reproducing its own output. A timeout cuts that short, but the runner then reports only the
+    // timeout.
+    let is_reproduced = |run: &Run| observe(&run.settings).matches(&run.seen);
+    let is_due_to_secrets = |pair: &[Run]| {
+        !context.uses_network()
+            || context
+                .until_timeout(0..CONFIRMATIONS)
+                .all(|_| pair.iter().all(is_reproduced))
+    };
+
+    let pair = runs
+        .windows(2)
+        .find(|pair| !pair[0].seen.matches(&pair[1].seen) && is_due_to_secrets(pair))?;
+    let place = match (&pair[0].seen.metadata, &pair[1].seen.metadata) {
+        (Some(first), Some(second)) if first != second => "metadata",
+        _ => "output",
+    };
+    let actual = format!("{place} that changes with the secrets");
+    Some(Finding::new(name, EXPECTED, actual))
 }
 
 /// A call with random secrets.
@@ -168,11 +186,12 @@ struct Run {
     seen: Observation,
 }
 
-/// Replaces the secrets with random ones of varying length. The secrets never repeat, because a
-/// component could recognize fixed ones and behave well only under test.
+/// Replaces the secrets with random ones. They never repeat, because a component could recognize
+/// fixed ones and behave well only under test.
 fn with_random_secrets(run: u8, settings: &Settings) -> Settings {
     let mut generator = Mutator::new(RandomState::new().hash_one(run), "{}");
     let mut bytes = |length: usize| (0..length).map(|_| generator.byte()).collect::<Vec<_>>();
+    // The length varies too, so that a component that shows only the length is caught.
     let extra = usize::from(run % 5);
 
     let mut settings = settings.clone();
@@ -183,6 +202,7 @@ fn with_random_secrets(run: u8, settings: &Settings) -> Settings {
         *secret = hex::encode(bytes(length + 2 * extra)).into_bytes();
     }
 
+    // The keys of the providers that the block refers to are secrets too.
     for (_, keys) in &mut settings.keys {
         keys.encryption_key = bytes(keys.encryption_key.len().max(32) + extra);
         if let Some(key) = &mut keys.decryption_key {
@@ -235,7 +255,8 @@ fn list_calls(context: &Context<'_>, settings: &Settings) -> Result<Vec<(String,
                 ("a new key".to_owned(), None),
                 ("a stored key".to_owned(), stored),
             ];
-            let broken = BROKEN.map(|text| (format!("the metadata {text}"), Some(text.to_owned())));
+            let broken =
+                BROKEN_METADATA.map(|text| (format!("the metadata {text}"), Some(text.to_owned())));
 
             valid
                 .into_iter()
@@ -246,10 +267,96 @@ fn list_calls(context: &Context<'_>, settings: &Settings) -> Result<Vec<(String,
     })
 }
 
+impl Call {
+    /// The failures of the service to try, for a call that usually sends this many `requests`.
+    fn failures(&self, context: &Context<'_>, requests: u64) -> Vec<Interruption> {
+        let varied = variations::results(context);
+        let is_unclear = varied.in_results.has_unclear_match || varied.in_log.has_unclear_match;
+
+        let outages = if !context.service.is_simulated() {
+            // The user's server, the mock, responds. The case file then needs no examples, so
+            // `variations` may have tried nothing.
+            [&REJECTIONS[..], &OUTAGES].concat()
+        } else if is_unclear || !varied.covers_main_block {
+            // `variations` found a secret that may be an ordinary word, or did not finish the main
+            // block. It tries the rejections (401 and 403) first, and leaves the outages for last.
+            OUTAGES.to_vec()
+        } else {
+            // `variations` has tried every failure with the same responses.
+            Vec::new()
+        };
+
+        match self {
+            // Fail either all of `open`, or everything after it. A failure within `open` could
+            // leave a lease on the mock.
+            Self::Lease => Interruption::at(&outages, 0)
+                .chain(Interruption::at(&outages, requests))
+                .collect(),
+            _ => Interruption::all(&outages, requests).collect(),
+        }
+    }
+
+    /// Whether the failing requests still reach the service.
+    fn variation(&self, failure: Interruption) -> Variation {
+        match self {
+            // A lost response to a renewal could hold the handle that closes the lease.
+            Self::Lease => failure.losing_requests(),
+            // A logout must take effect, or its session would stay open on the mock.
+            _ => failure.losing_responses(),
+        }
+    }
+
+    /// Makes the call once. The component always gets the same random bytes, so that its salts and
+    /// IDs do not differ between runs.
+    fn observe(
+        &self,
+        context: &Context<'_>,
+        settings: &Settings,
+        channel: Channel,
+        variation: Variation,
+    ) -> Observation {
+        let subject = context.subject;
+        let service = &context.service;
+        let start = service.requests();
+        service.vary(variation);
+
+        let mut seen = Observation::default();
+        seen.succeeded = match self {
+            Self::Provide { metadata } => {
+                let result = subject.decide(&with_decryption(settings), metadata.as_deref());
+                if let Ok(key) = &result
+                    && channel == Channel::Results
+                {
+                    seen.metadata.clone_from(&key.metadata);
+                }
+
+                // `made` describes how the key is derived, and does not contain the key.
+                let result = result.map(|key| format!("{:?} {}", key.metadata, key.made));
+                seen.record(context, channel, result)
+            }
+            Self::Token { host } => seen.record(context, channel, subject.answer(settings, host)),
+            Self::Lease => {
+                let is_seeded = true;
+                subject
+                    .ephemeral(settings, is_seeded)
+                    .is_ok_and(|resource| seen.record_lease(context, channel, &*resource))
+            }
+        };
+        // `record_lease` counts the requests of `open` itself.
+        if !matches!(self, Self::Lease) {
+            seen.requests = service.requests() - start;
+        }
+
+        service.vary(Variation::None);
+        seen
+    }
+}
+
 /// What one run of a call revealed through one `Channel`: its results or its log.
 #[derive(Default)]
 struct Observation {
     output: Vec<String>,
+    /// A lease's outputs that are not marked secret.
     plain_outputs: Map<String, Value>,
     /// A key provider's metadata, if it is part of `output`.
     metadata: Option<String>,
@@ -298,7 +405,8 @@ impl Observation {
         channel: Channel,
         resource: &dyn Ephemeral,
     ) -> bool {
-        // A service needs its credentials again, and the host never shows `private`.
+        // A component that can read secrets may keep them in a lease's private state, because
+        // `renew` and `close` must authenticate too. The host never shows that state.
         let may_hold_secrets = context
             .subject
             .imports()
@@ -309,6 +417,8 @@ impl Observation {
             format!("{private:?} {:?}", lease.renew_at)
         };
 
+        // `renew` and `close` both get the private state from `open`, which `close` must accept
+        // even after a renewal. If `open` fails, they get an empty one, and are still observed.
         let opened = resource.open();
         let private = opened
             .as_ref()
@@ -324,7 +434,7 @@ impl Observation {
         self.record(context, channel, resource.renew(&private).map(describe));
         if channel == Channel::Results {
             self.records = resource.records();
-            // A record may hold those credentials too. Only its name is not encrypted.
+            // A record may hold those secrets too. Only its name is not encrypted.
             if may_hold_secrets && context.uses_network() {
                 for (_, value) in &mut self.records {
                     value.clear();
@@ -343,6 +453,7 @@ impl Observation {
             .or_else(|| self.leaked_credential(context, public))
     }
 
+    /// Only a whole credential counts, because a part of it may be a public ID.
     fn leaked_credential(&self, context: &Context<'_>, public: &Public) -> Option<String> {
         let is_in = |text: &str| {
             context
@@ -358,6 +469,8 @@ impl Observation {
         is_in(&self.messages).then(|| format!("output that contains {CREDENTIAL}"))
     }
 
+    /// A fragment of a secret counts too. The first search decides whether there is a leak, and the
+    /// others only find its place.
     fn leaked_secret(
         &self,
         context: &Context<'_>,
@@ -387,77 +500,6 @@ impl Observation {
 
     fn matches(&self, other: &Self) -> bool {
         self.output == other.output && self.records == other.records
-    }
-}
-
-impl Call {
-    /// The failures of the service to try, for a call that usually sends this many `requests`. The
-    /// variations of the examples may have covered them.
-    fn failures(&self, context: &Context<'_>, requests: u64) -> Vec<Interruption> {
-        let varied = variations::results(context);
-        let is_unclear = varied.in_results.has_unclear_match || varied.in_log.has_unclear_match;
-        let outages = if !context.service.is_simulated() {
-            [&REJECTIONS[..], &OUTAGES].concat()
-        } else if is_unclear || !varied.covers_main_block {
-            OUTAGES.to_vec()
-        } else {
-            Vec::new()
-        };
-
-        match self {
-            // A failure within `open` could leave a lease on the mock.
-            Self::Lease => Interruption::at(&outages, 0)
-                .chain(Interruption::at(&outages, requests))
-                .collect(),
-            _ => Interruption::all(&outages, requests).collect(),
-        }
-    }
-
-    fn variation(&self, failure: Interruption) -> Variation {
-        match self {
-            // A lost response to a renewal could hold the handle that closes the lease.
-            Self::Lease => failure.losing_requests(),
-            _ => failure.losing_responses(),
-        }
-    }
-
-    fn observe(
-        &self,
-        context: &Context<'_>,
-        settings: &Settings,
-        channel: Channel,
-        variation: Variation,
-    ) -> Observation {
-        let subject = context.subject;
-        let service = &context.service;
-        let start = service.requests();
-        service.vary(variation);
-
-        let mut seen = Observation::default();
-        seen.succeeded = match self {
-            Self::Provide { metadata } => {
-                let result = subject.decide(&with_decryption(settings), metadata.as_deref());
-                if let Ok(key) = &result
-                    && channel == Channel::Results
-                {
-                    seen.metadata.clone_from(&key.metadata);
-                }
-
-                let result = result.map(|key| format!("{:?} {}", key.metadata, key.made));
-                seen.record(context, channel, result)
-            }
-            Self::Token { host } => seen.record(context, channel, subject.answer(settings, host)),
-            Self::Lease => match subject.ephemeral(settings, true) {
-                Ok(resource) => seen.record_lease(context, channel, &*resource),
-                Err(_) => false,
-            },
-        };
-        if !matches!(self, Self::Lease) {
-            seen.requests = service.requests() - start;
-        }
-
-        service.vary(Variation::None);
-        seen
     }
 }
 
