@@ -9,13 +9,13 @@ mod tests;
 use serde_json::{Map, Value};
 
 use super::component::KmsComponent;
-use super::grants::is_same;
+use super::grants::same_requests;
 use super::protocol::Protocol;
 
 impl KmsComponent {
-    /// Whether changing the attribute `name` changes a request or makes it fail to build. `others`
-    /// are values to try besides generated ones, and `stored` is example metadata for the unwrap
-    /// request.
+    /// Whether changing the attribute `name` changes a request, or makes the component reject
+    /// `stored`, which is example metadata for the unwrap request. `others` are values to try
+    /// besides generated ones. A value with which the block is invalid is skipped.
     ///
     /// Returns `None` if the result is inconclusive: the component does not see the attribute,
     /// accepts no other value, or may legitimately ignore the attribute.
@@ -58,7 +58,9 @@ impl KmsComponent {
                 continue;
             };
 
-            if !is_same(&original.service, &changed.service) || parts(&changed) != stored_values {
+            if !same_requests(&original.service, &changed.service)
+                || parts(&changed) != stored_values
+            {
                 return Some(true);
             }
             if must_have_effect {

@@ -1,4 +1,13 @@
-//! A KMS component, and the division of a block's attributes between it and the host.
+//! Turns a KMS component and the attributes of a `key_provider` block into a [`Protocol`].
+//!
+//! The component *describes* the wrap and unwrap requests, and keyhost sends them with credentials
+//! that the component must never see. So a block's attributes are divided: the component sees those
+//! that it declares, such as `key_name`, and the host keeps the others, such as `token` and
+//! `login`. A component that declares one of the host's attributes is refused.
+//!
+//! The exception is `login`, which the deprecated `kms-provider` interface did not reserve. If such
+//! a component declares `login` as a map, it would receive the operator's password. keyhost loads
+//! it, but *withholds* that attribute, and passes a [`placeholder`] instead.
 
 use keyhost_policy::descriptor::{Attribute, Descriptor};
 use keyhost_policy::kms::Service;
@@ -9,19 +18,51 @@ use keyhost_secrets::sha256::Digest;
 use serde_json::{Map, Value};
 
 use super::credentials::scheme::Scheme;
-use super::description::fixed::ApprovedValues;
+use super::description::fixed::approved::ApprovedValues;
 use super::error::{Error, Rule};
 use super::interface::{self, Interface};
 use super::protocol::Protocol;
 use super::protocol::response::MAX_KEY;
 use super::{attributes, description, http_kms};
 
-/// The digests of bundled components that have been rebuilt since a release, so that a copy of the
-/// released file keeps working: `gcp_kms` and `oci_kms` of 0.2.0.
+/// The digests of bundled components that have been rebuilt since a release: `gcp_kms` and
+/// `oci_kms` of 0.2.0. A pinned copy of a released file keeps its [`Origin`] only if it is listed
+/// here. CONTRIBUTING.md says when to add or remove a digest.
 const EARLIER_RELEASES: [&str; 2] = [
     "7e73bf76287fcb1401a5eebc3691aaae08c1440b0f3c3ab9a116664ba4de735b",
     "943d735f653d6694d59f09bc093ba7ff996273dded524335eb81174371220a6f",
 ];
+
+/// Where a component comes from, which decides how far keyhost trusts its requests.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Origin {
+    /// The operator must approve the requests with a `kms` grant.
+    ThirdParty,
+    /// The bundled `http_kms`, which takes its whole description from the operator's block.
+    HttpKms,
+    /// Any other bundled component. It may use the authentication schemes `google` and `azure`,
+    /// whose tokens authorize any request.
+    Trusted,
+}
+
+impl Origin {
+    fn of(component: &Component, id: &str) -> Self {
+        // Any component can claim an ID, so its digest must match too.
+        let digest = component.contents().digest;
+        let is_bundled = keyhost_components::named(id).is_some_and(|bundled| {
+            Digest::of(bundled.bytes) == digest
+                || EARLIER_RELEASES.contains(&digest.to_string().as_str())
+        });
+
+        if !is_bundled {
+            Self::ThirdParty
+        } else if id == http_kms::ID {
+            Self::HttpKms
+        } else {
+            Self::Trusted
+        }
+    }
+}
 
 /// A KMS component whose declarations have been validated.
 #[derive(Clone)]
@@ -33,23 +74,15 @@ pub struct KmsComponent {
     withheld: Vec<Attribute>,
     /// The declared authentication schemes. Never empty.
     pub(super) schemes: Vec<Scheme>,
-    is_bundled: bool,
-    /// Whether keyhost itself describes the requests. For `http_kms`, the block does.
-    is_trusted: bool,
+    origin: Origin,
 }
 
 impl KmsComponent {
     /// Validates a component's authentication schemes and attributes.
     pub fn new(component: &Component, declared: &Descriptor) -> Result<Self, Error> {
-        let digest = component.contents().digest;
-        let is_bundled = keyhost_components::named(&declared.id).is_some_and(|bundled| {
-            Digest::of(bundled.bytes) == digest
-                || EARLIER_RELEASES.contains(&digest.to_string().as_str())
-        });
-        let is_trusted = is_bundled && declared.id != http_kms::ID;
-
+        let origin = Origin::of(component, &declared.id);
         let interface = interface::of(component);
-        let schemes = declared_schemes(component, interface, is_trusted)?;
+        let schemes = declared_schemes(component, interface, origin)?;
         check_attributes(declared, interface)?;
 
         let mut declared = declared.clone();
@@ -59,25 +92,25 @@ impl KmsComponent {
             declared,
             withheld,
             schemes,
-            is_bundled,
-            is_trusted,
+            origin,
         })
     }
 
-    /// Whether the component is part of keyhost, and so needs no `kms` grant.
+    /// Whether the component is part of keyhost. It then needs a `kms` grant only to send the data
+    /// key in a field that keyhost does not know.
     pub fn is_bundled(&self) -> bool {
-        self.is_bundled
+        self.origin != Origin::ThirdParty
     }
 
-    /// Whether the operator must approve a block's requests. The grant also records that they have
-    /// confirmed an unknown key field.
+    /// Whether the operator must approve a block's requests. A service might log a data key that
+    /// arrives in an unknown field, so even a bundled component needs a grant that confirms it.
     pub(super) fn needs_grant(&self, protocol: &Protocol) -> bool {
-        !self.is_bundled || protocol.unknown_key_field().is_some()
+        !self.is_bundled() || protocol.unknown_key_field().is_some()
     }
 
     /// Whether the operator wrote the description, and so has to correct it.
     pub(super) fn is_described_by_block(&self) -> bool {
-        self.is_bundled && !self.is_trusted
+        self.origin == Origin::HttpKms
     }
 
     /// The name of the authentication scheme, or of the first one if the component has several.
@@ -96,7 +129,8 @@ impl KmsComponent {
         self.declared.attribute(attribute).is_some()
     }
 
-    /// The descriptor of the whole block: the component's attributes, then the host's.
+    /// The descriptor of the whole block: the component's attributes, then the host's. A withheld
+    /// `login` returns as the host's attribute, if one of the schemes has a login.
     pub fn descriptor(&self) -> Descriptor {
         let mut descriptor = self.declared.clone();
         for attribute in attributes::of(&self.schemes) {
@@ -122,9 +156,11 @@ impl KmsComponent {
         let scheme = self.scheme(&service.authentication)?;
         let (mut endpoints, encoding) = description::check(&service, interface, &given.attributes)?;
         if endpoints.wrap.path().ends_with('/') {
-            self.require_values(&given.attributes)?;
+            self.refuse_empty_attributes(&given.attributes)?;
         }
 
+        // Cloud credentials go only to their vendor's hosts, unless the operator names another with
+        // `endpoint_override`. Only the schemes of such vendors have that attribute.
         let host = endpoints.wrap.host_str().unwrap_or_default().to_owned();
         match attributes::string(attributes, "endpoint_override") {
             Some(origin) => endpoints.override_origin(origin)?,
@@ -134,8 +170,9 @@ impl KmsComponent {
         // OpenTofu allows key lengths below keyhost's minimum, and a block with such a length must
         // still decrypt. `Protocol::wrap` enforces the minimum for new data.
         let key_length = attributes::integer(attributes, "key_length", 1..=MAX_KEY)?;
-        // A trusted component, such as `azure_vault`, restricts the values in stored metadata itself.
-        let approved_values = (!self.is_trusted).then(|| ApprovedValues::new(&service, interface));
+        // A trusted component, such as `azure_vault`, restricts stored values itself.
+        let approved_values =
+            (self.origin != Origin::Trusted).then(|| ApprovedValues::new(&service, interface));
 
         Ok(Protocol {
             component: self.component.clone(),
@@ -150,21 +187,22 @@ impl KmsComponent {
         })
     }
 
-    /// The part of a block that the component may see.
+    /// The part of a block that the component may see, with placeholders for withheld attributes.
     fn given(&self, attributes: &Map<String, Value>) -> Given {
         Given {
             attributes: attributes
                 .iter()
                 .filter(|(name, _)| self.sees(name))
                 .map(|(name, value)| (name.clone(), value.clone()))
-                .chain(self.withheld.iter().filter_map(substitute))
+                .chain(self.withheld.iter().filter_map(placeholder))
                 .collect(),
             ..Given::default()
         }
     }
 
-    /// Tells a URL that ends in `/encrypt/` on purpose from `/encrypt/NAME` with an empty name.
-    fn require_values(&self, attributes: &Map<String, Value>) -> Result<(), Error> {
+    /// Checks a wrap URL that ends in a slash. That is valid for a service whose path is
+    /// `/encrypt/`, but is also what `/encrypt/NAME` becomes if a required name is empty.
+    fn refuse_empty_attributes(&self, attributes: &Map<String, Value>) -> Result<(), Error> {
         for Attribute { name, required, .. } in &self.declared.attributes {
             if *required && attributes.get(name).is_some_and(|value| value == "") {
                 return Err(Rule::Urls.violated(format!(
@@ -175,7 +213,11 @@ impl KmsComponent {
         Ok(())
     }
 
-    /// The grants without the values of withheld attributes, which 0.2.0 recorded.
+    /// The grants, with a placeholder for each withheld value.
+    ///
+    /// A grant records the attributes that the component sees, and keyhost 0.2.0 included `login`.
+    /// After the replacement, such a grant holds no password and equals one that is written today,
+    /// whose attributes are sorted.
     pub(super) fn without_withheld(&self, grants: &[Service]) -> Vec<Service> {
         let mut grants = grants.to_vec();
         for recorded in grants
@@ -184,7 +226,7 @@ impl KmsComponent {
         {
             for attribute in &self.withheld {
                 if recorded.remove(&attribute.name).is_some() {
-                    recorded.extend(substitute(attribute));
+                    recorded.extend(placeholder(attribute));
                     recorded.sort_keys();
                 }
             }
@@ -197,7 +239,8 @@ impl KmsComponent {
         declared.and_then(|attribute| attribute.default.as_ref()) == Some(value)
     }
 
-    /// A component may reject a block because it misses an attribute, which the operator cannot tell.
+    /// Adds a cause to the component's rejection of a block. The component may be missing the
+    /// withheld attribute, although the operator has set it. Only `login` is ever withheld.
     fn mention_withheld(&self, error: Error) -> Error {
         match (error, self.withheld.first()) {
             (Error::Component(CallError::Guest { message: text, .. }), Some(attribute)) => {
@@ -219,7 +262,8 @@ impl KmsComponent {
 }
 
 /// What a component gets in place of a withheld attribute, so that it can still parse its block.
-fn substitute(attribute: &Attribute) -> Option<(String, Value)> {
+/// Only a map is ever withheld, so an empty map has the right type.
+fn placeholder(attribute: &Attribute) -> Option<(String, Value)> {
     let value = match &attribute.default {
         Some(default) => default.clone(),
         None if attribute.required => Map::new().into(),
@@ -240,11 +284,12 @@ pub fn visible_descriptor(component: &Component, mut declared: Descriptor) -> De
 fn declared_schemes(
     component: &Component,
     interface: &dyn Interface,
-    is_trusted: bool,
+    origin: Origin,
 ) -> Result<Vec<Scheme>, Error> {
+    let may_use_reserved = origin == Origin::Trusted;
     let mut schemes = Vec::new();
     for name in interface.scheme_names(component)? {
-        let scheme = Scheme::parse(&name, interface.schemes(), is_trusted)?;
+        let scheme = Scheme::parse(&name, interface.schemes(), may_use_reserved)?;
         if !schemes.contains(&scheme) {
             schemes.push(scheme);
         }
@@ -257,6 +302,7 @@ fn declared_schemes(
     Ok(schemes)
 }
 
+/// Refuses a component that asks for one of the host's attributes, or for any secret.
 fn check_attributes(declared: &Descriptor, interface: &dyn Interface) -> Result<(), Error> {
     let reserved = interface.reserved_attributes();
     if let Some(attribute) = reserved

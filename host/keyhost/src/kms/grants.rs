@@ -1,9 +1,17 @@
-//! Which `kms` grants a block may use.
+//! Decides which `kms` grants a `key_provider` block may use.
 //!
-//! A grant is bound to a block: it records the block's name and attributes. An upgrade of the
-//! component therefore cannot redirect a block to a server that was approved for another block, or
-//! for another workspace. Older grants record neither. When the component's digest changes, each of
-//! them is either bound to the blocks that use it or withdrawn.
+//! A grant is a copy of a component's description of its requests ([`Service`]), which the operator
+//! has approved with `keyhost pin`. It has two effects. It lets a block send exactly those
+//! requests. It also lets stored metadata hold the values of its *wrap fields*, the constant fields
+//! of the wrap request, such as the master key's name. Old grants thus keep old data readable.
+//!
+//! There are three kinds:
+//!
+//! - A *bound* grant records the block's name and attributes. An upgrade of the component therefore
+//!   cannot redirect a block to a server that was approved for another block or workspace.
+//! - An *unbound* grant records no attributes, and usually no block, as older versions of keyhost
+//!   wrote it. When the component's digest changes, [`bind`] binds or withdraws it.
+//! - An `unwrap_only` grant has only the second effect, and approves no request.
 
 use keyhost_config::Config;
 use keyhost_config::reference::Address;
@@ -15,11 +23,12 @@ use super::component::KmsComponent;
 use super::description::fixed::keys_in_body;
 use super::protocol::Protocol;
 
-/// A component's grants, and the subset that one block may use.
+/// A component's grants, as they apply to one block.
 pub(crate) struct BlockGrants {
     pub(super) attributes: BlockAttributes,
+    /// The grants that [`BlockGrants::check`] searches for the block's requests.
     all: Vec<Service>,
-    /// The grants that do not belong to another block.
+    /// The grants that cannot be another block's. Only their values may be in stored metadata.
     own: Vec<Service>,
 }
 
@@ -30,21 +39,21 @@ impl BlockGrants {
         component: &KmsComponent,
         all: &[Service],
     ) -> Self {
+        // An older grant may record a `login` that keyhost hides from the component.
         let all = component.without_withheld(all);
         let mut own = all.clone();
         own.retain(|grant| may_belong_to(grant, address.name()));
 
+        // A grant without a block name may be another block's if it matches that block's requests,
+        // or if those are unknown. If two blocks send the same requests, it is neither's own.
         for other in block::addresses(config, address.kind()).filter(|other| *other != address) {
-            if own.iter().any(|grant| grant.block.is_none()) {
-                // Drop the grants without a block name that match the other block's requests. If
-                // that block cannot be evaluated, any of them may belong to it, so drop all.
-                let other = block::configure(config, other, component);
-                own.retain(|grant| {
-                    grant.block.is_some()
-                        || other
-                            .as_ref()
-                            .is_ok_and(|other| !is_same(grant, &other.service))
-                });
+            if own.iter().all(|grant| grant.block.is_some()) {
+                break;
+            }
+            match block::configure(config, other, component) {
+                Ok(other) => own
+                    .retain(|grant| grant.block.is_some() || !same_requests(grant, &other.service)),
+                Err(_) => own.retain(|grant| grant.block.is_some()),
             }
         }
 
@@ -62,34 +71,39 @@ impl BlockGrants {
             return Ok(());
         }
 
-        let closest = usable(&self.all, &required)
+        let closest = eligible(&self.all, &required)
             .into_iter()
             .map(|grant| grant.differences(&required))
             .min_by_key(Vec::len);
-        let has_own = self.all.iter().any(|grant| grant.block == required.block);
+        let names_block = self.all.iter().any(|grant| grant.block == required.block);
         Err(match closest {
             Some(names) => format!("the closest `kms` grant differs in {}", names.join(", ")),
-            None if has_own => "the block has no `kms` grant for its current attributes".to_owned(),
+            None if names_block => {
+                "the block has no `kms` grant for its current attributes".to_owned()
+            }
             None if self.all.is_empty() => "the component has no `kms` grant".to_owned(),
             None => "none of the component's `kms` grants is for this block".to_owned(),
         })
     }
 
-    /// The grants under which the block may have written data earlier. If the name of the
-    /// block's KMS key may differ between workspaces, a grant for another KMS key is assumed to
-    /// belong to another workspace. Such a grant is left out, unless it is `unwrap_only` and
-    /// names this block.
+    /// The grants under which the block may have written data earlier.
+    ///
+    /// If the key's name is variable, as with `terraform.workspace`, a grant for another key is
+    /// assumed to be another workspace's. It is left out, or else one workspace's key could forge
+    /// another's state.
     pub(super) fn earlier(&self, protocol: &Protocol) -> impl Iterator<Item = &Service> {
         let keys = keys_in_body(&protocol.service);
         let is_variable = self.attributes.has_variable_key(protocol);
         self.own.iter().filter(move |grant| {
-            let is_explicit = grant.unwrap_only && grant.block.is_some();
-            !is_variable || is_explicit || keys_in_body(grant) == keys
+            // The operator approves a value for every workspace by adding `unwrap_only` to a copy
+            // of the block's grant. The older grants that `bind` withdraws name no block.
+            let is_approved_by_hand = grant.unwrap_only && grant.block.is_some();
+            !is_variable || is_approved_by_hand || keys_in_body(grant) == keys
         })
     }
 
-    /// Approves the wrap field values of the [`BlockGrants::earlier`] grants for use in stored
-    /// metadata.
+    /// Lets stored metadata hold the wrap fields of the [`BlockGrants::earlier`] grants. A protocol
+    /// without `approved_values` accepts any value already.
     pub(super) fn approve_earlier_values(&self, protocol: &mut Protocol) {
         let earlier = self.earlier(protocol).collect::<Vec<_>>();
         if let Some(values) = &mut protocol.approved_values {
@@ -100,29 +114,32 @@ impl BlockGrants {
     }
 }
 
+/// Whether one of `grants` approves a block's requests. `required` is the bound grant that
+/// `keyhost pin` would write for the block.
 pub(super) fn is_granted(grants: &[Service], required: &Service) -> bool {
-    usable(grants, required)
+    eligible(grants, required)
         .iter()
-        .any(|grant| is_same(grant, required))
+        .any(|grant| same_requests(grant, required))
 }
 
-/// The grants that are eligible to authorize requests of the block that `required` names. If any
-/// grant records the block's current attributes, grants that record no attributes do not count.
-fn usable<'a>(grants: &'a [Service], required: &Service) -> Vec<&'a Service> {
+/// The grants that may approve requests of the block that `required` names: those that are bound to
+/// its current attributes or, if there are none, the unbound ones.
+fn eligible<'a>(grants: &'a [Service], required: &Service) -> Vec<&'a Service> {
     let name = required.block.as_deref().unwrap_or_default();
-    let own = grants
+    let for_block = grants
         .iter()
         .filter(|grant| !grant.unwrap_only && may_belong_to(grant, name));
-    let exact: Vec<_> = own
+    let bound: Vec<_> = for_block
         .clone()
         .filter(|grant| grant.block_attributes == required.block_attributes)
         .collect();
 
-    if exact.is_empty() {
-        own.filter(|grant| grant.block_attributes.is_none())
+    if bound.is_empty() {
+        for_block
+            .filter(|grant| grant.block_attributes.is_none())
             .collect()
     } else {
-        exact
+        bound
     }
 }
 
@@ -143,7 +160,7 @@ pub(super) fn bind(grants: &[Service], used: &[Service]) -> (Vec<Service>, Vec<S
     for grant in grants {
         let users: Vec<_> = used
             .iter()
-            .filter(|user| is_same(grant, user) && usable(grants, user).contains(&grant))
+            .filter(|user| same_requests(grant, user) && eligible(grants, user).contains(&grant))
             .cloned()
             .collect();
 
@@ -182,7 +199,9 @@ fn may_belong_to(grant: &Service, name: &str) -> bool {
     grant.block.as_deref().is_none_or(|block| block == name)
 }
 
-pub(super) fn is_same(a: &Service, b: &Service) -> bool {
+/// Whether two grants or descriptions have the same requests. The block, its attributes and
+/// `unwrap_only` are not compared.
+pub(super) fn same_requests(a: &Service, b: &Service) -> bool {
     a.differences(b).is_empty()
 }
 

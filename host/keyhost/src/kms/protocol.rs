@@ -1,4 +1,15 @@
-//! Wrapping and unwrapping a data key, independent of how requests are sent.
+//! Wraps and unwraps a *data key*, which encrypts a state, with a *master key* in a KMS.
+//!
+//! The component must never see the data key, so the host builds and sends both requests:
+//!
+//! - To wrap, the host generates the data key and posts it. The component turns the response into
+//!   metadata, which is stored with the state.
+//! - To unwrap, the component extracts values such as the ciphertext from that metadata. The host
+//!   checks them, posts them, and reads the data key from the response.
+//!
+//! Unwrapping has two steps: [`Protocol::prepare_unwrap`] builds the requests, and
+//! [`Protocol::send_unwrap`] sends them through a [`Transport`]. There are several if the block has
+//! used other master keys before, and the metadata does not say which one wrapped the data key.
 
 pub(super) mod body;
 pub(super) mod http;
@@ -14,7 +25,7 @@ use keyhost_secrets::secret::Secret;
 
 use super::credentials::scheme::Scheme;
 use super::description::endpoints::Endpoints;
-use super::description::fixed::{self, ApprovedValues};
+use super::description::fixed::approved::{self, ApprovedValues};
 use super::description::key_field;
 use super::error::Error;
 use super::interface::{self, StoredParts};
@@ -31,6 +42,7 @@ pub trait Transport {
 /// Wraps and unwraps data keys for one KMS block, according to its validated service description.
 pub struct Protocol {
     pub(super) component: Component,
+    /// The block's attributes that the component sees.
     pub(super) given: Given,
     pub(super) service: Service,
     pub(super) scheme: Scheme,
@@ -39,16 +51,23 @@ pub struct Protocol {
     pub(super) endpoints: Endpoints,
     pub(super) encoding: Encoding,
     pub(super) key_length: usize,
-    /// The values that stored metadata may supply. `None` for trusted components, whose stored
-    /// values the host does not restrict.
+    /// The values that stored metadata may supply. `None` for a bundled component that restricts
+    /// them itself.
     pub(super) approved_values: Option<ApprovedValues>,
 }
 
-/// The bodies of an unwrap request.
-pub(super) struct Bodies {
+/// The bodies to try for one unwrap, in order.
+pub(super) struct UnwrapBodies {
+    /// The body for the master key that the metadata names, or else for the block's current one.
     current: String,
-    /// If the metadata names no key, each key that the block used earlier, with its body.
-    earlier: Vec<(String, String)>,
+    /// Empty unless the metadata names no master key.
+    earlier: Vec<EarlierKeyBody>,
+}
+
+/// The body of an unwrap request for a master key that only an earlier `kms` grant names.
+struct EarlierKeyBody {
+    master_key: String,
+    body: String,
 }
 
 /// A new data key.
@@ -74,6 +93,13 @@ impl Protocol {
         self.endpoints.wrap.as_str()
     }
 
+    /// The wrap request's field for the data key, if keyhost does not know that name. The service
+    /// might log such a field, so the operator must confirm it.
+    #[doc(hidden)]
+    pub fn unknown_key_field(&self) -> Option<&str> {
+        (!key_field::is_known(&self.service)).then_some(&self.service.key_field)
+    }
+
     /// Describes how new keys are generated.
     pub fn explain(&self) -> String {
         format!(
@@ -96,6 +122,7 @@ impl Protocol {
             .map(Secret::new)
             .map_err(|error| Error::Transport(error.to_string()))?;
         let body = body::wrap(&self.service, &encoding::encode(&key, self.encoding));
+        // The component reads the response, so `for_component` refuses one that repeats a secret.
         let response = transport
             .post(self.destination(), &body)?
             .for_component(&key)?;
@@ -119,107 +146,21 @@ impl Protocol {
         })
     }
 
-    /// Recovers the data key from `stored` metadata, which is untrusted.
+    /// Recovers the data key from `stored` metadata, which is untrusted. If several master keys
+    /// fail, the error is that of the first.
     pub fn unwrap(&self, transport: &dyn Transport, stored: &str) -> Result<Secret, Error> {
-        let (url, bodies) = self.unwrap_requests(stored)?;
+        let (url, bodies) = self.prepare_unwrap(stored)?;
         self.send_unwrap(transport, &url, &bodies)
             .map_err(|(error, _)| error)
     }
 
     /// The URL, and a body for each approved key that may have wrapped the data key.
-    pub(super) fn unwrap_requests(&self, stored: &str) -> Result<(String, Bodies), Error> {
+    pub(super) fn prepare_unwrap(&self, stored: &str) -> Result<(String, UnwrapBodies), Error> {
         let (mut parts, _) = self.stored_parts(stored)?;
-        self.unwrap_requests_of(&mut parts)
+        self.build_unwrap(&mut parts)
     }
 
-    /// Tries each key. If all fail, returns the current key's error, and a line for each other key.
-    pub(super) fn send_unwrap(
-        &self,
-        transport: &dyn Transport,
-        url: &str,
-        bodies: &Bodies,
-    ) -> Result<Secret, (Error, Vec<String>)> {
-        let send = |body: &String| {
-            let response = transport.post(url, &body.clone().into())?;
-            response.key(&self.service, &format!("{url}/{body}"))
-        };
-        let error = match send(&bodies.current) {
-            Ok(key) => return Ok(key),
-            Err(error) => error,
-        };
-
-        // Services differ in how they refuse the wrong key, but these failures concern every key.
-        if matches!(
-            error,
-            Error::Transport(_) | Error::Status(401 | 429 | 502.., _)
-        ) {
-            return Err((error, Vec::new()));
-        }
-
-        let mut others = Vec::new();
-        for (name, body) in &bodies.earlier {
-            match send(body) {
-                Ok(key) => return Ok(key),
-                Err(error) => others.push(format!("with the earlier key {name:?}: {error}")),
-            }
-        }
-        Err((error, others))
-    }
-
-    /// Checks that a component of the first interface names the key when it unwraps `stored`. Only
-    /// the compliance suite requires this, so that installed components keep working.
-    #[doc(hidden)]
-    pub fn check_key_is_named(&self, stored: &str) -> Result<(), Error> {
-        let (parts, _) = self.stored_parts(stored)?;
-        fixed::check_key_is_named(
-            &self.service,
-            &self.endpoints,
-            &self.given.attributes,
-            parts.fields,
-        )
-    }
-
-    /// The field for the data key, if the operator must confirm it.
-    #[doc(hidden)]
-    pub fn unknown_key_field(&self) -> Option<&str> {
-        (!key_field::is_known(&self.service)).then_some(&self.service.key_field)
-    }
-
-    /// Returns the URL and body that [`Protocol::unwrap`] would send first, and the resources
-    /// that the component used.
-    pub fn unwrap_request(&self, stored: &str) -> Result<(String, String, Usage), Error> {
-        let (mut parts, usage) = self.stored_parts(stored)?;
-        let (url, body) = self.unwrap_request_of(&mut parts)?;
-        Ok((url, body, usage))
-    }
-
-    /// The URL and body of the unwrap request with these stored values.
-    #[doc(hidden)]
-    pub fn unwrap_request_of(&self, parts: &mut StoredParts) -> Result<(String, String), Error> {
-        let (url, bodies) = self.unwrap_requests_of(parts)?;
-        Ok((url, bodies.current))
-    }
-
-    fn unwrap_requests_of(&self, parts: &mut StoredParts) -> Result<(String, Bodies), Error> {
-        let stored = parts.clone();
-        let earlier_keys = match &self.approved_values {
-            Some(approved) => approved.enforce(&self.service, &mut parts.fields)?,
-            None => Vec::new(),
-        };
-
-        let url = self.endpoints.unwrap_url(parts.version.as_deref())?;
-        let current = body::unwrap(&self.service, parts)?;
-
-        let mut earlier = Vec::new();
-        for (name, key) in earlier_keys {
-            let mut parts = stored.clone();
-            parts.fields.push((name, key.clone()));
-            earlier.push((key, body::unwrap(&self.service, &parts)?));
-        }
-        Ok((url, Bodies { current, earlier }))
-    }
-
-    /// The values that the component extracts from stored metadata, before the host validates them.
+    /// The values that the component extracts from stored metadata, not yet validated.
     #[doc(hidden)]
     pub fn stored_parts(&self, stored: &str) -> Result<(StoredParts, Usage), Error> {
         let stored =
@@ -235,8 +176,101 @@ impl Protocol {
         }
     }
 
-    /// Stops checking the field values in stored metadata against the grants. This is for the
-    /// compliance suite, whose cases can hold values that only an earlier grant would approve.
+    /// Checks `parts` and builds the requests. If `parts` names no master key, adds the field with
+    /// the current one, so that it matches the first body.
+    fn build_unwrap(&self, parts: &mut StoredParts) -> Result<(String, UnwrapBodies), Error> {
+        // The bodies for earlier keys start from this copy, which lacks the added field.
+        let as_stored = parts.clone();
+        let earlier_key_fields = match &self.approved_values {
+            Some(values) => values.enforce(&self.service, &mut parts.fields)?,
+            None => Vec::new(),
+        };
+
+        let url = self.endpoints.unwrap_url(parts.version.as_deref())?;
+        let current = body::unwrap(&self.service, parts)?;
+
+        let mut earlier = Vec::new();
+        for (field, master_key) in earlier_key_fields {
+            let mut parts = as_stored.clone();
+            parts.fields.push((field, master_key.clone()));
+            let body = body::unwrap(&self.service, &parts)?;
+            earlier.push(EarlierKeyBody { master_key, body });
+        }
+        Ok((url, UnwrapBodies { current, earlier }))
+    }
+
+    /// Sends each body until one yields the data key. If all fail, returns the first one's error,
+    /// and a line for each earlier master key.
+    pub(super) fn send_unwrap(
+        &self,
+        transport: &dyn Transport,
+        url: &str,
+        bodies: &UnwrapBodies,
+    ) -> Result<Secret, (Error, Vec<String>)> {
+        let send = |body: &String| {
+            let response = transport.post(url, &body.clone().into())?;
+            // `key` refuses a data key that occurs in the request, since whoever wrote the metadata
+            // would know it. It splits the request at slashes and quotes.
+            response.key(&self.service, &format!("{url}/{body}"))
+        };
+        let error = match send(&bodies.current) {
+            Ok(key) => return Ok(key),
+            Err(error) => error,
+        };
+
+        // Services differ in how they refuse the wrong master key, so most errors lead to the next
+        // one. But a failed connection or login, a rate limit and an outage concern every key.
+        if matches!(
+            error,
+            Error::Transport(_) | Error::Status(401 | 429 | 502.., _)
+        ) {
+            return Err((error, Vec::new()));
+        }
+
+        let mut causes = Vec::new();
+        for EarlierKeyBody { master_key, body } in &bodies.earlier {
+            match send(body) {
+                Ok(key) => return Ok(key),
+                Err(error) => causes.push(format!("with the earlier key {master_key:?}: {error}")),
+            }
+        }
+        Err((error, causes))
+    }
+}
+
+// These methods let the compliance suite examine an unwrap request without sending it.
+impl Protocol {
+    /// Checks that a component of the deprecated interface names the master key when it unwraps
+    /// `stored`. Only the suite requires this, so that installed components keep working.
+    #[doc(hidden)]
+    pub fn check_key_is_named(&self, stored: &str) -> Result<(), Error> {
+        let (parts, _) = self.stored_parts(stored)?;
+        approved::check_key_is_named(
+            &self.service,
+            &self.endpoints,
+            &self.given.attributes,
+            parts.fields,
+        )
+    }
+
+    /// Returns the URL and body that [`Protocol::unwrap`] would send first, and the resources
+    /// that the component used.
+    pub fn unwrap_request(&self, stored: &str) -> Result<(String, String, Usage), Error> {
+        let (mut parts, usage) = self.stored_parts(stored)?;
+        let (url, body) = self.unwrap_request_of(&mut parts)?;
+        Ok((url, body, usage))
+    }
+
+    /// Like [`Protocol::unwrap_request`], for the result of [`Protocol::stored_parts`]. If the host
+    /// adds the master key's field to the body, it also adds it to `parts`.
+    #[doc(hidden)]
+    pub fn unwrap_request_of(&self, parts: &mut StoredParts) -> Result<(String, String), Error> {
+        let (url, bodies) = self.build_unwrap(parts)?;
+        Ok((url, bodies.current))
+    }
+
+    /// Stops checking the field values in stored metadata against the grants. A compliance case can
+    /// hold values that only an earlier grant would approve.
     #[doc(hidden)]
     pub fn approve_any_stored_value(&mut self) {
         self.approved_values = None;

@@ -300,7 +300,7 @@ impl KeyProvider for KmsProvider {
         let default_url = self.protocol.endpoints.unwrap.as_str();
         let (url, bodies) = self
             .protocol
-            .unwrap_requests(metadata)
+            .prepare_unwrap(metadata)
             .map_err(|error| self.failure(Operation::Unwrap, default_url, error, &[]))?;
 
         self.protocol

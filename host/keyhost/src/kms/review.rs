@@ -1,4 +1,13 @@
-//! The summary that `keyhost pin` shows for a KMS component, and the grants that it writes.
+//! Works out what `keyhost pin` shows for a KMS component, and which `kms` grants it writes.
+//!
+//! A *grant* is the operator's approval of one block's exact requests. `pin` does not prompt: it
+//! adds a grant for each block that lacks one, and prints the requests for the operator to review.
+//! It keeps the grants that no block uses, because another workspace may need them.
+//!
+//! A grant is normally *bound* to a block's name and attributes. An older, *unbound* one approves
+//! its requests for any block, so an upgrade of the component must bind or withdraw it. A withdrawn
+//! grant may stay as `unwrap_only`, which approves no request but keeps old data readable.
+//! [`grants`] has those rules.
 
 mod summary;
 pub(super) mod upgrade;
@@ -39,7 +48,9 @@ struct BlockToReview<'a> {
 }
 
 impl Review {
-    /// Whether a bundled component has blocks that may need a grant, for a key field to confirm.
+    /// Whether `keyhost pin` must review the component `name` even if it is bundled, and so has no
+    /// pin. A block of `http_kms` chooses the field for the data key itself, and needs a grant if
+    /// keyhost does not know that field.
     #[doc(hidden)]
     pub fn concerns_bundled(config: &Config, name: &str) -> bool {
         name == http_kms::ID && block::addresses(config, name).next().is_some()
@@ -57,7 +68,8 @@ impl Review {
         Self::allowing(config, configured, component, declared, &[])
     }
 
-    /// Like [`Review::new`], after the operator has confirmed `key_fields` for the data key.
+    /// Like [`Review::new`]. `key_fields` are the unknown fields that the operator has confirmed
+    /// with `--allow-key-field`.
     #[doc(hidden)]
     pub fn allowing(
         config: &Config,
@@ -84,6 +96,8 @@ impl Review {
             }
         }
 
+        // keyhost 0.2.0 recorded `login` in grants, even where keyhost must hide it from the
+        // component. All blocks have the same component, so any of them can remove those values.
         let mut current = configured.kms_grants.clone();
         if let Some(block) = blocks.first() {
             current = block.component.without_withheld(&current);
@@ -101,13 +115,15 @@ impl Review {
 
         for (mut block, grant) in blocks.into_iter().zip(&required) {
             let address = block.address;
-            let status = if grants::is_granted(&update.approved, grant) {
+            let status = if grants::is_granted(&update.previously_approved, grant) {
                 "already granted"
             } else {
                 require_confirmation(address, &block.protocol, key_fields)?;
                 "new grant"
             };
 
+            // The summary also lists what the block's other grants allow in stored metadata, such
+            // as the name of an earlier master key.
             BlockGrants::new(config, address, &block.component, &update.all)
                 .approve_earlier_values(&mut block.protocol);
             text += &format!("{address} sends data keys and credentials here ({status}):\n");
@@ -115,7 +131,7 @@ impl Review {
         }
 
         text += &describe_unused(&update.all, &required);
-        text += &summary::unbound(&update.withdrawn);
+        text += &summary::withdrawn(&update.withdrawn);
         Ok(Self {
             summary: text,
             grant: grants::changed(&configured.kms_grants, &update.all),
@@ -127,14 +143,15 @@ impl Review {
 struct GrantUpdate {
     /// The grants to write.
     all: Vec<Service>,
-    /// The current grants that show what the operator has already approved.
-    approved: Vec<Service>,
+    /// The current grants that let the summary call a block "already granted".
+    previously_approved: Vec<Service>,
     /// The unbound grants that an upgrade withdraws.
     withdrawn: Vec<Service>,
 }
 
 impl GrantUpdate {
-    /// `required` has one grant for each block.
+    /// `required` has the bound grant that each block needs. `is_upgrade` says that the component's
+    /// digest differs from its pin.
     fn new(current: Vec<Service>, required: &[Service], is_upgrade: bool) -> Self {
         let (mut all, withdrawn) = if is_upgrade {
             grants::bind(&current, required)
@@ -143,26 +160,28 @@ impl GrantUpdate {
         };
         for grant in required {
             if !grants::is_granted(&all, grant) {
+                // The new grant supersedes an `unwrap_only` copy that an upgrade left of the same
+                // requests. One that names a block is the operator's own, and stays.
                 all.retain(|old| {
-                    !(old.unwrap_only && old.block.is_none() && grants::is_same(old, grant))
+                    let was_withdrawn = old.unwrap_only && old.block.is_none();
+                    !(was_withdrawn && grants::same_requests(old, grant))
                 });
                 all.push(grant.clone());
             }
         }
 
-        // After an upgrade, the previous release is no longer installed, so for a grant that is not
-        // bound to a block's attributes, it is unknown which block or workspace used it. Unless
-        // there is only one grant and one block, such a grant does not show that the block's
-        // requests were already approved.
+        // After an upgrade, the previous release is gone, so it is unknown which block or workspace
+        // used an unbound grant. Such a grant shows that a block was approved only if there is no
+        // other grant and no other block.
         let is_unambiguous = current.len() == 1 && required.len() == 1;
-        let mut approved = current;
+        let mut previously_approved = current;
         if is_upgrade && !is_unambiguous {
-            approved.retain(|grant| !grants::is_unbound(grant));
+            previously_approved.retain(|grant| !grants::is_unbound(grant));
         }
 
         Self {
             all,
-            approved,
+            previously_approved,
             withdrawn,
         }
     }
@@ -183,9 +202,11 @@ fn describe_unused(all: &[Service], required: &[Service]) -> String {
     text
 }
 
-/// Refuses a login URL that the provider would refuse, unless the URL is unknown without a secret.
+/// Refuses a login URL that the provider would refuse. A URL that needs a secret is not checked.
 fn check_login(config: &Config, address: &Address, component: &KmsComponent) -> crate::Result<()> {
     match config.plain_member(address, login::ATTRIBUTE, "url") {
+        // A component of the deprecated interface may have a `login` attribute of its own, which is
+        // not keyhost's login.
         Some(url) if !component.sees(login::ATTRIBUTE) => {
             login::check_url(url).map_err(|error| block_error(address, error))
         }
@@ -207,6 +228,7 @@ fn require_confirmation(
     }
 }
 
+/// The error for a data key that would go into an unknown field. `cause` says why no grant applies.
 pub(super) fn unconfirmed(protocol: &Protocol, cause: Option<String>) -> Error {
     let name = &protocol.service.key_field;
     let message = message!(

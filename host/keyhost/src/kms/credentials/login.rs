@@ -289,7 +289,8 @@ fn collect_strings(value: &Value, strings: &mut Vec<Secret>) {
 }
 
 /// For fuzzing and tests: parses `body` as both a successful and a failed response to the login in
-/// `attribute`, and returns all error text that the user would see. Sends nothing.
+/// `attribute`. Sends nothing. `Err` has all error text that the user would see, and `Ok` means
+/// that the input was skipped.
 pub(crate) fn parse_all(attribute: &Value, body: &[u8]) -> Result<(), String> {
     // A fuzzer must not choose files to read.
     if attribute.pointer("/jwt/private_key_file").is_some() {

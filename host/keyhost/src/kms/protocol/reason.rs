@@ -1,4 +1,18 @@
 //! Extracts the reason from a service's error response, without any secret in it.
+//!
+//! The user needs the reason, but a service may quote a credential or a data key in it. Two filters
+//! apply, in this order:
+//!
+//! 1. The whole reason is withheld if it contains a secret that keyhost knows, or binary data.
+//! 2. After an unwrap or a login, the response may hold a key or token that keyhost does not know.
+//!    So [`safe_beginning`] shows only the leading clauses that have no room for one:
+//!
+//! ```text
+//! cannot decrypt: got q83vEjRWeJCrze8SNFZ4kA  ->  cannot decrypt: [redacted]
+//! ```
+//!
+//! The second filter is a heuristic. It counts the *opaque* bytes of a text: those that are neither
+//! in ordinary words nor in the public description of the service's requests.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +25,7 @@ use serde_json::Value;
 use crate::keys::key_provider::graph::weakness::MINIMUM_LENGTH;
 
 /// JSON pointers to the fields in which services put the reason for an error.
-const REASONS: [&str; 13] = [
+const REASON_POINTERS: [&str; 13] = [
     "/error/message",
     "/error/error_msg",
     "/errors/0",
@@ -27,14 +41,18 @@ const REASONS: [&str; 13] = [
     "/header/resultMessage",
 ];
 
-/// The number of bytes outside ordinary words from which a text could hold a key. The shortest key has
-/// 22 in base64, but some of them may form words by chance.
-const MIN_HIDDEN: usize = 12;
+/// A text with this many opaque bytes could hold a key. The shortest key, of [`MINIMUM_LENGTH`]
+/// (16) bytes, has 22 characters in base64. The limit is lower, because some of those characters
+/// may form words by chance.
+const MIN_OPAQUE_BYTES: usize = 12;
 
 const REDACTED: &str = "[redacted]";
 
 /// The length of the longest ordinary word.
 const LONGEST_WORD: usize = 20;
+
+/// The length of the shortest ordinary word in capitals. `DISABLED` is ordinary, and `KMS` opaque.
+const SHORTEST_CAPITAL_WORD: usize = 5;
 
 /// The ordinary words of fewer than three letters.
 const SHORT_WORDS: &str = "a an as at be by do id if in is it no of on or to";
@@ -42,46 +60,49 @@ const SHORT_WORDS: &str = "a an as at be by do id if in is it no of on or to";
 /// The number of unprintable bytes at which a reason counts as binary data.
 const MIN_RAW_BYTES: usize = 3;
 
-/// What a reason may repeat from the request, besides the credentials.
+/// What a reason may reveal, besides the credentials of the request.
 #[derive(Clone, Copy)]
 pub(crate) enum Hidden<'a> {
-    /// The key of a wrap request.
+    /// The data key of a wrap request.
     Key(&'a Secret),
-    /// For an unwrap request, the host does not know the key yet.
+    /// The data key of an unwrap request, which the host does not know yet.
     AnyKey(&'a Service),
-    /// Every value of a login counts as a credential, even an ordinary word such as a role's name.
-    /// These values are therefore masked where possible, instead of causing the whole reason to be
-    /// withheld.
+    /// The token that a login issues, which the host does not know either.
     Login,
 }
 
+/// The reason in an error response, or `None` if there is none that is safe to show.
 pub(super) fn find(body: &[u8], credentials: &[Secret], hidden: Hidden<'_>) -> Option<String> {
-    let reason = &text(body)?;
-    let (key, service) = match hidden {
-        Hidden::Key(key) => (Some(key), &Service::default()),
-        Hidden::AnyKey(service) => (None, service),
-        Hidden::Login => (None, &Service::default()),
+    let mut reason = reason_in(body)?;
+    let key = match hidden {
+        Hidden::Key(key) => Some(key),
+        Hidden::AnyKey(_) | Hidden::Login => None,
     };
-
     let secrets = redactions(credentials.iter().chain(key));
-    let masked = matches!(hidden, Hidden::Login).then(|| secrets.sanitize(reason));
-    let reason = masked.as_deref().unwrap_or(reason);
-    if secrets.occur_in(reason.as_bytes()) || has_byte_list(reason) || has_raw_bytes(reason) {
+
+    // Every value of a login counts as a credential, even an ordinary word such as a role's name.
+    // Masking these keeps the rest of the reason. One that is too short to mask still withholds it.
+    if matches!(hidden, Hidden::Login) {
+        reason = secrets.sanitize(&reason);
+    }
+    if secrets.occur_in(reason.as_bytes()) || has_byte_list(&reason) || has_raw_bytes(&reason) {
         return None;
     }
 
     let words: Vec<_> = reason.split_whitespace().collect();
-    let shown = match key {
-        Some(_) => words.join(" "),
-        None => safe_beginning(&words, service)?,
+    let shown = match hidden {
+        Hidden::Key(_) => words.join(" "),
+        Hidden::AnyKey(service) => safe_beginning(&words, service)?,
+        Hidden::Login => safe_beginning(&words, &Service::default())?,
     };
+    // This also shortens the text and makes it safe for a terminal.
     Some(secrets.sanitize(&shown))
 }
 
 /// The reason in a JSON body, or all of a body that is plain text.
-fn text(body: &[u8]) -> Option<String> {
+fn reason_in(body: &[u8]) -> Option<String> {
     if let Ok(body) = serde_json::from_slice::<Value>(body) {
-        return REASONS
+        return REASON_POINTERS
             .iter()
             .filter_map(|pointer| body.pointer(pointer))
             .find_map(Value::as_str)
@@ -104,8 +125,8 @@ pub(super) fn redactions<'a>(secrets: impl IntoIterator<Item = &'a Secret>) -> R
     let mut redactions = Redactions::default();
     for secret in secrets {
         redactions.remember(secret);
-        // Skip the encodings of a JWT, which starts with `eyJ`. Some ciphertexts have the same
-        // prefix, and would match by accident.
+        // A JWT starts with `eyJ`, and its header resembles that of a JWE ciphertext. `Redactions`
+        // allows for that only in the JWT itself, so an encoded one could match by accident.
         if secret.len() >= MINIMUM_LENGTH && !secret.expose().starts_with(b"eyJ") {
             redactions.remember(&encode(secret, Encoding::Base64));
             redactions.remember(&encode(secret, Encoding::Base64Url));
@@ -114,9 +135,11 @@ pub(super) fn redactions<'a>(secrets: impl IntoIterator<Item = &'a Secret>) -> R
     redactions
 }
 
-/// The first clauses of a reason, for as long as they have no room for a key. A service can encode and
-/// group a key in any way, so this recognizes what is safe instead: ordinary words, and names from the
-/// service's description. Some groups of a key look like words, so a clause is never shown in part.
+/// The first clauses of a reason, for as long as together they have no room for a key. A clause
+/// ends in `.` or `:`.
+///
+/// A service can encode and group a key in any way, so this recognizes what is safe instead. Some
+/// groups of a key look like words, so a clause is never shown in part.
 fn safe_beginning(words: &[&str], service: &Service) -> Option<String> {
     let description = Value::from_iter(service.attributes()).to_string();
     let public = BTreeSet::from_iter(parts(&description));
@@ -125,7 +148,8 @@ fn safe_beginning(words: &[&str], service: &Service) -> Option<String> {
     let mut opaque_words = Vec::new();
     let mut opaque_size = 0;
     for clause in words.split_inclusive(|word| word.ends_with(['.', ':'])) {
-        // A key's ID often precedes the cause.
+        // A master key's ID often precedes the cause. A UUID has room for a key, so it would hide
+        // the cause if it were counted. It is replaced instead.
         let clause = clause
             .iter()
             .map(|word| if is_uuid(word) { REDACTED } else { word });
@@ -137,8 +161,9 @@ fn safe_beginning(words: &[&str], service: &Service) -> Option<String> {
             }
         }
 
+        // An error code such as `AADSTS7000215` is opaque, but on its own is too short for a key.
         let is_one_code = matches!(opaque_words[..], [only] if only.len() < MINIMUM_LENGTH);
-        if !is_one_code && opaque_size >= MIN_HIDDEN {
+        if !is_one_code && opaque_size >= MIN_OPAQUE_BYTES {
             if shown.is_empty() {
                 return None;
             }
@@ -156,25 +181,28 @@ fn is_uuid(word: &str) -> bool {
     parts(word).map(str::len).eq([8, 4, 4, 4, 12]) && parts(word).all(is_hex)
 }
 
+/// The pieces of a text between spaces and punctuation, including that of Chinese and Japanese.
 fn parts(text: &str) -> impl Iterator<Item = &str> {
     let is_punctuation = |c: char| c.is_ascii_punctuation() || " 、。，：（）「」‘’“”".contains(c);
     text.split(is_punctuation).filter(|part| !part.is_empty())
 }
 
-/// How many bytes of a word could be data.
+/// How many bytes of a word could be data. `public` has the parts of the service's description.
 fn opaque_bytes(word: &str, public: &BTreeSet<&str>) -> usize {
-    let (known, others): (Vec<_>, Vec<_>) = parts(word).partition(|part| public.contains(part));
-    // The key's own path may have a project number or a version.
-    let is_path = word.contains('/') && known.len() > others.len();
+    let (known, unknown): (Vec<_>, Vec<_>) = parts(word).partition(|part| public.contains(part));
+    // A path that is mostly public is the master key's own. The service may add a project number
+    // or a version to it.
+    let is_key_path = word.contains('/') && known.len() > unknown.len();
+    let is_safe = |part: &&str| is_ordinary(part) || (is_key_path && part.parse::<u64>().is_ok());
 
-    // Groups of base64 are the most likely to form words, so the others count twice.
+    // Mixed case suggests base64, whose groups are the most likely to pass as words. To make up for
+    // those that do, an opaque part in mixed case counts twice.
     let weight = |part: &str| {
         let is_mixed = part.contains(char::is_uppercase) && part.contains(char::is_lowercase);
         if is_mixed { 2 * part.len() } else { part.len() }
     };
 
-    let is_safe = |part: &&str| is_ordinary(part) || is_path && part.parse::<u64>().is_ok();
-    others
+    unknown
         .into_iter()
         .filter(|part| !is_safe(part))
         .map(weight)
@@ -186,14 +214,17 @@ fn is_ordinary(text: &str) -> bool {
     if !text.chars().all(char::is_alphabetic) {
         return false;
     }
+    // Hexadecimal and base64 are ASCII. The rules below do not suit other scripts: Chinese, for
+    // example, has no spaces between its words.
     if !text.is_ascii() {
         return !text.chars().skip(1).any(char::is_uppercase);
     }
 
     let letters = text.as_bytes();
     if letters.iter().all(u8::is_ascii_uppercase) {
-        return letters.len() > 4 && is_word(letters);
+        return letters.len() >= SHORTEST_CAPITAL_WORD && is_word(letters);
     }
+    // Each capital starts a word, as in `InvalidCiphertextException`.
     letters
         .chunk_by(|_, next| next.is_ascii_lowercase())
         .all(is_word)
@@ -216,6 +247,7 @@ fn is_word(letters: &[u8]) -> bool {
 /// Whether the text lists enough bytes for a key, as in `[12, 255, …]` or `0c:ff:…`.
 fn has_byte_list(text: &str) -> bool {
     let is_byte = |word: &str| {
+        // The split below leaves `x0c` of the escape `\x0c`.
         let digits = word.trim_start_matches("0x").trim_start_matches('x');
         digits.len() <= 3 && digits.bytes().all(|byte| byte.is_ascii_hexdigit())
     };
@@ -239,6 +271,7 @@ fn has_raw_bytes(text: &str) -> bool {
         matches!(value, Some(Ok(..0x20 | 0x7f..)))
     };
 
+    // Each escape has a prefix, a number of digits and a radix.
     let escapes = [("\\x", 2, 16), ("\\u", 4, 16), ("\\", 3, 8), ("%", 2, 16)];
     let escaped = escapes.into_iter().flat_map(|(prefix, digits, radix)| {
         text.split(prefix)

@@ -1,4 +1,14 @@
-//! Describes a block's requests for the operator who approves them.
+//! Describes a block's requests for the operator, who approves them with a `kms` grant.
+//!
+//! A component could send the data key to another server or master key than the block names. So `^`
+//! marks the parts of URLs and values that do not occur in the block's attributes:
+//!
+//! ```text
+//! wrap            https://kms.example/crypto/encrypt
+//!                                     ^^^^^^ ^^^^^^^
+//!   id            state
+//!   plaintext     (the data key, in base64)
+//! ```
 
 use std::collections::BTreeSet;
 
@@ -11,14 +21,15 @@ use crate::kms::description::fields::unquoted;
 use crate::kms::description::key_field;
 use crate::kms::protocol::Protocol;
 
+/// The characters that split URLs and attribute values into the words that are compared.
 const DELIMITERS: [char; 5] = ['/', ':', '?', '&', '='];
 
-/// A label and its value.
+/// A label and its value. Only values are sanitized. The names of fields and headers need not be,
+/// because a valid description allows only letters, digits, `_` and `-` in them.
 pub(crate) struct Row {
     label: String,
     value: String,
-    /// Whether [`review`] marks the parts of the value that did not come from the operator's
-    /// attributes.
+    /// Whether [`review`] marks the value. That is set for a URL, field or header with one value.
     is_markable: bool,
 }
 
@@ -38,6 +49,7 @@ impl Row {
         }
     }
 
+    /// The row as one line, which starts with a space.
     pub(crate) fn text(&self) -> String {
         line(&self.label, &self.value)
     }
@@ -45,6 +57,7 @@ impl Row {
 
 /// Lists a block's requests, with warnings.
 pub(super) fn review(component: &KmsComponent, protocol: &Protocol) -> String {
+    // With `http_kms`, the operator's block spells out the requests, so there is nothing to mark.
     let mut text = if component.is_described_by_block() {
         rows(protocol).iter().map(Row::text).collect()
     } else {
@@ -60,21 +73,27 @@ pub(super) fn review(component: &KmsComponent, protocol: &Protocol) -> String {
 /// Marks with `^` each URL segment and field value that did not come from the operator, and reports
 /// ignored attributes. A default counts as the component's choice.
 fn compare_with_attributes(component: &KmsComponent, protocol: &Protocol) -> String {
-    let mut chosen = protocol.given.attributes.clone();
-    chosen.retain(|name, value| !component.is_default(name, value));
+    let attributes = &protocol.given.attributes;
+    let mut from_operator = attributes.clone();
+    from_operator.retain(|name, value| !component.is_default(name, value));
 
-    let mut known = BTreeSet::new();
-    for value in chosen.values() {
-        collect_words(value, &mut known);
+    let mut operator_words = BTreeSet::new();
+    for value in from_operator.values() {
+        collect_words(value, &mut operator_words);
     }
     let mark = |word: &str| {
-        let symbol = if known.contains(word) { " " } else { "^" };
+        let symbol = if operator_words.contains(word) {
+            " "
+        } else {
+            "^"
+        };
         symbol.repeat(word.chars().count())
     };
 
     let mut text = String::new();
     for row in rows(protocol) {
         text += &row.text();
+        // A space stands for each delimiter, so the marks line up with the value.
         let marks: Vec<_> = row.value.split(DELIMITERS).map(mark).collect();
         let marks = marks.join(" ");
         if row.is_markable && !marks.trim_end().is_empty() {
@@ -83,8 +102,10 @@ fn compare_with_attributes(component: &KmsComponent, protocol: &Protocol) -> Str
     }
     text += "  ^ marks what the component chose; the rest comes from your attributes\n";
 
-    for name in chosen.keys() {
-        if component.reaches_request(&protocol.given.attributes, name, &[], None) == Some(false) {
+    // `reaches_request` tries other values for an attribute. It gets no extra values and no example
+    // metadata here. Its `None` is inconclusive, and causes no warning.
+    for name in from_operator.keys() {
+        if component.reaches_request(attributes, name, &[], None) == Some(false) {
             text += &format!(
                 "  warning: `{name}` has no effect on these requests; check that they name your key\n"
             );
@@ -104,6 +125,8 @@ pub(super) fn rows(protocol: &Protocol) -> Vec<Row> {
         rows.push(Row::markable(name, value));
     }
     rows.push(Row::plain("authentication", &service.authentication));
+    // Only a symmetric master key may encrypt the token store, so the operator must check the
+    // claim.
     if service.symmetric {
         rows.push(Row::plain("symmetric", "yes, according to the component"));
     }
@@ -117,11 +140,14 @@ fn wrap_rows(service: &Service) -> Vec<Row> {
         rows.push(Row::plain("  Content-Type", media_type));
     }
     for (name, value) in service.wrap_values() {
-        rows.push(Row::markable(&field(object, &name), &unquoted(&value)));
+        rows.push(Row::markable(
+            &field_label(object, &name),
+            &unquoted(&value),
+        ));
     }
 
     let key = format!("(the data key, in {})", service.encoding);
-    rows.push(Row::plain(&field(object, &service.key_field), &key));
+    rows.push(Row::plain(&field_label(object, &service.key_field), &key));
     rows
 }
 
@@ -133,18 +159,21 @@ fn unwrap_rows(protocol: &Protocol) -> Vec<Row> {
         rows.push(Row::plain("  Content-Type", media_type));
     }
     for (name, value) in &service.fixed_unwrap_fields {
-        rows.push(Row::markable(&field(object, name), &unquoted(value)));
+        rows.push(Row::markable(&field_label(object, name), &unquoted(value)));
     }
 
-    let mut stored = Vec::new();
+    // Stored metadata fills the other fields. Some are restricted to approved values: that of the
+    // wrap request, followed by those of the block's earlier grants. Anyone who can modify the
+    // state controls the rest, so they are listed as "from metadata".
+    let mut unrestricted = Vec::new();
     for name in &service.unwrap_field_names {
-        let label = field(object, name);
+        let label = field_label(object, name);
         let approved = match &protocol.approved_values {
             Some(values) => values.of(name),
             None => Vec::new(),
         };
         match approved.as_slice() {
-            [] => stored.push(label.trim().to_owned()),
+            [] => unrestricted.push(label.trim().to_owned()),
             [only] => rows.push(Row::markable(&label, only)),
             [current, earlier @ ..] => {
                 let earlier = earlier.join(", ");
@@ -154,19 +183,21 @@ fn unwrap_rows(protocol: &Protocol) -> Vec<Row> {
         }
     }
 
-    stored.sort();
+    unrestricted.sort();
     if service.unwrap_url.contains("{version}") {
-        stored.push("{version}".to_owned());
+        unrestricted.push("{version}".to_owned());
     }
-    rows.push(Row::plain("  from metadata", &stored.join(", ")));
+    rows.push(Row::plain("  from metadata", &unrestricted.join(", ")));
     rows
 }
 
+/// Describes the unwrap response. The data key's place is shown only if it is unusual: inside an
+/// enclosing object, or under another name than in the wrap request.
 fn response_rows(service: &Service) -> Vec<Row> {
     let mut rows = Vec::new();
     let enclosure = service.response_enclosure();
     if enclosure.is_some() || service.response_key_field.is_some() {
-        let place = field(enclosure, key_field::in_response(service));
+        let place = field_label(enclosure, key_field::in_response(service));
         let text = format!("has the data key in {}", place.trim());
         rows.push(Row::plain("  response", &text));
     }
@@ -178,9 +209,9 @@ fn response_rows(service: &Service) -> Vec<Row> {
     rows
 }
 
-/// Describes the `kms` grants that a component upgrade withdrew, because they were not bound to a
-/// block's attributes and matched no block's requests.
-pub(super) fn unbound(grants: &[Service]) -> String {
+/// Describes the grants that an upgrade of the component withdrew. These are older grants that do
+/// not record which block they are for, and that match no block's requests.
+pub(super) fn withdrawn(grants: &[Service]) -> String {
     let mut text = String::new();
     for grant in grants {
         let name = grant_name(grant);
@@ -200,7 +231,8 @@ pub(super) fn grant_name(grant: &Service) -> String {
     shown_text::sanitize(&text)
 }
 
-fn field(object: Option<&str>, name: &str) -> String {
+/// An indented label for a field, which may be inside an enclosing JSON object.
+fn field_label(object: Option<&str>, name: &str) -> String {
     match object {
         Some(object) => format!("  {object}.{name}"),
         None => format!("  {name}"),

@@ -1,4 +1,13 @@
 //! Determines how replacing a KMS component affects the blocks that use it.
+//!
+//! The operator has approved each block's exact requests in a `kms` grant, and a new release may
+//! describe other ones. So before `keyhost add` installs it, both releases describe every block,
+//! and the operator sees the difference. An upgrade never approves a new request; `keyhost pin`
+//! does.
+//!
+//! It does rewrite *unbound* grants, which are older ones that do not record a block's attributes.
+//! The new release could use one of those for another block. So each is bound to the blocks that
+//! use it with the old release, or else withdrawn. [`grants`] has those rules.
 
 use keyhost_config::Config;
 use keyhost_config::components::ComponentConfig;
@@ -23,13 +32,19 @@ pub struct Upgrade {
     /// The new value of the `kms` grant, if it changes. A grant that records no block attributes is
     /// replaced by one grant for each block that uses it, or withdrawn if no block does.
     pub grant: Option<Value>,
-    /// Whether the new release rejects some block as it is written.
+    /// Whether the new release rejects some block that the old one accepts.
     pub needs_edit: bool,
     /// Whether some block will send nothing until the operator runs `keyhost pin`.
     pub needs_pin: bool,
     /// Field values that stored metadata may hold from earlier grants, and that the new release
     /// would no longer send. Data with these values would become unreadable.
     pub lost_values: Vec<String>,
+}
+
+/// A block's requests and grants under one release.
+struct BlockRequests {
+    protocol: Protocol,
+    grants: BlockGrants,
 }
 
 impl Upgrade {
@@ -46,6 +61,7 @@ impl Upgrade {
     ) -> crate::Result<Self> {
         let current = &configured.kms_grants;
         let mut upgrade = Self::default();
+        // The grant that each block needs with the old release, and with the new one.
         let mut used = Vec::new();
         let mut required = Vec::new();
 
@@ -53,18 +69,19 @@ impl Upgrade {
             let describe = |component| {
                 let mut protocol = block::configure(config, address, component)?;
                 let grants = BlockGrants::new(config, address, component, current);
+                // The summary also lists what the block's other grants allow in stored metadata.
                 grants.approve_earlier_values(&mut protocol);
-                crate::Result::Ok((protocol, grants))
+                crate::Result::Ok(BlockRequests { protocol, grants })
             };
 
             let before = old.and_then(|old| describe(old).ok());
             let attributes = BlockAttributes::of(config, address);
-            if let Some((protocol, _)) = &before {
-                used.push(attributes.grant(protocol));
+            if let Some(before) = &before {
+                used.push(attributes.grant(&before.protocol));
             }
 
             let after = match describe(new) {
-                Ok((after, _)) => after,
+                Ok(after) => after.protocol,
                 Err(error) if before.is_none() && current.iter().any(grants::is_unbound) => {
                     return Err(error);
                 }
@@ -73,6 +90,7 @@ impl Upgrade {
                     let unknown =
                         message!("The new requests of {address} are unknown:", cause = cause);
                     upgrade.summary += &format!("{unknown}\n");
+                    // If the old release fails too, the upgrade is not known to be the cause.
                     upgrade.needs_edit |= before.is_some();
                     continue;
                 }
@@ -81,8 +99,11 @@ impl Upgrade {
             upgrade.compare(address, before.as_ref(), &after);
         }
 
-        let (all, withdrawn) = grants::bind(&old.unwrap_or(new).without_withheld(current), &used);
-        upgrade.summary += &summary::unbound(&withdrawn);
+        // Older grants may record a `login` that keyhost hides from the component. They are
+        // compared with `used`, so they lose it as the old release requires, if that is available.
+        let without_login = old.unwrap_or(new).without_withheld(current);
+        let (all, withdrawn) = grants::bind(&without_login, &used);
+        upgrade.summary += &summary::withdrawn(&withdrawn);
         upgrade.needs_pin = required
             .iter()
             .any(|required| !grants::is_granted(&all, required));
@@ -91,13 +112,12 @@ impl Upgrade {
     }
 
     /// Records how one block's requests change.
-    fn compare(
-        &mut self,
-        address: &Address,
-        before: Option<&(Protocol, BlockGrants)>,
-        after: &Protocol,
-    ) {
-        let Some((before, block_grants)) = before else {
+    fn compare(&mut self, address: &Address, before: Option<&BlockRequests>, after: &Protocol) {
+        let Some(BlockRequests {
+            protocol: before,
+            grants: block_grants,
+        }) = before
+        else {
             let requests = lines(after).concat();
             self.summary += &format!(
                 "The earlier requests of {address} are unknown. The new ones are:\n{requests}"
@@ -105,7 +125,7 @@ impl Upgrade {
             return;
         };
 
-        if grants::is_same(&before.service, &after.service) {
+        if grants::same_requests(&before.service, &after.service) {
             self.summary += &format!("The requests of {address} are unchanged.\n");
         } else {
             self.summary += &format!("The requests of {address} change:\n{}", diff(before, after));
@@ -117,11 +137,14 @@ impl Upgrade {
     }
 }
 
-/// Lists the field values of earlier grants that the new release would no longer send. Data with
-/// these values may exist, and becomes unreadable if the new release takes the field from the block
-/// instead of the metadata.
+/// Lists the field values of the block's earlier grants that the new release would no longer send.
+///
+/// Suppose that `key_id` has changed from `a` to `b`, and the grant for `a` remains. The old
+/// release takes `key_id` from the metadata, and so still reads data that `a` wrapped. If the new
+/// release takes it from the block, that data becomes unreadable.
 fn lost_values(before: &Protocol, grants: &BlockGrants, after: &Protocol) -> Vec<String> {
-    let is_stored = |protocol: &Protocol, name: &str| {
+    // `unwrap_field_names` are the fields that a component fills from stored metadata.
+    let is_from_metadata = |protocol: &Protocol, name: &str| {
         protocol
             .service
             .unwrap_field_names
@@ -131,10 +154,11 @@ fn lost_values(before: &Protocol, grants: &BlockGrants, after: &Protocol) -> Vec
 
     grants
         .earlier(before)
+        // The old release does not contact other URLs either, so their data is not lost here.
         .filter(|grant| grant.wrap_url == before.service.wrap_url)
         .flat_map(|grant| &grant.wrap_fields)
         .filter(|field| !before.service.wrap_fields.contains(field))
-        .filter(|(name, _)| is_stored(before, name) && !is_stored(after, name))
+        .filter(|(name, _)| is_from_metadata(before, name) && !is_from_metadata(after, name))
         .map(|(name, value)| shown_text::sanitize(&format!("{name} = {value:?}")))
         .collect()
 }
@@ -169,6 +193,7 @@ fn diff(before: &Protocol, after: &Protocol) -> String {
             }
             _ => break,
         };
+        // The sign replaces the space with which `Row::text` starts each line.
         text += &format!("{sign}{}", &line[1..]);
     }
 

@@ -1,3 +1,7 @@
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+
+use super::approved::{ApprovedValues, check_key_is_named};
 use super::*;
 use crate::kms::interface::First;
 

@@ -1,7 +1,7 @@
 use serde_json::json;
 
 use super::*;
-use crate::kms::description::fixed::ApprovedValues;
+use crate::kms::description::fixed::approved::ApprovedValues;
 use crate::kms::interface::{Current, parse_unwrap};
 
 fn parse(body: &[u8]) -> Value {
