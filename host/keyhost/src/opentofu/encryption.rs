@@ -1,4 +1,19 @@
-//! Generates the `TF_ENCRYPTION` that connects `tofu` to an agent.
+//! Generates the `TF_ENCRYPTION` that connects `tofu` to an *agent*: the part of keyhost that
+//! serves keys while a command runs.
+//!
+//! `tofu` cannot run keyhost's key providers. So each *target* of the configuration (`state`,
+//! `plan` or a remote state) is rewritten with `external` key providers and methods that call the
+//! agent. That takes three steps:
+//!
+//! 1. A [`Survey`] finds what the modules need, and which of their own settings must not be
+//!    replaced.
+//! 2. [`targets`](mod@targets) lists the targets and their methods.
+//! 3. [`Writer`] turns each target into HCL.
+//!
+//! The variable is generated for a *unit*, which is one state with its configuration. But a
+//! *wrapper*, such as Terragrunt or a script, passes the same value to `tofu` in any module. So
+//! each call tells the agent which unencrypted data the value allows, and the agent can refuse a
+//! module whose own configuration is stricter.
 
 pub(super) mod committed;
 
@@ -34,16 +49,19 @@ use crate::keys::overridden;
 use crate::paths::{canonical, directory_of};
 use blocks::Blocks;
 use targets::{Target, ensure_state_target, other_sources, plaintext, targets};
-use writer::{Writer, probe};
+use writer::{Writer, add_plaintext_probe};
 
 /// Options for the generated `TF_ENCRYPTION`.
 #[derive(Clone, Debug)]
 pub struct Encryption {
+    /// The command line with which `tofu` starts keyhost.
     program: Vec<String>,
     pub(super) migration: Migration,
     pub(super) access: Access,
     pub(crate) is_drill: bool,
     pub(super) scope: Scope,
+    /// If keyhost itself starts `tofu`, the directory and workspace that it intends. Each call
+    /// carries them, so that the agent notices if a version manager's shim has changed them.
     pub(super) expected: Option<Box<Expected>>,
 }
 
@@ -135,7 +153,8 @@ impl Encryption {
     /// key or the key of a `strict` configuration for a command that writes.
     pub fn render(&self, agent: &Agent, invocation: &Invocation) -> Result<Zeroizing<String>> {
         let unit = invocation.unit(agent)?;
-        // With an unencrypted method, `tofu` would never call the agent.
+        // An inherited `TF_ENCRYPTION` may have overridden the configured key. That is checked
+        // here, because with an unencrypted method, `tofu` would never call the agent.
         if invocation.mode == Mode::ReadWrite
             && (invocation.stores_data() || invocation.creates_workspace())
         {
@@ -144,27 +163,13 @@ impl Encryption {
 
         let mut survey = Survey::of_module(&invocation.directory, agent.environment());
         if invocation.mode == Mode::Wrapper {
-            survey.is_incomplete = true;
             // Load all configurations now, to capture their contents before the command can change
             // them, and to learn which variables are secret.
             agent.resolver.all();
-
-            let lookup = &agent.resolver.lookup;
-            let top = directory_of(&unit.loaded.path);
-            if lookup.is_enabled {
-                for listing in &lookup.tree().listings {
-                    if listing.path.starts_with(&top) {
-                        survey.add(listing);
-                    }
-                }
-            } else {
-                for listing in &Tree::read(&canonical(&invocation.directory)).listings {
-                    survey.add(listing);
-                }
-            }
+            survey_for_wrapper(&mut survey, agent, &unit, invocation);
         }
 
-        self.write(agent, &unit, invocation, &survey)
+        self.render_surveyed(agent, &unit, invocation, &survey)
     }
 
     /// A `TF_ENCRYPTION` for a command that may start `tofu`, such as a script, when the command's
@@ -178,19 +183,21 @@ impl Encryption {
     pub fn probe(&self, agent: &Agent) -> Result<Option<Zeroizing<String>>> {
         let resolver = &agent.resolver;
         let lookup = &resolver.lookup;
-        let is_needed = resolver.all().iter().any(|loaded| loaded.has_targets())
-            || lookup.is_enabled && lookup.tree().is_cut_off;
-        if !is_needed {
+        // A search that was cut off may have missed a configuration.
+        let may_encrypt = resolver.all().iter().any(|loaded| loaded.has_targets())
+            || (lookup.is_enabled && lookup.tree().is_cut_off);
+        if !may_encrypt {
             return Ok(None);
         }
 
         let mut blocks = Blocks::default();
-        probe(self, agent, &mut blocks)?;
+        add_plaintext_probe(self, agent, &mut blocks)?;
         blocks::format(blocks.into_body()).map(|text| Some(Zeroizing::new(text)))
     }
 
-    /// Like [`Encryption::render`], for `tofu state` in `module`, which may be a scratch module for
-    /// the unit.
+    /// Like [`Encryption::render`], for the commands that keyhost itself runs on a unit's state.
+    /// `module` is the unit's own directory, or a *scratch module*: a temporary one with only its
+    /// backend settings.
     pub(super) fn render_state_command(
         &self,
         agent: &Agent,
@@ -198,6 +205,8 @@ impl Encryption {
         module: &Path,
     ) -> Result<Zeroizing<String>> {
         let mut survey = Survey::of_module(&unit.site.working, agent.environment());
+        // A scratch module has no data sources or fallbacks. But the real module's `encryption`
+        // block must still find its metadata in the state that is written.
         if module != unit.site.working {
             survey = Survey {
                 own_keys: survey.own_keys,
@@ -205,11 +214,13 @@ impl Encryption {
             };
         }
 
+        // `rekey` rewrites a state with `state rm`. It stands for any command that may write a
+        // state, but no plan. `self.access` decides whether the write succeeds.
         let invocation = Invocation::new(&["tofu", "state", "rm"].map(OsString::from));
-        self.write(agent, unit, &invocation, &survey)
+        self.render_surveyed(agent, unit, &invocation, &survey)
     }
 
-    fn write(
+    fn render_surveyed(
         &self,
         agent: &Agent,
         unit: &Unit,
@@ -225,19 +236,28 @@ impl Encryption {
 
         let session = agent.session(&unit.loaded);
         let mut targets = targets(session.providers(), survey, &self.migration)?;
+        // Read-only access needs a `state` target, to refuse writes.
         if self.scope == Scope::State && self.access == Access::ReadOnly {
             ensure_state_target(&mut targets);
         }
         let other_sources = other_sources(agent, invocation, survey, &targets);
         let state = session.providers().decide(&TargetName::State)?;
-        let writes_states = self.access != Access::ReadOnly && state.writer().is_plaintext();
+        let writes_plaintext = self.access != Access::ReadOnly && state.writer().is_plaintext();
         let plaintext = plaintext(
             &self.migration,
-            writes_states,
+            writes_plaintext,
             invocation,
             &targets,
             &other_sources,
         );
+
+        let keys = if self.is_drill {
+            Keys::Recovery
+        } else if self.migration.method() == Some(&OtherMethod::Parent) {
+            Keys::WithParents
+        } else {
+            Keys::Usual
+        };
 
         let mut writer = Writer {
             encryption: self,
@@ -250,11 +270,7 @@ impl Encryption {
             own_keys: &survey.own_keys,
             other_sources: &other_sources,
             plaintext,
-            keys: match self.migration.method() {
-                _ if self.is_drill => Keys::Recovery,
-                Some(OtherMethod::Parent) => Keys::WithParents,
-                _ => Keys::Usual,
-            },
+            keys,
             blocks: Blocks::default(),
             shared_recorders: BTreeMap::new(),
         };
@@ -263,16 +279,15 @@ impl Encryption {
             return blocks::format(writer.blocks.into_body()).map(Zeroizing::new);
         }
 
-        // `tofu` requests no key for a target whose first method is `unencrypted`. `probe` adds a
-        // dummy target that makes it call the agent anyway, so that the agent can refuse a unit
-        // that must be encrypted.
-        if invocation.mode == Mode::Wrapper && writes_states {
-            probe(self, agent, &mut writer.blocks)?;
-        } else if self.migration == Migration::To(OtherMethod::OpenTofu)
-            && self.access != Access::ReadOnly
-        {
-            // The exported blocks have keyhost's values, which the agent has to compare too.
-            writer.probe()?;
+        // In two cases, `tofu` writes a state without asking the agent for a key. A probe is a
+        // dummy target that makes it call the agent anyway.
+        let exports_blocks = self.migration == Migration::To(OtherMethod::OpenTofu);
+        if invocation.mode == Mode::Wrapper && writes_plaintext {
+            // The wrapper may reach a unit whose own configuration encrypts.
+            add_plaintext_probe(self, agent, &mut writer.blocks)?;
+        } else if exports_blocks && self.access != Access::ReadOnly {
+            // `tofu` runs copies of the key provider blocks, whose values the agent has to check.
+            writer.add_export_probe()?;
         }
 
         self.write_targets(&mut writer, targets, survey)?;
@@ -286,19 +301,27 @@ impl Encryption {
         survey: &Survey,
     ) -> Result<()> {
         for target in targets {
-            if target.name != TargetName::Plan || !writer.invocation.is_state_command() {
+            // `tofu state` has no plan, so an enforced `plan` target must not stop its migration.
+            let is_unused_plan =
+                target.name == TargetName::Plan && writer.invocation.is_state_command();
+            if !is_unused_plan {
                 check_enforced(&target)?;
+            }
+            if self.scope == Scope::State && target.name != TargetName::State {
+                continue;
             }
 
             match (&target.name, &self.migration) {
-                (name, _) if self.scope == Scope::State && *name != TargetName::State => {}
+                // After a migration away from keyhost, plans are no longer keyhost's to encrypt.
                 (TargetName::Plan, Migration::To(_)) => {}
+                // A migration from another method reads only states with that method.
                 (TargetName::Plan, _) => {
                     writer.target(&target, &Migration::None, survey.has_plan_fallback)?
                 }
                 (TargetName::State, migration) => {
                     writer.target(&target, migration, survey.has_state_fallback)?
                 }
+                // The survey records no fallbacks of remote states.
                 (_, migration) => writer.target(&target, migration, false)?,
             }
         }
@@ -306,6 +329,28 @@ impl Encryption {
     }
 }
 
+/// Adds the modules in which a wrapper is likely to start `tofu`.
+fn survey_for_wrapper(survey: &mut Survey, agent: &Agent, unit: &Unit, invocation: &Invocation) {
+    survey.is_incomplete = true;
+
+    // A configuration that keyhost has searched for applies to the modules below it. One that the
+    // user has named applies to every module, wherever the file is.
+    let lookup = &agent.resolver.lookup;
+    let top = directory_of(&unit.loaded.path);
+    if lookup.is_enabled {
+        for listing in &lookup.tree().listings {
+            if listing.path.starts_with(&top) {
+                survey.add(listing);
+            }
+        }
+    } else {
+        for listing in &Tree::read(&canonical(&invocation.directory)).listings {
+            survey.add(listing);
+        }
+    }
+}
+
+/// Refuses a target that is `enforced`, but would accept unencrypted data, as in a migration.
 fn check_enforced(target: &Target) -> Result<()> {
     if !(target.enforced && target.accepts_plaintext()) {
         return Ok(());
@@ -320,7 +365,8 @@ fn check_enforced(target: &Target) -> Result<()> {
     Err(failure(message.help(help)))
 }
 
-/// The metadata keys under which keyhost may have written this module's data.
+/// The names in a state's or plan's metadata under which keyhost may have written this unit's data.
+/// Each method has its own, and another configuration, such as a parent's, may have written it.
 fn known_keys(agent: &Agent, unit: &Unit) -> BTreeSet<String> {
     // `main` is always included, because `keyhost init` gives its method that name.
     let mut keys = BTreeSet::from([COMMON_KEY.to_owned(), names::metadata_key("main")]);

@@ -22,7 +22,8 @@ pub(super) const BUILT_IN: [&str; 6] = [
     "pbkdf2",
 ];
 
-/// Attributes of the KMS components that only tune keyhost's HTTP client.
+/// Attributes of the KMS components that configure keyhost's HTTP client, including its extra
+/// credentials. OpenTofu's providers do not have them.
 const TRANSPORT: [&str; 7] = [
     "headers",
     "max_retries",

@@ -1,4 +1,19 @@
-//! Settings with which `tofu` starts `keyhost external` itself, without an agent.
+//! Generates a *committed block*: encryption settings with which plain `tofu` starts keyhost
+//! itself, without `keyhost exec`. The user saves them in the module, or in `TF_ENCRYPTION`.
+//!
+//! Each configured method gets an `external` key provider that is named after it:
+//!
+//! ```hcl
+//! key_provider "external" "keyhost_main" {
+//!   command = ["keyhost", "external", "key_provider.age.main"]
+//! }
+//! method "aes_gcm" "keyhost_main" {
+//!   keys = key_provider.external.keyhost_main
+//! }
+//! ```
+//!
+//! `tofu` stores a provider's metadata under its address, the *metadata key*, and looks only there
+//! when it decrypts. So a method's name decides which states it can read.
 
 use std::iter;
 use std::path::Path;
@@ -23,10 +38,12 @@ use crate::opentofu::agent::readers::may_refuse_reader_changes;
 use crate::opentofu::state_resolution::environment::Environment;
 use crate::opentofu::state_resolution::survey::Survey;
 
-/// Stands for every method name: `exec` and `rekey` store a copy of the metadata under one key.
+/// A guessed name that stands for [`names::COMMON_KEY`]. `exec` and `rekey` store a copy of the
+/// metadata under that key, whatever the method is called.
 const ANY_METHOD: &str = "any";
 
-/// The name of the method that the guard file refers to. `TF_ENCRYPTION` overrides that reference.
+/// The name of the method that the *guard file* refers to. That file makes `tofu` fail if no such
+/// method exists. Under `keyhost exec`, `TF_ENCRYPTION` overrides the reference.
 pub(crate) const GUARD_METHOD: &str = "run_with_keyhost_exec";
 
 /// The form of the generated encryption settings.
@@ -51,10 +68,12 @@ pub fn standalone(
     form: Form,
 ) -> Result<String> {
     let mut survey = Survey::of_module(directory, &Environment::current());
-    // With `Form::Module`, the output replaces the module's `encryption` block, so that block's
-    // default for remote states does not count.
-    survey.has_remote_default &= form != Form::Module;
-    survey.has_other_remote_default &= form != Form::Module;
+    if form == Form::Module {
+        // The output replaces the module's `encryption` block, so that block's default for remote
+        // states does not count, whichever keys it uses.
+        survey.has_remote_default = false;
+        survey.has_other_remote_default = false;
+    }
     // The settings also apply to modules that are added later.
     survey.is_incomplete = true;
 
@@ -81,25 +100,36 @@ pub fn standalone(
 struct Generator<'a, 'config> {
     providers: &'a KeyProviders<'config>,
     keyhost: &'a [String],
+    /// Whether the settings go into a module that has a guard file.
     is_guarded: bool,
     blocks: Blocks,
+}
+
+/// What a generated method is for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum MethodUse {
+    Primary,
+    Fallback,
+    /// A fallback that looks for the metadata of the method with this name. See [`guessed_names`].
+    Guess(&'static str),
 }
 
 impl Generator<'_, '_> {
     fn target(&mut self, target: &Target) -> Result<()> {
         let mut methods = Vec::new();
+        let mut usage = MethodUse::Primary;
         for method in &target.methods {
             let reference = match method {
-                TofuMethod::AesGcm(method) => {
-                    self.aes_gcm(&target.name, method, None, methods.is_empty())?
-                }
+                TofuMethod::AesGcm(method) => self.aes_gcm(&target.name, method, usage)?,
+                // Only a migration adds other methods than `unencrypted`, and there is none here.
                 TofuMethod::Other(_) => self.blocks.unencrypted()?,
             };
             methods.push(reference);
+            usage = MethodUse::Fallback;
         }
 
         for (method, name) in guessed_names(self.providers, target) {
-            methods.push(self.aes_gcm(&target.name, method, Some(name), false)?);
+            methods.push(self.aes_gcm(&target.name, method, MethodUse::Guess(name))?);
         }
 
         self.blocks.target(&target.name, target.enforced, methods);
@@ -111,8 +141,7 @@ impl Generator<'_, '_> {
         &mut self,
         target: &TargetName,
         method: &AesGcm,
-        guessed_name: Option<&str>,
-        is_primary: bool,
+        usage: MethodUse,
     ) -> Result<Expression> {
         let mut command = self.keyhost.to_vec();
         command.extend(["external".to_owned(), method.provider.to_string()]);
@@ -122,15 +151,21 @@ impl Generator<'_, '_> {
             command.extend(["--for".to_owned(), purpose.to_owned()]);
         }
 
-        let own = names::provider_name(&method.address);
-        let parts: Vec<_> = iter::once(own.as_str())
+        // A provider with another command or metadata key needs a name of its own, such as
+        // `keyhost_main-plan`. An alias then gives it the metadata key of the method.
+        let guessed_name = match usage {
+            MethodUse::Guess(name) => Some(name),
+            MethodUse::Primary | MethodUse::Fallback => None,
+        };
+        let plain_name = names::provider_name(&method.address);
+        let parts: Vec<_> = iter::once(plain_name.as_str())
             .chain(purpose)
             .chain(guessed_name)
             .collect();
         let name = parts.join("-");
 
         let mut attributes = vec![("command", command.into())];
-        if name != own {
+        if name != plain_name {
             let alias = metadata_key(guessed_name.unwrap_or(&method.address));
             attributes.push((METADATA_ALIAS_ATTRIBUTE, alias.into()));
         }
@@ -138,9 +173,10 @@ impl Generator<'_, '_> {
             .blocks
             .declare(["key_provider", "external", &name], attributes)?;
 
-        // The guard file (`keyhost_override.tofu`) refers to a method by a fixed name. Giving
-        // the state's primary method that name lets the file stay in the module.
-        let name = if self.is_guarded && is_primary && *target == TargetName::State {
+        // Giving the state's primary method the name that the guard file refers to lets that file
+        // stay in the module.
+        let encrypts_state = usage == MethodUse::Primary && *target == TargetName::State;
+        let name = if self.is_guarded && encrypts_state {
             GUARD_METHOD
         } else {
             &name
@@ -149,36 +185,48 @@ impl Generator<'_, '_> {
     }
 }
 
-/// The value of `keyhost external --for`, if the provider treats this target unlike the state.
+/// The value of `keyhost external --for`, or `None` if the default, `state`, will do. Two kinds of
+/// provider need to know the target:
+///
+/// - An `age` block with `refuse_reader_changes` refuses to change who can decrypt the state. That
+///   must not apply to a plan or a remote state.
+/// - A team key is stricter with plans than with states.
 fn purpose(
     providers: &KeyProviders<'_>,
     target: &TargetName,
     address: &Address,
 ) -> Option<&'static str> {
-    let may_refuse = may_refuse_reader_changes(providers, address);
+    let guards_readers = may_refuse_reader_changes(providers, address);
     match target {
-        TargetName::Plan if may_refuse || providers.blocks.team_behind(address).is_some() => {
+        TargetName::Plan if guards_readers || providers.blocks.team_behind(address).is_some() => {
             Some("plan")
         }
-        TargetName::Remote(_) if may_refuse => Some("remote"),
+        TargetName::Remote(_) if guards_readers => Some("remote"),
         _ => None,
     }
 }
 
-/// Further method names under which `tofu` looks for the metadata of another module's state, whose
-/// method may be named differently there. `tofu` gives each name to only one key provider of a
-/// target, so they go to the first that is not the state's.
+/// Further method names under which a remote state's metadata may be stored, each with the method
+/// that should try it.
+///
+/// Another module wrote that state, perhaps with another name for its method. The guesses are
+/// `main` and `team`, which keyhost gives to the methods that it creates, and [`ANY_METHOD`].
 fn guessed_names<'a>(
     providers: &KeyProviders<'_>,
     target: &'a Target,
 ) -> Vec<(&'a AesGcm, &'static str)> {
     let state = providers.decide(&TargetName::State).ok();
+    if !matches!(target.name, TargetName::Remote(_)) {
+        return Vec::new();
+    }
+
+    // `tofu` accepts each metadata key only once per target, so only one method can get the
+    // guesses. It is the first with a key provider that this module's own state does not use.
     let is_foreign = |method: &&AesGcm| {
-        matches!(target.name, TargetName::Remote(_))
-            && state
-                .iter()
-                .flat_map(|decision| decision.own_providers())
-                .all(|provider| *provider != method.provider)
+        state
+            .iter()
+            .flat_map(|decision| decision.own_providers())
+            .all(|provider| *provider != method.provider)
     };
     let Some(method) = target.ciphers().find(is_foreign) else {
         return Vec::new();

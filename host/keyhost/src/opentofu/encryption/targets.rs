@@ -1,4 +1,12 @@
-//! The decisions on a configuration's targets, in the form that can be passed to `tofu`.
+//! Lists the *targets* that `tofu` gets (`state`, `plan` and remote states), each with its methods.
+//!
+//! [`decide`] says which keys read and write a target. This file keeps those that can be expressed
+//! in HCL, and adds the targets that `tofu` needs although the configuration lacks them. A
+//! [`Survey`] says what the modules use, and what their own `encryption` blocks already have.
+//!
+//! A *wrapper*, such as Terragrunt, passes one `TF_ENCRYPTION` to every module, even to those with
+//! another `keyhost.hcl`. [`other_sources`] and [`plaintext`] give the *agent*, which serves the
+//! keys, what it needs to apply each module's own configuration.
 
 use std::collections::BTreeSet;
 
@@ -17,19 +25,25 @@ use crate::opentofu::agent::invocation::{Invocation, Mode};
 use crate::opentofu::agent::protocol::{NewPlans, Plaintext, RemoteDefault};
 use crate::opentofu::state_resolution::survey::Survey;
 
-/// Each target takes about 700 bytes, and Linux limits an environment variable to 128 KiB.
+/// The `default` block of `remote_state_data_sources`, which has the empty name.
+pub(super) const REMOTE_DEFAULT: TargetName = TargetName::Remote(String::new());
+
+/// Each target takes about 700 bytes, and Linux limits an environment variable to 128 KiB. Any
+/// further data sources use [`REMOTE_DEFAULT`].
 const MAXIMUM_OTHER_SOURCES: usize = 100;
 
 pub(super) struct Target {
     pub(super) name: TargetName,
     pub(super) enforced: bool,
-    /// The primary method and its fallbacks.
+    /// The primary method and its fallbacks. Never empty: without a configured method, [`decide`]
+    /// returns `unencrypted`.
     pub(super) methods: Vec<TofuMethod>,
 }
 
 #[derive(Clone, PartialEq)]
 pub(super) enum TofuMethod {
     AesGcm(AesGcm),
+    /// `unencrypted`, or the method that a migration adds.
     Other(OtherMethod),
 }
 
@@ -51,6 +65,7 @@ impl Target {
             let method = match key {
                 Key::Own(named) => convert(named)?,
                 Key::Other(method) => Some(TofuMethod::Other(method.clone())),
+                // Only the agent tries the keys of other configurations, such as a parent's.
                 Key::Relative(..) => None,
             };
             if let Some(method) = method
@@ -91,13 +106,14 @@ pub(super) fn targets(
     migration: &Migration,
 ) -> Result<Vec<Target>> {
     let config = providers.config;
+    // `storage` encrypts keyhost's own store, which `tofu` does not know.
     let mut names: Vec<_> = config
         .targets()
         .filter(|name| *name != TargetName::Storage)
         .collect();
     names.sort_by_key(|name| *name != TargetName::State);
     if needs_remote_default(providers, survey) {
-        names.push(TargetName::Remote(String::new()));
+        names.push(REMOTE_DEFAULT);
     }
 
     let targets = names
@@ -118,7 +134,7 @@ pub(super) fn targets(
     Ok(targets)
 }
 
-/// Adds an unencrypted `state` target for a configuration that encrypts only plans. Without a target,
+/// Adds an unencrypted `state` target for a configuration that encrypts only plans. Without one,
 /// nothing could refuse a write, and backends such as `gcs` create a missing state even for a read.
 pub(super) fn ensure_state_target(targets: &mut Vec<Target>) {
     if targets
@@ -136,22 +152,30 @@ pub(super) fn ensure_state_target(targets: &mut Vec<Target>) {
     targets.insert(0, state);
 }
 
-/// Whether `tofu` needs a `default` for remote states that the configuration only implies. `tofu`
-/// warns about the `unencrypted` method in it, so it is left out where no module uses it.
+/// Whether to add a `default` for remote states that the configuration only implies. It has the
+/// methods of `state` and, except with a team key, an `unencrypted` fallback.
 fn needs_remote_default(providers: &KeyProviders<'_>, survey: &Survey) -> bool {
     let config = providers.config;
     let is_team = providers.blocks.team_of(&TargetName::State).is_some();
-    let is_needed = survey.reads_remote_state || is_team && survey.is_incomplete;
-    // With a team key, every committed `encryption` block has a default for remote states. Ignore
-    // those defaults here, so that modules without such a block still get the generated default.
-    let has_default = config.has_target(&TargetName::Remote(String::new()))
-        || survey.has_other_remote_default
-        || survey.has_remote_default && !is_team;
-    is_needed && !has_default && config.has_target(&TargetName::State)
+    if config.has_target(&REMOTE_DEFAULT) || !config.has_target(&TargetName::State) {
+        return false;
+    }
+
+    if is_team {
+        // The default is there to refuse unencrypted states, also in modules that the survey
+        // missed. Each `encryption` block that keyhost generates for a team key has a default with
+        // the state's keys, but other modules still need one. So only a default with other keys is
+        // kept.
+        (survey.reads_remote_state || survey.is_incomplete) && !survey.has_other_remote_default
+    } else {
+        // `tofu` warns about the `unencrypted` method, so the default is added only where a module
+        // uses it. It would also replace any default of the module's own.
+        survey.reads_remote_state && !survey.has_remote_default && !survey.has_other_remote_default
+    }
 }
 
-/// Returns `None` for a method of an unknown type. That can only be a fallback, and is skipped when
-/// keyhost decrypts, too.
+/// Converts a configured method. Returns `None` for one of an unknown type, which can only be a
+/// fallback, and which keyhost also skips when it decrypts.
 fn convert(NamedMethod { address, method }: &NamedMethod) -> Result<Option<TofuMethod>> {
     match (method, method.key_provider()) {
         (Method::Unknown(_), _) => Ok(None),
@@ -181,10 +205,11 @@ pub(super) fn other_sources(
     targets: &[Target],
 ) -> BTreeSet<String> {
     let has = |name: &TargetName| targets.iter().any(|target| target.name == *name);
-    if invocation.mode != Mode::Wrapper || !has(&TargetName::Remote(String::new())) {
+    if invocation.mode != Mode::Wrapper || !has(&REMOTE_DEFAULT) {
         return BTreeSet::new();
     }
 
+    // `hidden` has the configurations in hidden directories.
     let all = [agent.resolver.all(), agent.resolver.hidden()].concat();
     let names = all
         .iter()
@@ -196,7 +221,7 @@ pub(super) fn other_sources(
             _ => None,
         });
 
-    // Those that a module below the starting configuration uses come first.
+    // The limit should drop unused names, so those that a surveyed module uses sort first.
     let ranked: BTreeSet<_> = names
         .map(|name| (!survey.sources.contains(&name), name))
         .collect();
@@ -207,10 +232,11 @@ pub(super) fn other_sources(
         .collect()
 }
 
-/// Describes the unencrypted data that `tofu` accepts with these targets.
+/// Describes the unencrypted data that `tofu` accepts with these targets. The agent refuses a
+/// module whose own configuration forbids that data, or warns about it.
 pub(super) fn plaintext(
     migration: &Migration,
-    writes_states: bool,
+    writes_plaintext_states: bool,
     invocation: &Invocation,
     targets: &[Target],
     other_sources: &BTreeSet<String>,
@@ -218,34 +244,45 @@ pub(super) fn plaintext(
     let find = |name: TargetName| targets.iter().find(|target| target.name == name);
     let state = find(TargetName::State);
     let plan = find(TargetName::Plan);
-    let default = find(TargetName::Remote(String::new()));
+    let default = find(REMOTE_DEFAULT);
     let is_leaving = matches!(migration, Migration::To(_));
 
+    // The targets for `other_sources` have the methods of the default.
     let own_sources = targets.iter().filter_map(|target| match &target.name {
         TargetName::Remote(name) if !name.is_empty() => Some((name, Some(target))),
         _ => None,
     });
     let sources = own_sources.chain(other_sources.iter().map(|name| (name, default)));
 
+    // A migration away from keyhost leaves plans unencrypted. But `tofu state` has no plan, so the
+    // agent must not refuse it because of an `enforced` plan target.
+    let ignores_plans = is_leaving && invocation.is_state_command();
+
+    let remote_states = match default {
+        Some(default) if default.accepts_plaintext() => RemoteDefault::Unencrypted,
+        Some(_) => RemoteDefault::Encrypted,
+        // Under a wrapper, the agent must check whether each module has a default of its own.
+        None if invocation.mode == Mode::Wrapper => RemoteDefault::Absent,
+        // `Encrypted` also stands for a command that reads no remote state.
+        None => RemoteDefault::Encrypted,
+    };
+    let new_plans = match plan {
+        // The user has asked to stop using keyhost's keys.
+        _ if is_leaving => NewPlans::AsRequested,
+        Some(target) if target.writes_plaintext() => NewPlans::Unencrypted,
+        Some(_) => NewPlans::AsRequested,
+        None => NewPlans::Absent,
+    };
+
     Plaintext {
         states: state.is_none_or(Target::accepts_plaintext),
-        plans: plan.is_none_or(Target::accepts_plaintext)
-            && !(is_leaving && invocation.is_state_command()),
-        remote_states: match default {
-            Some(default) if default.accepts_plaintext() => RemoteDefault::Unencrypted,
-            None if invocation.mode == Mode::Wrapper => RemoteDefault::Absent,
-            _ => RemoteDefault::Encrypted,
-        },
+        plans: plan.is_none_or(Target::accepts_plaintext) && !ignores_plans,
+        remote_states,
         sources: sources
             .map(|(name, target)| (name.clone(), target.is_some_and(Target::accepts_plaintext)))
             .collect(),
         is_migration: migration.adds_method(),
-        writes_states,
-        new_plans: match plan {
-            _ if is_leaving => NewPlans::AsRequested,
-            Some(target) if target.writes_plaintext() => NewPlans::Unencrypted,
-            Some(_) => NewPlans::AsRequested,
-            None => NewPlans::Absent,
-        },
+        writes_states: writes_plaintext_states,
+        new_plans,
     }
 }

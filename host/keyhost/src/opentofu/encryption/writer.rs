@@ -1,9 +1,24 @@
-//! Turns one target into key providers and methods that call the agent.
+//! Turns one target into key providers and methods that call the *agent*, which serves the keys.
 //!
-//! `tofu` requires an encryption key from every key provider, but only [`Role::Write`] returns one
-//! that can be recovered. The others return random bytes. `tofu` encrypts with a target's first
-//! method, even for a remote state: most backends create a missing state when a data source opens
-//! it. So a first method never encrypts with such a key, and is an `external` one that fails instead.
+//! Each `external` provider or method starts keyhost with a [`Role`], such as `Write`. In outline,
+//! a `state` target with one fallback becomes:
+//!
+//! ```text
+//! method    aes_gcm   keys = [Write, Copy, ...][0]    encrypts with the primary method's key
+//! fallback  aes_gcm   keys = Read                     decrypts with the configured fallback's key
+//! fallback  external  keys = [Record, ...][0]         has the agent try every other allowed key
+//! ```
+//!
+//! `tofu` stores each key provider's metadata under a name, its *metadata key*, and gives a
+//! provider only what is stored under that name. A target can use each metadata key once. So `Copy`
+//! providers store the metadata under further names, and `Record` providers pass the agent whatever
+//! is stored under the remaining ones. `tofu` runs every provider in such a list, but uses the
+//! first one's key.
+//!
+//! `tofu` requires an encryption key from every provider, but only `Write` returns one that can be
+//! recovered. The others return random bytes. So **a target's first method must use `Write`, or
+//! refuse to encrypt**, unless it is not keyhost's. That holds even for a remote state, because
+//! most backends create a missing state when a data source opens it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
@@ -14,7 +29,7 @@ use keyhost_policy::descriptor::METADATA_ALIAS_ATTRIBUTE;
 use keyhost_secrets::message::message;
 
 use super::blocks::{self, BUILT_IN, Blocks, first_of};
-use super::targets::{AesGcm, Target, TofuMethod};
+use super::targets::{AesGcm, REMOTE_DEFAULT, Target, TofuMethod};
 use super::{Access, Encryption};
 use crate::error::{Result, failure};
 use crate::keys::external_key_provider::names::{self, COMMON_KEY};
@@ -27,6 +42,8 @@ use crate::opentofu::agent::protocol::{
 };
 use crate::opentofu::state_resolution::loader::Loaded;
 
+/// The name of a *probe*: a target for a data source that no module has. `tofu` requests its key at
+/// startup anyway, which lets the agent check a command that needs no other key from it.
 const PROBE: &str = "keyhost_probe";
 
 pub(super) struct Writer<'a> {
@@ -34,28 +51,45 @@ pub(super) struct Writer<'a> {
     pub(super) access: Access,
     pub(super) invocation: &'a Invocation,
     pub(super) agent: &'a Agent,
+    /// The configuration from which the targets come.
     pub(super) loaded: &'a Loaded,
     pub(super) providers: &'a KeyProviders<'a>,
+    /// The metadata keys under which keyhost may have written the data: one for each method's name,
+    /// and [`COMMON_KEY`], which is the same for every configuration.
     pub(super) known_keys: BTreeSet<String>,
-    /// The metadata keys that the modules' own `encryption` blocks use.
+    /// The metadata keys under which the modules' own `encryption` blocks read their states.
     pub(super) own_keys: &'a BTreeSet<String>,
     /// The data sources that only other configurations name.
     pub(super) other_sources: &'a BTreeSet<String>,
+    /// The unencrypted data that the targets allow. Every call reports it to the agent.
     pub(super) plaintext: Plaintext,
+    /// The keys that the agent tries when it decrypts.
     pub(super) keys: Keys,
     pub(super) blocks: Blocks,
-    /// The recorders that all remote states share, by their metadata keys.
+    /// The `Record` providers that all remote states share, by their metadata keys.
     pub(super) shared_recorders: BTreeMap<String, Expression>,
 }
 
-/// The metadata keys that no key provider of a target has taken yet.
+/// Who provides a target's fallbacks. `tofu` merges `TF_ENCRYPTION` over the module's own
+/// `encryption` block, so a generated fallback replaces the module's.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Fallbacks {
+    /// The configured ones, followed by the agent's method.
+    Generated,
+    /// keyhost generates none, so that the module's own stay in effect.
+    OfModule,
+}
+
+/// The metadata keys of one target.
 struct MetadataKeys {
+    /// Those that no provider has taken yet. Each that remains gets a `Record` provider.
     free: BTreeSet<String>,
-    /// Those under which the method that encrypts stores copies of its metadata.
+    /// The free ones that should get a `Copy` provider.
     copies: BTreeSet<String>,
 }
 
 impl Writer<'_> {
+    /// Adds a target. `module_has_fallback` refers to the module's own block for that target.
     pub(super) fn target(
         &mut self,
         target: &Target,
@@ -63,19 +97,24 @@ impl Writer<'_> {
         module_has_fallback: bool,
     ) -> Result<()> {
         let name = &target.name;
-        // A generated fallback would replace the module's own, so none is added in normal operation
-        // if the module has one and the configuration does not.
-        let has_fallback = !(module_has_fallback
-            && self.access == Access::ReadWrite
-            && target.methods.len() == 1
-            && *migration == Migration::None);
+        // A configured fallback, a migration, and read-only or rewriting access all need generated
+        // fallbacks. Otherwise the module keeps its own.
+        let needs_fallbacks = target.methods.len() != 1
+            || *migration != Migration::None
+            || self.access != Access::ReadWrite;
+        let fallbacks = if module_has_fallback && !needs_fallbacks {
+            Fallbacks::OfModule
+        } else {
+            Fallbacks::Generated
+        };
 
-        let mut keys = self.metadata_keys(name, migration, has_fallback);
-        let mut methods = self.configured_methods(target, migration, has_fallback, &mut keys)?;
-        if has_fallback {
+        let mut keys = self.metadata_keys(name, migration, fallbacks);
+        let mut methods = self.configured_methods(target, migration, fallbacks, &mut keys)?;
+        if fallbacks == Fallbacks::Generated {
             self.add_agent_method(name, &keys.free, &mut methods)?;
         }
 
+        // The method that a migration adds may be `unencrypted`, which `enforced` would forbid.
         let enforced = target.enforced && !migration.adds_method();
         self.blocks.target(name, enforced, methods);
         Ok(())
@@ -85,18 +124,17 @@ impl Writer<'_> {
         &self,
         name: &TargetName,
         migration: &Migration,
-        has_fallback: bool,
+        fallbacks: Fallbacks,
     ) -> MetadataKeys {
-        // `tofu` accepts each metadata key only once per target. A method or fallback that the
-        // module declares may need `COMMON_KEY`, so if one is in use, the generated providers must
-        // not use that metadata key.
+        // A method or fallback that the module declares may need `COMMON_KEY`, so if one is in use,
+        // the generated providers must leave that metadata key to it.
         let mut free = self.known_keys.clone();
-        if migration.uses_module_method() || !has_fallback {
+        if migration.uses_module_method() || fallbacks == Fallbacks::OfModule {
             free.remove(COMMON_KEY);
         }
 
-        // Copies of the metadata are stored under these keys, so that the state stays readable
-        // after a method is renamed, and for the module's own `encryption` block.
+        // A copy under `COMMON_KEY` keeps the data readable after a method is renamed. Those under
+        // `own_keys` keep the state readable for the module's own `encryption` block.
         let mut copies = BTreeSet::from([COMMON_KEY.to_owned()]);
         if *name == TargetName::State && !migration.uses_module_method() {
             free.extend(self.own_keys.iter().cloned());
@@ -115,20 +153,10 @@ impl Writer<'_> {
         &mut self,
         target: &Target,
         migration: &Migration,
-        has_fallback: bool,
+        fallbacks: Fallbacks,
         keys: &mut MetadataKeys,
     ) -> Result<Vec<Expression>> {
         let name = &target.name;
-        let writes = self.writes(name, migration);
-        let is_checked = *name == TargetName::State
-            && self.invocation.may_write(name)
-            && migration.keeps_own_block();
-        let decryption = match self.access {
-            Access::Rewrite => Decryption::Never,
-            _ if has_fallback => Decryption::Optional,
-            _ => Decryption::Required,
-        };
-
         let mut methods = Vec::new();
         for method in &target.methods {
             let method = match method {
@@ -138,8 +166,16 @@ impl Writer<'_> {
                     continue;
                 }
             };
+
+            // `tofu` encrypts with the first method that it gets, even if another entry added none.
             let is_primary = methods.is_empty();
-            if self.access == Access::ReadOnly || self.access == Access::Rewrite && !is_primary {
+            // Except with normal access, decryption is left to the agent's method.
+            let is_needed = match self.access {
+                Access::ReadWrite => true,
+                Access::Rewrite => is_primary,
+                Access::ReadOnly => false,
+            };
+            if !is_needed {
                 continue;
             }
 
@@ -147,22 +183,18 @@ impl Writer<'_> {
             keys.free.remove(&key);
             keys.copies.remove(&key);
 
-            if writes && is_primary {
+            if is_primary && self.writes(name, migration) {
                 let copies = mem::take(&mut keys.copies);
                 keys.free.retain(|key| !copies.contains(key));
 
-                let written_keys = if is_checked {
-                    [key].into_iter().chain(copies.iter().cloned()).collect()
-                } else {
-                    Vec::new()
-                };
                 let role = Role::Write {
                     aad: method.aad.clone(),
-                    decryption,
-                    written_keys,
+                    decryption: self.decryption(fallbacks),
+                    written_keys: self.keys_to_check(name, migration, key, &copies),
                 };
                 methods.push(self.aes_gcm(name, method, role, &copies)?);
             } else {
+                // A `Read` provider's encryption key is random, so its method must not come first.
                 if is_primary {
                     methods.push(self.refusing_method()?);
                 }
@@ -177,7 +209,36 @@ impl Writer<'_> {
         Ok(methods)
     }
 
-    /// Whether the target's primary method may get a key for new data.
+    /// Whether the `Write` provider also returns the key of existing data.
+    fn decryption(&self, fallbacks: Fallbacks) -> Decryption {
+        match (self.access, fallbacks) {
+            // `tofu` writes an unchanged state again only if a fallback has decrypted it.
+            (Access::Rewrite, _) => Decryption::Never,
+            // If the provider cannot, the agent's method tries the other keys.
+            (_, Fallbacks::Generated) => Decryption::Optional,
+            (_, Fallbacks::OfModule) => Decryption::Required,
+        }
+    }
+
+    /// The metadata keys that a written state will have, with the `Write` provider's `key` first.
+    /// The agent refuses the write if the module's own `encryption` block could not read it then.
+    /// Empty if no state is written, or if a migration means that the block need not read it.
+    fn keys_to_check(
+        &self,
+        name: &TargetName,
+        migration: &Migration,
+        key: String,
+        copies: &BTreeSet<String>,
+    ) -> Vec<String> {
+        let writes_state = *name == TargetName::State && self.invocation.may_write(name);
+        if writes_state && migration.keeps_own_block() {
+            [key].into_iter().chain(copies.iter().cloned()).collect()
+        } else {
+            Vec::new()
+        }
+    }
+
+    /// Whether the target gets a `Write` provider. With `Migration::To`, the other method encrypts.
     fn writes(&self, name: &TargetName, migration: &Migration) -> bool {
         self.access != Access::ReadOnly
             && !matches!(migration, Migration::To(_))
@@ -193,10 +254,12 @@ impl Writer<'_> {
         methods: &mut Vec<Expression>,
     ) -> Result<()> {
         let recorders = self.recorders(name, free_keys)?;
-        if *name == TargetName::Remote(String::new()) {
+        if *name == REMOTE_DEFAULT {
             self.add_other_sources(methods, recorders.as_ref())?;
         }
 
+        // `Role::Encrypt` always fails, and says why. There can be many remote states, and the size
+        // of `TF_ENCRYPTION` is limited, so they get a shorter command.
         let refuse = match name {
             TargetName::Remote(_) => fail(),
             _ => self.command(name, Role::Encrypt)?,
@@ -237,7 +300,7 @@ impl Writer<'_> {
             ("encryption_key".into(), vec![0].into()),
             ("decryption_key".into(), Expression::Array(Vec::new())),
         ]);
-        let refuse = self.command(&TargetName::Remote(String::new()), Role::Encrypt)?;
+        let refuse = self.command(&REMOTE_DEFAULT, Role::Encrypt)?;
         let attributes = vec![
             ("encrypt_command", refuse),
             ("decrypt_command", fail()),
@@ -247,7 +310,9 @@ impl Writer<'_> {
             .declare(["method", "external", "keyhost-refuse"], attributes)
     }
 
-    /// Adds a `state` target whose only method fails both to encrypt and to decrypt.
+    /// Adds a `state` target that can neither encrypt nor decrypt, for commands that only configure
+    /// a backend or list its workspaces. Its `Check` provider lets the agent verify that `tofu`
+    /// runs in the expected directory.
     pub(super) fn inaccessible_state(&mut self) -> Result<()> {
         let refuse = self.command(&TargetName::State, Role::Encrypt)?;
         let check = self.provider(&TargetName::State, Role::Check, "keyhost_check")?;
@@ -265,8 +330,9 @@ impl Writer<'_> {
         Ok(())
     }
 
-    /// Like [`probe`], with the settings of this command.
-    pub(super) fn probe(&mut self) -> Result<()> {
+    /// Adds a [probe](PROBE) for a migration to OpenTofu's own key providers. `tofu` then encrypts
+    /// with copies of the configuration's blocks, and the probe lets the agent check their values.
+    pub(super) fn add_export_probe(&mut self) -> Result<()> {
         let command = self.command(
             &TargetName::Remote(PROBE.to_owned()),
             Role::Export(self.loaded.variant.clone()),
@@ -274,6 +340,8 @@ impl Writer<'_> {
         add_probe(command, &mut self.blocks)
     }
 
+    /// Declares an `aes_gcm` method with a key provider for `role`, and a `Copy` provider for each
+    /// metadata key in `copies`.
     fn aes_gcm(
         &mut self,
         target: &TargetName,
@@ -305,7 +373,8 @@ impl Writer<'_> {
         self.blocks.aes_gcm(&name, keys, &method.aad)
     }
 
-    /// Declares key providers that only pass the metadata under `keys` to the agent.
+    /// Declares a `Record` provider for each metadata key, so that the agent's method knows the
+    /// metadata of the data that it must decrypt.
     fn recorders(
         &mut self,
         target: &TargetName,
@@ -329,7 +398,7 @@ impl Writer<'_> {
             return Ok(recorder.clone());
         }
 
-        let recorder = self.provider(&TargetName::Remote(String::new()), Role::Record, key)?;
+        let recorder = self.provider(&REMOTE_DEFAULT, Role::Record, key)?;
         self.shared_recorders
             .insert(key.to_owned(), recorder.clone());
         Ok(recorder)
@@ -355,8 +424,10 @@ impl Writer<'_> {
             .declare(["method", "external", &name], attributes)
     }
 
+    /// The methods for `unencrypted`, or for the other side of a migration.
     fn other_methods(&mut self, target: &Target, other: &OtherMethod) -> Result<Vec<Expression>> {
         match other {
+            // A parent configuration's keys need no method, because the agent tries them.
             OtherMethod::Parent => Ok(Vec::new()),
             OtherMethod::Unencrypted => Ok(vec![self.blocks.unencrypted()?]),
             OtherMethod::Module(address) => Ok(vec![blocks::reference(address)?]),
@@ -385,6 +456,7 @@ impl Writer<'_> {
         }
     }
 
+    /// Declares a key provider whose metadata key is `key`.
     fn provider(&mut self, target: &TargetName, role: Role, key: &str) -> Result<Expression> {
         let attributes = vec![
             (METADATA_ALIAS_ATTRIBUTE, key.into()),
@@ -395,12 +467,20 @@ impl Writer<'_> {
             .declare(["key_provider", "external", &name], attributes)
     }
 
+    /// The command line with which `tofu` makes one call to the agent.
     fn command(&self, target: &TargetName, role: Role) -> Result<Expression> {
         let migration = &self.encryption.migration;
         let mut plaintext = self.plaintext.clone();
+        // One call with the list of data sources is enough, and keeps `TF_ENCRYPTION` small.
         if !role.lists_sources(target) {
             plaintext.sources.clear();
         }
+
+        // `tofu` truncates a local state before it encrypts, and a module's method may then fail.
+        let needs_backup = matches!(migration, Migration::To(OtherMethod::Module(_)))
+            && *target == TargetName::State
+            && self.access == Access::ReadWrite
+            && self.invocation.may_write(target);
 
         let call = Call {
             lookup: self.agent.options.lookup,
@@ -408,14 +488,11 @@ impl Writer<'_> {
             plaintext,
             keys: self.keys,
             is_rekey: self.access == Access::Rewrite && !matches!(migration, Migration::To(_)),
-            needs_backup: matches!(migration, Migration::To(OtherMethod::Module(_)))
-                && *target == TargetName::State
-                && self.access == Access::ReadWrite
-                && self.invocation.may_write(target),
+            needs_backup,
             expected: self.encryption.expected.clone(),
             role,
         };
-        command(self.encryption, self.agent, call)
+        call_command(self.encryption, self.agent, call)
     }
 }
 
@@ -424,15 +501,19 @@ fn fail() -> Expression {
     vec!["false"].into()
 }
 
-fn command(encryption: &Encryption, agent: &Agent, call: Call) -> Result<Expression> {
+fn call_command(encryption: &Encryption, agent: &Agent, call: Call) -> Result<Expression> {
     let config = agent.root().identity().to_owned();
     let words = encryption.callback_command(&Callback { config, call })?;
     Ok(words.into())
 }
 
-/// Adds a target for a remote state data source that no module has. `tofu` requests its key at
-/// startup anyway, which gives the agent a chance to refuse the module.
-pub(super) fn probe(encryption: &Encryption, agent: &Agent, blocks: &mut Blocks) -> Result<()> {
+/// Adds a [probe](PROBE) to settings that write unencrypted states. Its call declares that they
+/// encrypt nothing, so the agent refuses any module whose own configuration does encrypt.
+pub(super) fn add_plaintext_probe(
+    encryption: &Encryption,
+    agent: &Agent,
+    blocks: &mut Blocks,
+) -> Result<()> {
     let call = Call {
         lookup: agent.options.lookup,
         target: TargetName::Remote(PROBE.to_owned()),
@@ -451,7 +532,7 @@ pub(super) fn probe(encryption: &Encryption, agent: &Agent, blocks: &mut Blocks)
         needs_backup: false,
         expected: None,
     };
-    add_probe(command(encryption, agent, call)?, blocks)
+    add_probe(call_command(encryption, agent, call)?, blocks)
 }
 
 fn add_probe(command: Expression, blocks: &mut Blocks) -> Result<()> {
