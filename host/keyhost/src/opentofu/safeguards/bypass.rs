@@ -1,10 +1,15 @@
-//! Finds the states that a program wrote unencrypted or with another key under `keyhost exec`,
-//! because it ignores keyhost's `TF_ENCRYPTION` or did not get it. Such a program never calls the
-//! agent, so this can only be found out afterwards.
+//! Finds the states that a program wrote unencrypted or with another key under `keyhost exec`.
 //!
-//! The check examines the local states that the command wrote, and the backends of the modules that
-//! it initialized or ran through Terragrunt. If the command never asked for a key, the check also
-//! examines the module where it ran, and each guarded module that Terraform initialized.
+//! Terraform ignores `TF_ENCRYPTION`, and a script may replace it. Such a program never asks the
+//! *agent*, keyhost's key server, for a key, so this can only be found out afterwards. Under a
+//! *wrapper*, such as Terragrunt or a script, it can have happened in any module of the repository.
+//!
+//! A local state is cheap to check, so each one that the command wrote is read. A remote state
+//! takes a run of `tofu`, so it is read only with some evidence that the command used its module.
+//!
+//! An unencrypted state is an error if the command is `tofu` itself, or if the module has a *guard
+//! file*, which stops `tofu` from running without keyhost. Any other module may be left to
+//! Terraform on purpose, and only causes a warning.
 
 use std::collections::BTreeSet;
 use std::ffi::{OsStr, OsString};
@@ -36,30 +41,43 @@ use crate::opentofu::state_resolution::tree::{Listing, Tree};
 use crate::opentofu::state_resolution::unreadable::Unreadable;
 use crate::paths::{canonical, module_name, shown};
 
-/// The words with which a command asks Terragrunt or `tofu` to write a state.
+/// The arguments that suggest a write. Without one, only an `init` is [`Evidence`] of use.
 const WRITING_WORDS: [&str; 5] = ["apply", "destroy", "import", "push", "refresh"];
 
 /// The total timeout for reading remote states.
 const BACKEND_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// Why the command may have used a module that has a remote backend.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Evidence {
+    /// The command has initialized the module, or written Terragrunt's copy of it.
+    ChangedFiles,
+    /// The command requested no key at all, and this is a likely place for it to have worked.
+    Suspicion,
+}
+
 /// A command that is about to run.
 pub struct Check {
     invocation: Invocation,
-    /// Whether the command may ask for a state to be written, as far as its words show.
+    /// Whether the command has one of [`WRITING_WORDS`], or is a script, which may run anything.
     may_write: bool,
+    /// The directory for Terragrunt's copies of modules, if the user has chosen one.
     downloads: Option<PathBuf>,
     is_migration: bool,
+    /// Files that were modified after this time count as written by the command.
     start: SystemTime,
 }
 
 impl Check {
-    /// Starts the check, unless the command cannot write a state unnoticed.
+    /// Starts the check, unless the command cannot write a state unnoticed. `server` must have been
+    /// started for this command.
     pub fn before(server: &Server, command: &[OsString], migration: &Migration) -> Option<Self> {
         let invocation = Invocation::new(command);
-        let is_checked = (matches!(invocation.mode, Mode::ReadWrite | Mode::Wrapper)
-            || invocation.is_test())
-            && !matches!(migration, Migration::To(_));
-        if !is_checked {
+        // `tofu test` needs no key, but can leave an unencrypted state.
+        let may_leave_state =
+            matches!(invocation.mode, Mode::ReadWrite | Mode::Wrapper) || invocation.is_test();
+        // In a migration away from keyhost, the user has asked for another key, or for none.
+        if !may_leave_state || matches!(migration, Migration::To(_)) {
             return None;
         }
 
@@ -74,7 +92,8 @@ impl Check {
         let option = directory_option(&words);
         let variable = server.agent().environment().get("TG_DOWNLOAD_DIR");
 
-        // Files get their times from a clock that lags the system's.
+        // Files get their times from a clock that lags the system's. The server's socket has just
+        // been created, so its time is the start on that clock.
         let start = server
             .socket()
             .metadata()
@@ -98,8 +117,8 @@ impl Check {
         let lookup = &agent.resolver.lookup;
         let deadline = Instant::now() + BACKEND_TIMEOUT;
 
-        let mut guarded = BTreeSet::new();
-        let mut others = BTreeSet::new();
+        let mut to_refuse = BTreeSet::new();
+        let mut to_warn_about = BTreeSet::new();
         for directory in self.modules(agent) {
             let data = self.data_directory(agent, &directory);
             let backend =
@@ -108,37 +127,40 @@ impl Check {
             self.warn_about_test_state(agent, &directory);
             self.warn_about_other_key(agent, &directory, &backend);
             self.warn_about_unreadable(agent, &directory, &data, &backend);
+            // `tofu test` does not write the module's state.
             if self.invocation.is_test()
                 || !self.has_plaintext(agent, &directory, &data, backend, deadline)
             {
                 continue;
             }
 
+            // Terragrunt works in a copy of the module, but the user knows it by its source.
             let site = agent.resolver.site(lookup, &agent.caller(&directory));
             let source = site.as_ref().map_or(&*directory, |site| site.source());
             if self.invocation.is_tofu() || directory.join(guard::FILE_NAME).exists() {
-                guarded.insert(shown(source));
+                to_refuse.insert(shown(source));
             } else if lookup
                 .declared(source)
                 .is_ok_and(|declared| !declared.is_excluded)
             {
-                others.insert(shown(source));
+                to_warn_about.insert(shown(source));
             }
         }
 
-        if let Some(error) = left_unencrypted(others) {
+        if let Some(error) = left_unencrypted(to_warn_about) {
             let warning = error
                 .explain()
                 .help("if that is intended, exclude the module in the `states` block");
             agent.warn(&warning);
         }
-        match left_unencrypted(guarded) {
+        match left_unencrypted(to_refuse) {
             Some(error) => Err(error.into()),
             None => Ok(()),
         }
     }
 
-    /// Like [`Check::after`], for a command that failed. It looks only for the states of tests.
+    /// The check for a command that failed. It warns only about the state that `tofu test` leaves
+    /// if it cannot destroy its resources, and does not examine the modules' own states.
     pub fn after_failure(&self, agent: &Agent) {
         for directory in self.modules(agent) {
             self.warn_about_test_state(agent, &directory);
@@ -156,7 +178,7 @@ impl Check {
 
     /// Warns about a local state that the command encrypted without keyhost.
     fn warn_about_other_key(&self, agent: &Agent, directory: &Path, backend: &Backend) {
-        if was_served(agent, directory)
+        if called_agent_from(agent, directory)
             || !backend.is_local()
             || !self.new_states(backend).any(|state| has_other_key(&state))
         {
@@ -219,11 +241,13 @@ impl Check {
             .filter(|state| self.is_new(state))
     }
 
+    /// The directories in which the command may have bypassed keyhost.
     fn modules(&self, agent: &Agent) -> Vec<PathBuf> {
         if self.invocation.is_test() {
             return vec![canonical(&self.invocation.directory)];
         }
         if self.invocation.is_tofu() {
+            // `tofu` works in one module. If it has called the agent, it has got `TF_ENCRYPTION`.
             if agent.was_used() {
                 return Vec::new();
             }
@@ -233,7 +257,7 @@ impl Check {
         let lookup = &agent.resolver.lookup;
         let repository = Tree::read(&lookup.top());
 
-        // The command may have started in a directory that the tree leaves out, such as a hidden one.
+        // The command may have started in a directory that the search skips, such as a hidden one.
         let start = canonical(&self.invocation.directory);
         let is_left_out = start.starts_with(&repository.top)
             && repository
@@ -241,10 +265,10 @@ impl Check {
                 .iter()
                 .all(|listing| listing.path != start);
         let downloads = self.downloads.as_deref().map(canonical);
-        let others = is_left_out.then_some(start).into_iter().chain(downloads);
+        let other_tops = is_left_out.then_some(start).into_iter().chain(downloads);
 
         let mut modules = Vec::new();
-        for tree in iter::once(repository).chain(others.map(|top| Tree::read(&top))) {
+        for tree in iter::once(repository).chain(other_tops.map(|top| Tree::read(&top))) {
             if let Some(warning) = lookup.omissions(&tree) {
                 agent.warn(&warning);
             }
@@ -263,7 +287,7 @@ impl Check {
         backend: Backend,
         deadline: Instant,
     ) -> bool {
-        let is_required = || !diagnosis::reads_unencrypted(agent, directory);
+        let must_be_encrypted = || !diagnosis::reads_unencrypted(agent, directory);
 
         if backend.is_local() {
             let has_new_plaintext = self
@@ -271,39 +295,58 @@ impl Check {
                 .any(|state| is_file_encrypted(&state) == Some(false));
             // During a migration, Terragrunt copies a unit's unencrypted state for `tofu` to read.
             return has_new_plaintext
-                && !(self.is_migration && was_served(agent, directory))
-                && is_required();
+                && !(self.is_migration && called_agent_from(agent, directory))
+                && must_be_encrypted();
         }
 
-        // Reading a remote state takes a run of `tofu`, so it needs a sign that the module was used.
-        // A command that requested no key at all may have left none.
-        let is_suspect = || {
-            directory == canonical(&self.invocation.directory)
-                || directory.join(guard::FILE_NAME).exists() && is_from_terraform(data)
+        let Some(evidence) = self.evidence_of_use(agent, directory, data) else {
+            return false;
         };
-        let has_sign = self.is_new(&data.join(STATE_FILE))
-            || self.may_write && self.is_refreshed_copy(directory);
-        let was_used = has_sign || self.may_write && !agent.was_used() && is_suspect();
-
-        if !was_used || was_served(agent, directory) || !is_required() {
+        if called_agent_from(agent, directory) || !must_be_encrypted() {
             return false;
         }
 
         let workspace = workspace::selected(agent.environment().get("TF_WORKSPACE"), data);
-        remote::is_unencrypted(agent, directory, backend, &workspace, deadline).unwrap_or_else(
-            |error| {
-                // A command such as `psql` needs only a lease. The backend may need that lease too, which
-                // is closed by now.
-                if (has_sign || !has_leases(agent)) && !agent.resolver.lookup.excludes(directory) {
-                    warn_unchecked(agent, directory, &error.explain().without_help());
-                }
-                false
-            },
-        )
+        let error = match remote::is_unencrypted(agent, directory, backend, &workspace, deadline) {
+            Ok(is_unencrypted) => return is_unencrypted,
+            Err(error) => error,
+        };
+
+        // A command such as `psql` requests no key, because it only needs a lease (a temporary
+        // credential). The backend may need that lease too, which is closed by now.
+        let is_expected = evidence == Evidence::Suspicion && has_leases(agent);
+        if !is_expected && !agent.resolver.lookup.excludes(directory) {
+            warn_unchecked(agent, directory, &error.explain().without_help());
+        }
+        false
     }
 
-    /// The directory in which the command saved the module's backend, or else the usual one. A script
-    /// can choose it with `TF_DATA_DIR`.
+    /// `data` is the module's data directory, usually `.terraform`.
+    fn evidence_of_use(&self, agent: &Agent, directory: &Path, data: &Path) -> Option<Evidence> {
+        // `init` saves the backend's settings in this file.
+        if self.is_new(&data.join(STATE_FILE)) {
+            return Some(Evidence::ChangedFiles);
+        }
+        if !self.may_write {
+            return None;
+        }
+        if self.is_refreshed_copy(directory) {
+            return Some(Evidence::ChangedFiles);
+        }
+
+        // In a module that was initialized earlier, a write to the backend may change no file. So
+        // if the command never called the agent, suspect the module where it started, and each
+        // guarded one that Terraform has initialized.
+        if agent.was_used() {
+            return None;
+        }
+        let is_likely = directory == canonical(&self.invocation.directory)
+            || (directory.join(guard::FILE_NAME).exists() && is_from_terraform(data));
+        is_likely.then_some(Evidence::Suspicion)
+    }
+
+    /// The directory in which the command saved the module's backend, or else the usual one. A
+    /// script can choose it with `TF_DATA_DIR`.
     fn data_directory(&self, agent: &Agent, module: &Path) -> PathBuf {
         Listing::read(module)
             .unwrap_or_default()
@@ -315,7 +358,8 @@ impl Check {
             .unwrap_or_else(|| agent.environment().data_directory(module))
     }
 
-    /// Terragrunt regenerates files in its copy of a unit, or creates a temporary one, on each run.
+    /// Whether `directory` is Terragrunt's copy of a module, and the command has run in it. On each
+    /// run, Terragrunt regenerates files in its copy, or creates a temporary one.
     fn is_refreshed_copy(&self, directory: &Path) -> bool {
         if !directory
             .ancestors()
@@ -356,12 +400,14 @@ fn has_leases(agent: &Agent) -> bool {
         .is_some()
 }
 
-fn was_served(agent: &Agent, directory: &Path) -> bool {
+/// Whether a `tofu` in this directory has called the agent, and so has got `TF_ENCRYPTION`.
+fn called_agent_from(agent: &Agent, directory: &Path) -> bool {
     lock(&agent.journal.activity)
         .keys()
         .any(|(served, _)| served == directory)
 }
 
+/// Whether a state is encrypted, and has metadata, none of which is keyhost's.
 fn has_other_key(state: &Path) -> bool {
     let Ok(Ok(Contents::Encrypted(envelope))) =
         file::read(state, MAXIMUM_STATE_SIZE).map(Contents::of)

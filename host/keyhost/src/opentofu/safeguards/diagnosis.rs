@@ -1,4 +1,12 @@
-//! Explains why `tofu` cannot use a module's state. `keyhost exec` and `keyhost doctor` share it.
+//! Explains why `tofu` cannot use a module's state, and what the user should do about it.
+//!
+//! `tofu` rejects an unencrypted or damaged state without asking the *agent*, keyhost's key server,
+//! and its own error names no remedy. So keyhost looks at the module itself, and returns
+//! [`Finding`]s:
+//!
+//! - `keyhost exec` calls [`before_command`] and [`after_command`].
+//! - `keyhost doctor` calls [`examine`], which also looks for risks such as an unencrypted backup
+//!   or a missing *guard file*. That file stops `tofu` from running without keyhost.
 
 mod errored;
 mod failures;
@@ -19,6 +27,7 @@ use keyhost_secrets::message::{Explain, Message};
 use keyhost_secrets::{file, shown_text};
 
 use super::{guard, remote};
+use crate::error::Error;
 use crate::keys::envelope::Contents;
 use crate::keys::migration::{Migration, OtherMethod};
 use crate::mutex::lock;
@@ -71,28 +80,35 @@ pub fn after_command(agent: &Agent, migration: &Migration, succeeded: bool) -> V
         let directory = lookup::relative(&directory);
         directories.insert(directory.clone());
 
-        let saw_state = activity
+        // A failed decryption is reported even if the command as a whole has succeeded.
+        if let Some(reason) = activity.failure {
+            findings.push(Finding::Unreadable(reason.to_string()));
+            continue;
+        }
+        // If the agent has refused `tofu` a key, that error already says how to fix the problem.
+        if succeeded || activity.was_refused {
+            continue;
+        }
+
+        let damage = damage_of_local_state(agent, &directory, &workspace);
+        findings.extend(damage.map(Finding::DamagedState));
+        findings.extend(errored::after_failure(agent, &directory));
+
+        // `tofu` sends the agent the metadata of each encrypted state that it reads. If it has sent
+        // none, it may have rejected the state, unless unencrypted states are allowed.
+        let read_encrypted_state = activity
             .stored
             .iter()
             .any(|(target, _)| *target == TargetName::State);
-        if let Some(reason) = activity.failure {
-            findings.push(Finding::Unreadable(reason.to_string()));
-        } else if succeeded || activity.was_refused {
-            continue;
-        } else {
-            let damage = damage_of_local_state(agent, &directory, &workspace);
-            findings.extend(damage.map(Finding::DamagedState));
-            findings.extend(errored::after_failure(agent, &directory));
-
-            if !saw_state
-                && migration.method() != Some(&OtherMethod::Unencrypted)
-                && !reads_unencrypted(agent, &directory)
-            {
-                findings.extend(rejected_state(agent, &directory, &workspace, deadline));
-            }
+        if !read_encrypted_state
+            && migration.method() != Some(&OtherMethod::Unencrypted)
+            && !reads_unencrypted(agent, &directory)
+        {
+            findings.extend(rejected_state(agent, &directory, &workspace, deadline));
         }
     }
 
+    // A migration to keyhost can leave the unencrypted state in a backup.
     if succeeded && matches!(migration, Migration::From(_)) {
         let backups = directories
             .iter()
@@ -101,6 +117,7 @@ pub fn after_command(agent: &Agent, migration: &Migration, succeeded: bool) -> V
         findings.extend(backups.map(Finding::UnencryptedBackup));
     }
 
+    // After a migration away from keyhost, a guard file would still stop plain `tofu`.
     if succeeded && matches!(migration, Migration::To(_)) {
         for directory in &directories {
             let path = directory.join(guard::FILE_NAME);
@@ -142,7 +159,9 @@ fn damaged_file(environment: &Environment, directory: &Path, workspace: &str) ->
     Some(lookup::relative_to(&canonical(directory), &path))
 }
 
-/// Replaces a finding that advises a migration, if the module does not use keyhost.
+/// Replaces a finding that advises encrypting the state, if the module is a *neighbour*: one that
+/// shares the repository, but does not use keyhost. Its own `tofu` could not read the state
+/// afterwards.
 fn unless_neighbour(agent: &Agent, directory: &Path, finding: Finding) -> Finding {
     let lookup = &agent.resolver.lookup;
     match Site::of(lookup, &agent.caller(directory)) {
@@ -169,7 +188,7 @@ pub fn hidden_variables(agent: &Agent, invocation: &Invocation) -> Vec<Finding> 
         .collect()
 }
 
-/// Explains a failed `tofu state push` of an encrypted file.
+/// Explains a failed `tofu state push` of an encrypted file. That command accepts only plaintext.
 #[doc(hidden)]
 pub fn encrypted_push(invocation: &Invocation) -> Option<Finding> {
     let file = invocation.pushed_file()?;
@@ -188,6 +207,9 @@ pub fn encrypted_push(invocation: &Invocation) -> Option<Finding> {
 
 /// Checks a module's files, and decrypts the local states of its workspaces. The search for
 /// `errored.tfstate` also covers the modules below it.
+///
+/// Finds nothing unless the configuration encrypts states with `aes_gcm`, which is the only cipher
+/// that keyhost passes to `tofu`.
 pub fn examine(agent: &Agent, directory: &Path) -> Vec<Finding> {
     let methods = state_methods(agent, directory);
     if !matches!(methods.first(), Some(Method::AesGcm { .. })) {
@@ -211,6 +233,8 @@ pub fn examine(agent: &Agent, directory: &Path) -> Vec<Finding> {
     findings.extend(unsaved.into_iter().map(Finding::UnsavedState));
     findings.extend(unencrypted_test_state(directory).map(Finding::UnencryptedTestState));
 
+    // `directory` may be the empty path, which cannot be listed without the `.`. Whether a backend
+    // receives plaintext depends only on its type, so it needs no settings.
     if let Ok(Some(block)) = BackendBlock::read(&directory.join("."))
         && Backend::new(block.kind(), Default::default(), directory).receives_plaintext()
     {
@@ -218,12 +242,15 @@ pub fn examine(agent: &Agent, directory: &Path) -> Vec<Finding> {
     }
 
     let module = Outline::read(directory, &Inputs::default());
+    // If keyhost's configuration has no fallback, `tofu` keeps those of the module's own
+    // `encryption` block.
     if methods.len() == 1 {
         for fallback in module.state.iter().skip(1) {
             findings.push(Finding::ModuleFallback(fallback.clone()));
         }
     }
 
+    // A module whose own `encryption` block has a method for the state needs no guard.
     if module.is_module && guard::own_method(&module).is_none() && !guard::is_active(directory) {
         findings.push(Finding::MissingGuard(directory.join(guard::FILE_NAME)));
     }
@@ -233,6 +260,7 @@ pub fn examine(agent: &Agent, directory: &Path) -> Vec<Finding> {
     findings
 }
 
+/// Reports a workspace's local state if it is unencrypted, or cannot be read for any reason.
 fn examine_state(agent: &Agent, directory: &Path, workspace: &str) -> Option<Finding> {
     let path = state_path(agent, directory, workspace)?;
     // An empty file is not a problem: `tofu` leaves one when it moves a state to a backend.
@@ -251,16 +279,7 @@ fn examine_state(agent: &Agent, directory: &Path, workspace: &str) -> Option<Fin
         Ok(Ok(Contents::Encrypted(mut envelope))) => {
             let error =
                 decrypt_local(agent, directory, workspace, &mut envelope.encrypted_data).err()?;
-            let passed_over = agent
-                .module_in(directory, workspace)
-                .ok()
-                .and_then(|session| {
-                    PassedOver::find(session.providers(), &canonical(directory)).warning
-                });
-            match passed_over {
-                Some(cause) => error.explain().without_help().cause(&cause).to_string(),
-                None => error.to_string(),
-            }
+            explain_decryption(agent, directory, workspace, &error)
         }
         Ok(Err(error)) => error.to_string(),
         Err(error) => error.to_string(),
@@ -269,6 +288,19 @@ fn examine_state(agent: &Agent, directory: &Path, workspace: &str) -> Option<Fin
         "{}: {reason}",
         shown_text::path(&path)
     )))
+}
+
+/// The text of a failed decryption. If a file in the module selects another key but is not used, as
+/// with a leftover `KEYHOST_CONFIG`, that is the likely cause. Its advice replaces the error's.
+fn explain_decryption(agent: &Agent, directory: &Path, workspace: &str, error: &Error) -> String {
+    let passed_over = agent
+        .module_in(directory, workspace)
+        .ok()
+        .and_then(|session| PassedOver::find(session.providers(), &canonical(directory)).warning);
+    match passed_over {
+        Some(cause) => error.explain().without_help().cause(&cause).to_string(),
+        None => error.to_string(),
+    }
 }
 
 fn backend(agent: &Agent, directory: &Path) -> Backend {
@@ -291,6 +323,8 @@ pub(super) fn unencrypted_test_state(directory: &Path) -> Option<PathBuf> {
     (!backend::is_file_encrypted(&path)?).then_some(path)
 }
 
+/// The configured methods of the module's `state` target, the primary one first. Empty if there is
+/// no such target, or if the configuration is invalid.
 fn state_methods(agent: &Agent, directory: &Path) -> Vec<Method> {
     let Ok(session) = agent.module(directory) else {
         return Vec::new();
@@ -301,6 +335,8 @@ fn state_methods(agent: &Agent, directory: &Path) -> Vec<Method> {
     decision.own().map(|named| named.method.clone()).collect()
 }
 
+/// Whether `tofu` accepts an unencrypted state in this module. This is also true if the
+/// configuration is invalid, since nothing then shows that the state should be encrypted.
 pub(super) fn reads_unencrypted(agent: &Agent, directory: &Path) -> bool {
     match &state_methods(agent, directory)[..] {
         [] | [Method::Unencrypted] => true,
