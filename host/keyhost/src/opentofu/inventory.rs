@@ -1,9 +1,16 @@
-//! Lists the directories that have a module, each with a verdict: keyhost can access its
-//! states (`Covered`), it has none that belong to this repository (`Skipped`), or it may
-//! have states that keyhost cannot access (`Unknown`). Each entry also has its [gaps](Gap): signs of
-//! states that the scan does not cover. A scan is complete only without gaps and unknown entries.
+//! Finds every state in a repository, for `keyhost status`, `rekey` and `team retire`.
 //!
-//! `keyhost status` and `keyhost rekey` work on the same list.
+//! A state that these commands miss keeps its old key, so each directory with a module gets a
+//! [`Verdict`]: keyhost can access its states, it has none that belong to this repository, or it
+//! may have states that keyhost cannot access. It can also have [gaps](Gap): signs of states that
+//! the scan does not cover. A scan is complete only without gaps and unknown entries.
+//!
+//! A module can have several *locations*: sets of backend settings, each with one state per
+//! workspace. [`Inventory::scan`] returns an [`Entry`] for each, and [`Inventory::open`] or
+//! [`Inventory::visit`] then gives access to its states.
+//!
+//! Modules can also have different configurations (`keyhost.hcl`). An *agent* loads those and holds
+//! their keys, and its *server* passes the keys to `tofu`.
 
 pub(super) mod environments;
 pub(super) mod root_modules;
@@ -54,10 +61,11 @@ pub struct Inventory<'a> {
     /// The variable values and other inputs with which keyhost's configurations are loaded.
     inputs: Inputs,
     /// The variables of backends and module methods, which those configurations need not declare.
+    /// [`Inventory::scan`] collects them before it starts a server.
     module_variables: BTreeSet<String>,
     /// Caches the contents of the files that were read, because a pipe can be read only once.
     context: Context,
-    options: Box<Factory<'a>>,
+    options: Box<OptionsFactory<'a>>,
     /// The agents' servers. Modules whose commands start from the same keyhost configuration
     /// share one, so that each secret is read once.
     servers: Vec<Server>,
@@ -69,7 +77,7 @@ pub struct Inventory<'a> {
     jobs: NonZeroUsize,
 }
 
-type Factory<'a> = dyn Fn(&Path, Inputs) -> Result<Options> + 'a;
+type OptionsFactory<'a> = dyn Fn(&Path, Inputs) -> Result<Options> + 'a;
 
 /// A directory, or one of its backend locations.
 #[non_exhaustive]
@@ -95,7 +103,9 @@ pub enum Verdict {
 
 /// One backend location of a module or Terragrunt unit.
 pub struct Location {
+    /// The module and its backend settings (the [`Site`]), with what is declared about them.
     inner: site::Location,
+    /// The program and environment with which `tofu` runs there.
     launch: Launch,
     /// The index of this location's server in [`Inventory::servers`].
     server: usize,
@@ -206,6 +216,7 @@ impl<'a> Inventory<'a> {
         Ok(self.servers[server].agent())
     }
 
+    /// The settings for running `tofu` or Terragrunt with the keys of one of the servers.
     fn runner(&self, server: usize) -> Runner<'_> {
         Runner {
             agent: self.servers[server].agent(),
@@ -213,7 +224,9 @@ impl<'a> Inventory<'a> {
             migration: self.migration.clone(),
             program: self.program.clone(),
             key_versions: self.key_versions.clone(),
+            // `visit` sets this, to check that the keys do not change between its states.
             first_keys: None,
+            // `Module` sets this if it has to open a location without the migration.
             has_dropped_migration: false,
         }
     }
@@ -231,6 +244,7 @@ impl<'a> Inventory<'a> {
             return Ok(position);
         }
 
+        // A fork shares the cached files, but tracks changes only to those that it reads itself.
         let context = self.context.fork();
         let options = options.context(context.optional_values(self.module_variables.clone()));
         self.servers.push(Server::start(Agent::new(options)?)?);
@@ -244,17 +258,26 @@ impl<'a> Inventory<'a> {
             Ok(options) => Lookup::new(environment, Some(&options.path), options.lookup),
             // The search continues without a starting configuration, because the modules below
             // `top` may have their own.
-            Err(_) => Lookup::new(environment, None, true),
+            Err(_) => {
+                let is_enabled = true;
+                Lookup::new(environment, None, is_enabled)
+            }
         }
     }
 
+    /// Loads the configuration of a location's default workspace. A [`Unit`] is one state with its
+    /// configuration.
     pub(super) fn resolve(&self, location: &Location) -> Result<Unit> {
         let resolver = &self.servers[location.server].agent().resolver;
         let site = &location.inner.site;
         resolver.resolve_site(&resolver.lookup, site.clone(), workspace::DEFAULT)
     }
 
-    /// Resolves a site that the scan need not have reached.
+    /// Like [`Inventory::resolve`], for a site that the scan need not have reached. Returns `None`
+    /// if that fails, or if no server has been started.
+    ///
+    /// Every server finds the configuration nearest to the site. The first server's own
+    /// configuration applies only if there is none.
     pub(crate) fn unit_at(&self, site: &Site, workspace: &str) -> Option<Unit> {
         let resolver = &self.servers.first()?.agent().resolver;
         resolver
@@ -262,8 +285,10 @@ impl<'a> Inventory<'a> {
             .ok()
     }
 
-    /// How any workspace of an entry uses a key file. An entry that cannot be resolved might use it,
-    /// and so counts as [`Use::Own`].
+    /// How the states of an entry, in any workspace, use a team key file.
+    ///
+    /// An entry that cannot be resolved might use the file. It counts as [`Use::Own`] (its own
+    /// configuration has the file), so that commands report the entry and do not skip it.
     pub(crate) fn use_of(&mut self, entry: &Entry, file: SelectedFile<'_>) -> Use {
         self.try_use_of(entry, file).unwrap_or(Use::Own)
     }
@@ -281,12 +306,15 @@ impl<'a> Inventory<'a> {
         let agent = self.servers[server].agent();
         let config = &unit.loaded.config;
 
-        // The configuration was evaluated for this location, and no workspace can change it. A gap
-        // is about another location, which may have any of the module's keys.
-        let is_only_variant = matches!(entry.verdict, Verdict::Covered(_))
+        // With `file = "${var.env}.team"`, another value of the variable could select the key file,
+        // so any such attribute normally counts as a use. The value is settled only if the
+        // location's `var_files` supply variables, and no workspace can change the result. A gap is
+        // about another location, which may have any of the module's keys.
+        let has_settled_values = matches!(entry.verdict, Verdict::Covered(_))
             && entry.gaps.is_empty()
             && config.depends_on_location()
             && !config.depends_on_workspace();
-        Ok(file.use_by(agent, &unit, !is_only_variant))
+        let in_any_variant = !has_settled_values;
+        Ok(file.use_by(agent, &unit, in_any_variant))
     }
 }

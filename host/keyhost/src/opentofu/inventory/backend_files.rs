@@ -1,4 +1,13 @@
-//! Finds the backend files that may name a location which no declaration has.
+//! Finds the backend files that users may have forgotten to declare.
+//!
+//! A *backend file* is one for `tofu init -backend-config`. A *declaration*, which is a `module`
+//! block in the `states` block of `keyhost.hcl`, tells keyhost that a module uses it. A file that
+//! no declaration uses may lead to states that `rekey` would miss.
+//!
+//! The search recognizes `*.tfbackend` files by their name. Any other file is suspect only as a
+//! *look-alike* of a declared one: it has the same directory and extension, and sets the same
+//! backend settings. If `env/dev.hcl` is declared and sets `bucket` and `key`, then an
+//! `env/prod.hcl` that sets both is a look-alike.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -12,20 +21,29 @@ use crate::opentofu::state_resolution::tree::Listing;
 use crate::opentofu::state_resolution::unreadable::Unreadable;
 use crate::paths::absolute;
 
-/// Leaves each module with the backend files that none of its declarations uses or excludes. Besides
-/// its own `*.tfbackend` files, those are the files beside a declared one that look like it. Only
-/// directories below `top` are searched for them, because other modules may use any other.
+/// Sets two lists of each candidate, without the files that it declares or excludes:
+///
+/// - `backend_files` keeps its `*.tfbackend` files, and gains the look-alikes that no module
+///   declares. Only the first candidate that finds a look-alike gets it.
+/// - `shared_files` gets the look-alikes that only other modules declare.
+///
+/// Look-alikes are sought only below `top`, the searched directory. A file elsewhere may be
+/// declared by a module that the search has not seen.
 pub(super) fn keep_unused(candidates: &mut [&mut Candidate], top: &Path) {
-    let mut users = BTreeMap::<_, usize>::new();
-    for file in candidates.iter().flat_map(|candidate| declared(candidate)) {
-        *users.entry(file).or_default() += 1;
+    let mut user_counts = BTreeMap::<_, usize>::new();
+    for file in candidates
+        .iter()
+        .flat_map(|candidate| declared_files(candidate))
+    {
+        *user_counts.entry(file).or_default() += 1;
     }
 
-    let mut searched = BTreeMap::new();
+    // Many declared files have the same look-alikes, and finding those reads a whole directory.
+    let mut cache = BTreeMap::new();
     let mut reported = BTreeSet::new();
     for candidate in candidates {
         let source = &candidate.source;
-        let own = declared(candidate);
+        let own = declared_files(candidate);
 
         let mut unused: Vec<_> = candidate
             .backend_files
@@ -35,16 +53,20 @@ pub(super) fn keep_unused(candidates: &mut [&mut Candidate], top: &Path) {
         let mut shared = Vec::new();
         for file in own.iter().filter(|file| file.starts_with(top)) {
             let names = location_settings(file);
-            let kind = file.extension().map(ToOwned::to_owned);
-            let similar = searched.entry((file.with_file_name(""), kind, names.clone()));
-            for other in similar.or_insert_with(|| look_alikes(file, &names)) {
-                if users.contains_key(other) {
-                    // A file that several modules use stands for an environment, not for a module.
-                    if users[file] > 1 {
-                        shared.push(other.clone());
-                    }
-                } else if reported.insert(other.clone()) {
-                    unused.push(other.clone());
+            let directory = file.with_file_name("");
+            let extension = file.extension().map(ToOwned::to_owned);
+            let cached = cache.entry((directory, extension, names.clone()));
+
+            // A file that several modules use stands for an environment, such as `dev.hcl`. If
+            // others also use the `prod.hcl` beside it, this module may be deployed there too. A
+            // file with one user stands for that module, so the files of others say nothing.
+            let is_environment = user_counts[file] > 1;
+            for look_alike in cached.or_insert_with(|| look_alikes(file, &names)) {
+                let is_declared = user_counts.contains_key(look_alike);
+                if is_declared && is_environment {
+                    shared.push(look_alike.clone());
+                } else if !is_declared && reported.insert(look_alike.clone()) {
+                    unused.push(look_alike.clone());
                 }
             }
         }
@@ -71,7 +93,8 @@ fn relative_names(
     Vec::from_iter(names)
 }
 
-fn declared(candidate: &Candidate) -> BTreeSet<PathBuf> {
+/// The absolute paths of the backend files in a module's declarations.
+fn declared_files(candidate: &Candidate) -> BTreeSet<PathBuf> {
     candidate
         .declared
         .locations
@@ -81,7 +104,8 @@ fn declared(candidate: &Candidate) -> BTreeSet<PathBuf> {
         .collect()
 }
 
-/// The names that a file sets, apart from credentials and options.
+/// The names that a file sets, apart from the backend settings that are known not to affect where
+/// the states are, such as credentials and locking. Empty if the file cannot be parsed.
 fn location_settings(file: &Path) -> BTreeSet<String> {
     Context::default()
         .variables_in(file)
@@ -91,15 +115,18 @@ fn location_settings(file: &Path) -> BTreeSet<String> {
         .collect()
 }
 
-/// The files beside `file` that set its `names`, and otherwise only settings of a backend. A file
-/// that cannot be read may be one.
+/// The look-alikes of `file`, whose [`location_settings`] are `names`. The result can include
+/// `file` itself. It is empty without `names`, as for a file that has only credentials.
 fn look_alikes(file: &Path, names: &BTreeSet<String>) -> Vec<PathBuf> {
     let mut others = siblings(file);
     others.retain(|other| {
+        // A file that cannot be read may be a look-alike.
         if Unreadable::at(other).is_some() {
             return !names.is_empty();
         }
 
+        // A look-alike may add settings that locate a state, such as `bucket`. Any other name
+        // suggests that it is no backend file.
         let own = location_settings(other);
         !names.is_empty()
             && own.is_superset(names)

@@ -1,4 +1,15 @@
-//! Finds the directories that have a module or a Terragrunt configuration.
+//! Walks a directory tree to find the modules, Terragrunt units and stacks that may have states.
+//!
+//! This first step of a scan only reads files. Each such directory becomes a [`Candidate`], which
+//! the scan examines later. A directory that is excluded or cannot be examined is reported too, and
+//! the walk does not continue below it.
+//!
+//! A symbolic link gives a directory a second path. Terragrunt does not resolve links, so a unit
+//! can have another state under that path, and becomes a second candidate. A plain module stays one
+//! candidate, which lists its other paths in [`Candidate::links`].
+//!
+//! A *declaration* is a `module` block in the `states` block of a `keyhost.hcl`. It names one of a
+//! module's *locations*, or sets of backend settings.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
@@ -74,6 +85,73 @@ impl Found {
     }
 }
 
+/// A directory with a module, a Terragrunt unit or a stack. It can be several of these at once.
+pub(crate) struct Candidate {
+    pub(crate) listing: Listing,
+    /// The absolute path.
+    pub(crate) source: PathBuf,
+    /// What the `states` blocks in and above the directory say about it.
+    pub(crate) declared: Declared,
+    /// The files for `-backend-config` that no declaration uses, relative to the directory.
+    pub(crate) backend_files: Vec<String>,
+    /// The backend files of environments in which only other modules are declared: `prod.hcl`, if
+    /// this module shares the `dev.hcl` beside it with them.
+    pub(crate) shared_files: Vec<String>,
+    /// The other absolute paths of a module, which lead through a symbolic link.
+    pub(crate) links: Vec<PathBuf>,
+}
+
+impl Candidate {
+    /// The absolute path with symbolic links unresolved, as in a shell. Terragrunt derives the
+    /// state's location and its download directory from it.
+    pub(crate) fn logical_path(&self, environment: &Environment) -> PathBuf {
+        let path = &self.listing.path;
+        // After a link, `..` leads to the parent of its target, so such a path is used resolved.
+        if path.components().any(|part| part == Component::ParentDir) {
+            to_logical_path(&self.source, environment)
+        } else {
+            to_logical_path(&working_directory(), environment)
+                .join(path)
+                .components()
+                .collect()
+        }
+    }
+
+    /// Whether this directory has a local state, extra local workspaces or an initialized backend,
+    /// or the `states` block declares a location for it. If the file in which `tofu init` saves the
+    /// backend cannot be read, the directory counts as initialized.
+    pub(crate) fn is_in_use(&self, environment: &Environment) -> bool {
+        let local = Backend::implicit(&self.source);
+        let data = environment.data_directory(&self.source);
+        !self.declared.locations.is_empty()
+            || local.local_workspaces().len() > 1
+            || local.has_local_state("default")
+            || Backend::saved(&self.source, &data).is_some()
+            || Unreadable::at(data.join(STATE_FILE)).is_some()
+    }
+
+    /// Whether the module is set up to encrypt a state, which only a root module can have.
+    pub(crate) fn encrypts_state(&self) -> bool {
+        self.listing.has(GUARD_FILE)
+            || Outline::read(&self.source, &Inputs::default())
+                .state_provider
+                .is_some_and(|provider| provider.keyhost_address.is_some())
+    }
+
+    /// Whether this is a root module that can have a state. A module that cannot be parsed counts
+    /// as one, because it may have a backend.
+    pub(crate) fn is_root_module(&self, environment: &Environment) -> bool {
+        self.listing.is_module()
+            && (self.is_in_use(environment)
+                || !matches!(BackendBlock::read(&self.source), Ok(None)))
+    }
+
+    /// Terragrunt, for this unit or stack.
+    pub(super) fn terragrunt<'a>(&self, runner: &'a Runner<'a>) -> Terragrunt<'a> {
+        Terragrunt::new(runner, self.logical_path(runner.agent().environment()))
+    }
+}
+
 /// Searches the directory `top` and those below it. The paths in the result start with `top`.
 pub(crate) fn search(lookup: &Lookup, top: &Path) -> BTreeMap<PathBuf, Found> {
     let mut search = Search {
@@ -108,16 +186,19 @@ pub(crate) fn search(lookup: &Lookup, top: &Path) -> BTreeMap<PathBuf, Found> {
 
 struct Search<'a> {
     lookup: &'a Lookup,
+    /// The absolute path at which the search started.
     top: PathBuf,
+    /// The `keyhost.hcl` files that apply to `top`, and those found below it.
     configs: Vec<PathBuf>,
     found: BTreeMap<PathBuf, Found>,
+    /// Whether the search has followed a symbolic link to reach the current directory.
     is_in_link: bool,
-    /// The linked paths of each module.
+    /// For each module's absolute path, its other paths through links.
     linked: BTreeMap<PathBuf, Vec<PathBuf>>,
 }
 
 impl Search<'_> {
-    /// `module` is the nearest module above the directory.
+    /// Searches `path` and the directories below it. `module` is the nearest candidate above it.
     fn visit(&mut self, path: &Path, module: Option<&Path>) {
         if let Err(error) = self.try_visit(path, module) {
             self.found.insert(path.to_owned(), Found::Failed(error));
@@ -127,11 +208,13 @@ impl Search<'_> {
     fn try_visit(&mut self, path: &Path, module: Option<&Path>) -> Result<()> {
         let source = canonical(path);
         let listing = match Listing::read(path) {
+            // Downloads and other repositories are searched only if the user names them.
             Ok(listing) if listing.is_download() && source != self.top => return Ok(()),
             Ok(listing) if listing.is_repository && source != self.top => {
                 return self.skip(path, Skipped::Repository);
             }
             Ok(listing) => listing,
+            // Users exclude a directory that they cannot read, so that the scan does not fail.
             Err(_) if self.lookup.excludes(&source) => {
                 return self.skip(path, Skipped::Excluded);
             }
@@ -139,16 +222,17 @@ impl Search<'_> {
         };
 
         if listing.has(FILE_NAME) && self.lookup.is_enabled {
-            // The same spelling as in `Lookup::declared`, so that the places of blocks are equal.
+            // `check_declarations` identifies a declaration by its file name and line, so this path
+            // must be spelled as in `Lookup::declared`.
             self.configs.push(relative(&source.join(FILE_NAME)));
         }
         if self.is_in_link && listing.is_module() {
             let links = self.linked.entry(source.clone()).or_default();
-            links.push(canonical("".as_ref()).join(path).components().collect());
+            links.push(working_directory().join(path).components().collect());
         }
 
-        let is_candidate =
-            listing.is_module() && !self.is_in_link || listing.is_unit() || listing.is_stack();
+        let is_terragrunt = listing.is_unit() || listing.is_stack();
+        let is_candidate = is_terragrunt || (listing.is_module() && !self.is_in_link);
         if is_candidate {
             let declared = self.lookup.declared(&source)?;
             if declared.is_excluded {
@@ -171,6 +255,8 @@ impl Search<'_> {
         Ok(())
     }
 
+    /// Fails for a unit or stack whose path leaves the directory of a `keyhost.hcl` through a link,
+    /// because it is then unclear which configuration protects its state.
     fn add_candidate(
         &mut self,
         path: &Path,
@@ -178,8 +264,9 @@ impl Search<'_> {
         listing: &Listing,
         declared: Declared,
     ) -> Result<()> {
+        // Check the links that the search has followed.
         if self.is_in_link {
-            self.lookup.check_link(&canonical("".as_ref()).join(path))?;
+            self.lookup.check_link(&working_directory().join(path))?;
         }
 
         let candidate = Candidate {
@@ -191,7 +278,8 @@ impl Search<'_> {
             links: Vec::new(),
         };
 
-        // The search can also start at a link, or behind one.
+        // The search can also start at a link, or in a working directory behind one. Only the
+        // logical path has the links of the working directory.
         if candidate.listing.is_unit() || candidate.listing.is_stack() {
             self.lookup
                 .check_link(&candidate.logical_path(&self.lookup.environment))?;
@@ -217,22 +305,27 @@ impl Search<'_> {
         candidate.backend_files.extend(paths);
     }
 
-    /// `source` is the absolute path of the directory that has the link.
-    fn visit_link(&mut self, link: &Path, source: &Path) -> Result<()> {
+    /// Searches the directory behind a link. `parent` is the absolute directory that has the link.
+    fn visit_link(&mut self, link: &Path, parent: &Path) -> Result<()> {
         let target = canonical(link);
-        let own = source.join(link.file_name().unwrap_or_default());
-
         if !target.starts_with(&self.top) {
-            self.skip(link, Skipped::Link)?;
-        } else if self.lookup.declared(&own)?.is_excluded {
-            self.skip(link, Skipped::Excluded)?;
-        } else if !self.is_in_link && !source.starts_with(&target) {
-            // Search the link too. Terragrunt does not resolve links, so a unit can have a
-            // different state under the link's path.
-            self.is_in_link = true;
-            self.visit(link, None);
-            self.is_in_link = false;
+            return self.skip(link, Skipped::Link);
         }
+
+        let unresolved = parent.join(link.file_name().unwrap_or_default());
+        if self.lookup.declared(&unresolved)?.is_excluded {
+            return self.skip(link, Skipped::Excluded);
+        }
+
+        // Following one link at a time, and none to a parent, keeps the search from looping. The
+        // target is below `top`, so it is also searched under its real path.
+        if self.is_in_link || parent.starts_with(&target) {
+            return Ok(());
+        }
+
+        self.is_in_link = true;
+        self.visit(link, None);
+        self.is_in_link = false;
         Ok(())
     }
 
@@ -244,7 +337,7 @@ impl Search<'_> {
     /// Reports declared modules that were not found, so that a mistyped or outdated label does not
     /// silently leave a module out.
     fn check_declarations(&mut self, top: &Path) {
-        let used: BTreeSet<_> = self
+        let matched: BTreeSet<_> = self
             .found
             .values()
             .filter_map(Found::candidate)
@@ -258,7 +351,8 @@ impl Search<'_> {
                 let Ok(below) = source.strip_prefix(&self.top) else {
                     continue;
                 };
-                if module.is_pattern() && used.contains(&module.place) {
+                // A pattern, such as `module "apps/*"`, must match at least one candidate.
+                if module.is_pattern() && matched.contains(&module.place) {
                     continue;
                 }
 
@@ -270,70 +364,13 @@ impl Search<'_> {
                         place: module.place,
                     })
                 };
+                // A directory that the search has found keeps its result, and gets no error.
                 self.found.entry(path).or_insert(Found::Failed(error));
             }
         }
     }
 }
 
-pub(crate) struct Candidate {
-    pub(crate) listing: Listing,
-    /// The absolute path.
-    pub(crate) source: PathBuf,
-    pub(crate) declared: Declared,
-    /// The backend files that no declaration uses, as paths relative to the directory.
-    pub(crate) backend_files: Vec<String>,
-    /// Those that only other modules use, beside one that they share with this one.
-    pub(crate) shared_files: Vec<String>,
-    /// The other absolute paths of a module, which lead through a symbolic link.
-    pub(crate) links: Vec<PathBuf>,
-}
-
-impl Candidate {
-    /// The absolute path with symbolic links unresolved, as in a shell. Terragrunt derives the
-    /// state's location and its download directory from it.
-    pub(crate) fn logical_path(&self, environment: &Environment) -> PathBuf {
-        let path = &self.listing.path;
-        if path.components().any(|part| part == Component::ParentDir) {
-            to_logical_path(&self.source, environment)
-        } else {
-            to_logical_path(&canonical("".as_ref()), environment)
-                .join(path)
-                .components()
-                .collect()
-        }
-    }
-
-    /// Whether this directory has a local state, extra local workspaces or an initialized backend,
-    /// or the `states` block declares a location for it.
-    pub(crate) fn is_in_use(&self, environment: &Environment) -> bool {
-        let local = Backend::implicit(&self.source);
-        let data = environment.data_directory(&self.source);
-        !self.declared.locations.is_empty()
-            || local.local_workspaces().len() > 1
-            || local.has_local_state("default")
-            || Backend::saved(&self.source, &data).is_some()
-            || Unreadable::at(data.join(STATE_FILE)).is_some()
-    }
-
-    /// Whether the module is set up to encrypt a state, which only a root module can have.
-    pub(crate) fn encrypts_state(&self) -> bool {
-        self.listing.has(GUARD_FILE)
-            || Outline::read(&self.source, &Inputs::default())
-                .state_provider
-                .is_some_and(|provider| provider.keyhost_address.is_some())
-    }
-
-    /// Whether this is a root module that can have a state. A module that cannot be parsed counts
-    /// as one, because it may have a backend.
-    pub(crate) fn is_root_module(&self, environment: &Environment) -> bool {
-        self.listing.is_module()
-            && (self.is_in_use(environment)
-                || !matches!(BackendBlock::read(&self.source), Ok(None)))
-    }
-
-    /// Terragrunt, for this unit or stack.
-    pub(super) fn terragrunt<'a>(&self, runner: &'a Runner<'a>) -> Terragrunt<'a> {
-        Terragrunt::new(runner, self.logical_path(runner.agent().environment()))
-    }
+fn working_directory() -> PathBuf {
+    canonical("".as_ref())
 }

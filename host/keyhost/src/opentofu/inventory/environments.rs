@@ -1,5 +1,13 @@
 //! Evaluates a configuration in every environment that is known without running a program or
 //! contacting a backend.
+//!
+//! One `keyhost.hcl` can give each state another key, through variables and `terraform.workspace`.
+//! An *environment* is one combination of a workspace and the `var_files` that the `states` block
+//! declares for a module.
+//!
+//! Before a component is upgraded, keyhost checks that the new release can read what the old one
+//! wrote with each environment's settings. An environment that is missing here goes unchecked, so
+//! the list also has those that states only might use.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -28,8 +36,9 @@ pub struct Evaluated {
     pub var_files: Vec<PathBuf>,
     /// The workspace, if the configuration depends on it.
     pub workspace: Option<String>,
-    /// Whether states use this environment. If all are declared with `var_files`, the command's own
-    /// variables need not be complete.
+    /// Whether states use this environment. If not, a block that cannot be evaluated here is no
+    /// error. For example, if every state has `var_files`, the command need not set their
+    /// variables.
     pub is_used: bool,
     /// The ways in which commands load the configuration: with and without `TF_ENCRYPTION`, and
     /// with the module beside it, as `--config DIRECTORY` does.
@@ -37,8 +46,8 @@ pub struct Evaluated {
 }
 
 /// Evaluates the configuration at `path` with the command's inputs, and for each declared location
-/// and each declared or local workspace of the modules below it. `is_found` says that no option
-/// named `path`.
+/// and each declared or local workspace of the modules below it. `is_found` says that keyhost
+/// looked `path` up, and that no option such as `--config` named it.
 #[doc(hidden)]
 pub fn environments(path: &Path, is_found: bool, inputs: &Inputs) -> Vec<Evaluated> {
     let lookup = Lookup::new(Environment::current(), Some(path), is_found);
@@ -48,11 +57,12 @@ pub fn environments(path: &Path, is_found: bool, inputs: &Inputs) -> Vec<Evaluat
         .filter(|parent| !parent.as_os_str().is_empty())
         .unwrap_or(Path::new("."));
 
+    // The command's own environment, without `var_files`, is always evaluated. If no state is known
+    // to use the configuration, that environment stands in for the states.
     let mut known = known_states(&lookup, path, directory);
     let has_states = known.values().any(|is_used| *is_used);
-    *known
-        .entry((Vec::new(), workspace::chosen(directory)))
-        .or_default() |= !has_states;
+    let own_environment = (Vec::new(), workspace::chosen(directory));
+    *known.entry(own_environment).or_default() |= !has_states;
 
     let enclosing = Enclosing::of(&lookup.environment);
     let context = prepare(Context::default(), path, is_found, enclosing.as_ref());
@@ -66,7 +76,8 @@ pub fn environments(path: &Path, is_found: bool, inputs: &Inputs) -> Vec<Evaluat
 
     let mut all: Vec<Evaluated> = Vec::new();
     for ((var_files, workspace), is_used) in known {
-        // One evaluation serves every workspace, unless the configuration depends on it.
+        // `known` is sorted by `var_files`. The result for their first workspace, even an error,
+        // serves the others too, unless it shows that the configuration depends on the workspace.
         if let Some(last) = all.last_mut()
             && last.var_files == var_files
             && last.workspace.is_none()
@@ -76,10 +87,10 @@ pub fn environments(path: &Path, is_found: bool, inputs: &Inputs) -> Vec<Evaluat
         }
 
         let configs = load(&var_files, &workspace);
-        let depends = configs.iter().flatten().any(Config::depends_on_workspace);
+        let depends_on_workspace = configs.iter().flatten().any(Config::depends_on_workspace);
         all.push(Evaluated {
             var_files,
-            workspace: depends.then_some(workspace),
+            workspace: depends_on_workspace.then_some(workspace),
             is_used,
             configs,
         });
@@ -96,7 +107,8 @@ fn load_each_way(
 ) -> Result<Vec<Config>> {
     let mut configs = vec![Config::load_in(context, path, inputs)?];
 
-    // No state was written in a way that does not load.
+    // The ordinary way above has to work. The others are optional: if one fails, no command can
+    // have written a state that way.
     if let Some(module) = module {
         configs.extend(Config::load_in(context, module, inputs).ok());
     }
@@ -112,8 +124,10 @@ fn load_each_way(
     Ok(configs)
 }
 
-/// The `var_files` and workspace of each state below `directory`, and whether the configuration at
-/// `path` is the nearest for one of them. It may apply to the others too.
+/// The `var_files` and workspace of each state below `directory`, with [`Evaluated::is_used`].
+///
+/// That is `true` if the configuration at `path` is the nearest one for such a state. A state with
+/// a nearer configuration is listed too, because `path` may still apply to it.
 fn known_states(
     lookup: &Lookup,
     path: &Path,
@@ -136,6 +150,7 @@ fn known_states(
             workspace::chosen(&module.source),
         ]);
 
+        // A module that the `states` block does not declare has one location, without `var_files`.
         let undeclared = module
             .declared
             .locations

@@ -1,4 +1,18 @@
-//! Searches directories, generates the Terragrunt stacks in them, and gives each a verdict.
+//! Turns the directories that a search has found into the entries of the inventory.
+//!
+//! Each entry has a [`Verdict`], which says whether keyhost can access the states, and may have
+//! [gaps](Gap), which are signs of states that keyhost has missed. A module gets one entry for each
+//! *location*, or set of backend settings. A scan takes these steps:
+//!
+//! 1. It searches each directory that the user named for *candidates*: modules, Terragrunt units
+//!    and Terragrunt stacks.
+//! 2. It has Terragrunt generate the stacks' units, and searches again.
+//! 3. It judges the units, and then everything else.
+//! 4. It looks for entries that share a state, and skips those that have another team key file
+//!    than the selected one.
+//!
+//! A *server* supplies keys to `tofu` and Terragrunt. The inventory starts one for each starting
+//! `keyhost.hcl`, and refers to it by its index.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
@@ -44,11 +58,12 @@ impl Inventory<'_> {
         let mut entries = Vec::new();
         for searched in searches {
             let top = searched.top;
-            for (path, mut judged) in self.verdicts(searched, &mut progress) {
+            for (path, mut judged) in self.judge_all(searched, &mut progress) {
                 let directory = match path.strip_prefix(".") {
                     Ok(short) if path != top => short,
                     _ => &path,
                 };
+                // The gaps are about the whole directory, so only its first entry gets them.
                 for verdict in judged.verdicts {
                     entries.push(Entry {
                         directory: directory.to_owned(),
@@ -59,6 +74,8 @@ impl Inventory<'_> {
             }
         }
 
+        // Tell the agents which configuration the command's variables are meant for. Judging starts
+        // servers, so this has to follow it.
         for server in &self.servers {
             lock(&server.agent().named).clone_from(&named);
         }
@@ -73,8 +90,8 @@ impl Inventory<'_> {
         Searched { top, lookup, found }
     }
 
-    /// Lets `--var` name a variable that only a module declares, if it is `const`, or the backend or
-    /// the migration's method uses it.
+    /// Lets `--var` name a variable that only a module declares, if it is `const`, or the backend
+    /// or the migration's method uses it.
     fn allow_module_values(&mut self, searches: &[Searched<'_>]) {
         if self.inputs.values.is_empty() {
             return;
@@ -93,9 +110,10 @@ impl Inventory<'_> {
         }
     }
 
+    /// Has Terragrunt generate the units of each stack, and adds them to `searched`.
     fn generate_stacks(&mut self, searched: &mut Searched<'_>) {
         let mut generated = Vec::<&PathBuf>::new();
-        let mut others = Vec::new();
+        let mut not_generated = Vec::new();
         for (path, found) in &searched.found {
             let Some(stack) = found
                 .candidate()
@@ -113,24 +131,28 @@ impl Inventory<'_> {
                 .and_then(|server| stack.terragrunt(&self.runner(server)).generate());
             match result {
                 Ok(true) => generated.push(path),
-                Ok(false) => others.push((path.clone(), Found::Skipped(Skipped::Template))),
-                Err(error) => others.push((path.clone(), Found::Failed(error))),
+                // The stack needs `values` that only another stack can supply.
+                Ok(false) => not_generated.push((path.clone(), Found::Skipped(Skipped::Template))),
+                Err(error) => not_generated.push((path.clone(), Found::Failed(error))),
             }
         }
 
-        // Search again, because a stack can generate units anywhere below it. Those units can have
-        // configuration files, which the loader would refuse as too new, so move its cutoff time to
-        // now.
+        // Search again, because a stack can generate units anywhere below it.
+        //
+        // An agent refuses a `keyhost.hcl` that appears after its cutoff time, because a client
+        // could write one that reveals the command's inputs. Generated units may have such files,
+        // so the cutoff moves to the present.
         if !generated.is_empty() {
             searched.found = search(&searched.lookup, searched.top);
             for server in &self.servers {
                 server.agent().resolver.loader.refuse_later_files();
             }
         }
-        searched.found.extend(others);
+        searched.found.extend(not_generated);
     }
 
-    fn verdicts(
+    /// Judges everything that one search has found.
+    fn judge_all(
         &mut self,
         searched: Searched<'_>,
         progress: &mut Progress,
@@ -151,7 +173,7 @@ impl Inventory<'_> {
             .filter_map(|(path, found)| Some((path, found.candidate()?)))
             .filter(|(_, unit)| !progress.has_listed(unit, environment))
             .collect();
-        let mut evaluated = self.units(top, new, &parents, progress);
+        let mut judged_units = self.judge_units(top, new, &parents, progress);
 
         let mut verdicts = BTreeMap::new();
         let mut has_root = false;
@@ -159,29 +181,38 @@ impl Inventory<'_> {
             let source = found
                 .candidate()
                 .map(|candidate| listed_path(candidate, environment));
+
+            // Each arm for a directory relies on the earlier ones not having matched.
             let result = match found {
                 Found::Skipped(reason) => Ok(Judged::skipped(reason)),
                 Found::Failed(error) => Err(error),
+                // The directories that the user named overlap, and this one has its entries.
                 Found::Directory(candidate) if progress.has_listed(&candidate, environment) => {
                     Ok(Judged::default())
                 }
-                Found::Directory(_) if let Some(judged) = evaluated.remove(&path) => judged,
+                Found::Directory(_) if let Some(judged) = judged_units.remove(&path) => judged,
+                // A candidate that is neither a unit nor a module is a stack.
                 Found::Directory(stack) if !stack.listing.is_module() => {
+                    // Its units have their own entries. If it has none, users can confirm that with
+                    // a `module` block for it in the `states` block.
                     if parents.contains(&path) || !stack.declared.locations.is_empty() {
                         continue;
                     }
                     Ok(Judged::skipped(Skipped::EmptyStack).with_gap(&stack, Sign::EmptyStack))
                 }
+                // A unit's source may have a `backend` block for Terragrunt to complete. It has
+                // states of its own only if it is initialized or declared, or has a local state.
                 Found::Directory(module)
                     if progress.sources.contains(&module.source)
                         && !module.is_in_use(environment) =>
                 {
                     Ok(Judged::skipped(Skipped::Source))
                 }
-                Found::Directory(module) if !module.is_root_module(environment) => {
-                    self.module_without_state(top, &path, &module)
+                // For any other module, a `backend` block is enough to make it a root module.
+                Found::Directory(module) if module.is_root_module(environment) => {
+                    self.judge_module(&path, &module)
                 }
-                Found::Directory(module) => self.module(&path, &module),
+                Found::Directory(module) => self.judge_stateless_module(top, &path, &module),
             };
 
             let judged = result.unwrap_or_else(|error| Verdict::Unknown(error).into());
@@ -192,6 +223,7 @@ impl Inventory<'_> {
             verdicts.insert(path, judged);
         }
 
+        // A search of the wrong directory must not pass as one in which all states are fine.
         if !has_root {
             let verdict = Verdict::Unknown(UnitError::NoModule.into());
             verdicts.insert(top.to_owned(), verdict.into());
@@ -200,32 +232,34 @@ impl Inventory<'_> {
     }
 
     /// A module with no backend and no local state is skipped, unless the search starts there.
-    fn module_without_state(
+    fn judge_stateless_module(
         &mut self,
         top: &Path,
         path: &Path,
         candidate: &Candidate,
     ) -> Result<Judged> {
         let judged = if path == top {
-            self.module(path, candidate)?
+            self.judge_module(path, candidate)?
         } else {
             Judged::skipped(Skipped::NoState)
         };
 
+        // A module that is set up for encryption should have a state. Its `backend` block may be
+        // generated, or another checkout may have its local state.
         if candidate.encrypts_state() {
             return Ok(judged.with_gap(candidate, Sign::NoBackend));
         }
         Ok(judged)
     }
 
-    fn module(&mut self, path: &Path, candidate: &Candidate) -> Result<Judged> {
+    fn judge_module(&mut self, path: &Path, candidate: &Candidate) -> Result<Judged> {
         let server = self.server(path)?;
         let located = locate::module(&self.runner(server), candidate, &self.inputs)?;
-        Ok(self.covered(server, located))
+        Ok(self.judge_locations(server, located))
     }
 
     /// Judges the units that no earlier search has listed.
-    fn units(
+    fn judge_units(
         &mut self,
         top: &Path,
         candidates: Vec<(&PathBuf, &Candidate)>,
@@ -258,7 +292,7 @@ impl Inventory<'_> {
                 Evaluated::Skipped(reason) => Ok(Judged::skipped(reason)),
                 Evaluated::Rendered { source, located } => {
                     progress.sources.extend(source);
-                    Ok(self.covered(server, (*located)?))
+                    Ok(self.judge_locations(server, (*located)?))
                 }
             });
             judged.insert(path.clone(), result);
@@ -268,13 +302,14 @@ impl Inventory<'_> {
 
     /// Returns a verdict for each location. A location is covered only if its configuration can be
     /// resolved.
-    fn covered(&self, server: usize, located: Located) -> Judged {
+    fn judge_locations(&self, server: usize, located: Located) -> Judged {
         let Located {
             locations,
             gaps,
             launch,
         } = located;
 
+        // The deprecated `Location::warning` has room for only one gap.
         let mut warning = gaps.first().map(Gap::to_string);
         let mut verdicts = Vec::new();
         for inner in locations {
@@ -297,6 +332,8 @@ impl Inventory<'_> {
         Judged { verdicts, gaps }
     }
 
+    /// If the inventory is limited to one team key file, skips the entries whose own configuration
+    /// does not use it. Their gaps do not concern that key either.
     fn skip_other_keys(&mut self, entries: &mut [Entry]) {
         let Some(path) = self.key_file.clone() else {
             return;
@@ -328,7 +365,8 @@ fn named_configuration(searches: &[Searched<'_>]) -> Option<PathBuf> {
 
 /// The directories that have a Terragrunt unit below them.
 fn parents_of_units(units: &[(PathBuf, Found)], others: &[(PathBuf, Found)]) -> BTreeSet<PathBuf> {
-    // An excluded or unreadable directory may hold units too.
+    // A directory that a stack has generated counts as a unit even if it is skipped or unreadable,
+    // so that the stack does not look empty.
     let generated = others
         .iter()
         .filter(|(_, found)| found.candidate().is_none())
@@ -342,7 +380,8 @@ fn parents_of_units(units: &[(PathBuf, Found)], others: &[(PathBuf, Found)]) -> 
         .collect()
 }
 
-/// The path that stands for a directory in [`Progress::listed`].
+/// The path that stands for a directory in [`Progress::listed`]. A unit's path keeps its symbolic
+/// links, because Terragrunt can give each path another state.
 fn listed_path(candidate: &Candidate, environment: &Environment) -> PathBuf {
     if candidate.listing.is_unit() {
         candidate.logical_path(environment)
@@ -354,6 +393,7 @@ fn listed_path(candidate: &Candidate, environment: &Environment) -> PathBuf {
 /// The intermediate results of one scan.
 #[derive(Default)]
 struct Progress {
+    /// The outputs of Terragrunt dependencies, which all units share.
     outputs: Outputs,
     /// The local sources of Terragrunt units.
     sources: BTreeSet<PathBuf>,
@@ -368,7 +408,7 @@ impl Progress {
     }
 }
 
-/// The verdicts and gaps of one directory.
+/// The verdicts and gaps of one directory. Both are empty if an earlier search has listed it.
 #[derive(Default)]
 struct Judged {
     verdicts: Vec<Verdict>,
@@ -393,7 +433,9 @@ impl Judged {
         matches!(self.verdicts[..], [Verdict::Skipped(_)])
     }
 
-    /// Whether a search that finds only this has still found a root module.
+    /// Whether a search that finds only this has still found a root module. A module without a
+    /// state may be a child module, and links and other repositories are not searched, so these
+    /// count only with a gap.
     fn counts_as_root(&self) -> bool {
         match self.verdicts[..] {
             [Verdict::Skipped(Skipped::NoState | Skipped::Link | Skipped::Repository)] => {

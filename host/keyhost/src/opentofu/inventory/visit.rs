@@ -1,4 +1,14 @@
 //! Works on many states in parallel, and reports them in the order of the inventory.
+//!
+//! An entry of the inventory stands for one backend location. Visiting it *opens* the backend,
+//! which lists its workspaces, and then runs the caller's work on each workspace's state. Both
+//! levels use threads, so two helpers coordinate them:
+//!
+//! - [`Slots`] limits how many jobs run at once, across both levels.
+//! - [`InOrder`] holds each result back until all earlier ones are reported. Every entry and every
+//!   listed workspace must therefore reach [`Visit::report`], even if it has no result.
+//!
+//! A result can carry a [`Gap`]: a sign of a state that keyhost has missed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
@@ -60,6 +70,8 @@ impl Inventory<'_> {
         work: impl Fn(&Module<'_>, &str) -> Result<T> + Sync,
         mut report: impl FnMut(Visited<T>) -> ControlFlow<()> + Send,
     ) {
+        // Each configuration has its own server for keys, and so needs its own runner. They share
+        // `first_keys`, with which a rekey notices that the keys change between two states.
         let first_keys = FirstKeys::default();
         let runners: Vec<_> = (0..self.servers.len())
             .map(|server| Runner {
@@ -97,13 +109,13 @@ impl Inventory<'_> {
         };
 
         let mut batch = Vec::new();
-        let mut seen = BTreeSet::new();
+        let mut prompt_groups = BTreeSet::new();
         for (number, Entry { verdict, .. }) in entries.into_iter().enumerate() {
             // The first state that may cause a particular prompt runs alone, so that the user can
             // tell which state the prompt is for.
             if let Verdict::Covered(location) = &verdict
                 && can_prompt
-                && seen.insert(self.config_with_command(location))
+                && prompt_groups.insert(self.prompt_group(location))
             {
                 visit.in_parallel(mem::take(&mut batch));
                 visit.first_state_alone(number, verdict);
@@ -117,7 +129,7 @@ impl Inventory<'_> {
     /// Groups locations by the prompts that they may cause. Returns the path of the location's
     /// configuration if that gets a secret from a command. All other locations return `None`,
     /// because they share the same prompts: those of the user's private keys and of backends.
-    fn config_with_command(&self, location: &Location) -> Option<PathBuf> {
+    fn prompt_group(&self, location: &Location) -> Option<PathBuf> {
         let loaded = self.resolve(location).ok()?.loaded;
         loaded
             .config
@@ -130,6 +142,7 @@ impl Inventory<'_> {
 struct Opened<'a> {
     module: Module<'a>,
     workspaces: Vec<String>,
+    /// The gap that listing the workspaces has revealed.
     gap: Option<Gap>,
 }
 
@@ -140,6 +153,7 @@ type Report<'a, T> = dyn FnMut(Visited<T>) -> ControlFlow<()> + Send + 'a;
 /// state that was not started.
 type Output<'a, T> = (InOrder<Option<Visited<T>>>, &'a mut Report<'a, T>);
 
+/// What the threads of one [`Inventory::visit`] share.
 struct Visit<'a, T> {
     /// One for each of [`Inventory::servers`].
     runners: Vec<Runner<'a>>,
@@ -150,6 +164,7 @@ struct Visit<'a, T> {
     workspace: Option<&'a str>,
     /// How many backend locations are visited.
     locations: usize,
+    /// Whether the caller's `report` has returned [`ControlFlow::Break`].
     is_cancelled: AtomicBool,
     work: &'a Work<'a, T>,
     output: Mutex<Output<'a, T>>,
@@ -157,54 +172,63 @@ struct Visit<'a, T> {
 
 impl<'a, T: Send> Visit<'a, T> {
     fn in_parallel(&self, entries: Vec<(usize, Verdict)>) {
+        // `threads::map` only lends its items, but a verdict is consumed. So each call takes the
+        // next one from a queue.
         let count = entries.len();
         let queue = Mutex::new(entries.into_iter());
         let next = || lock(&queue).next();
         threads::map(&vec![(); count], self.jobs, |()| {
-            next().map(|(entry, verdict)| self.entry(entry, verdict))
+            next().map(|(entry, verdict)| self.visit_entry(entry, verdict))
         });
     }
 
-    /// Visits an inventory entry's states with a limit of one job. [`Visit::entry`] restores the
-    /// limit as soon as the first state has finished.
+    /// Visits an entry's states with a limit of one job. [`Visit::visit_entry`] restores the limit
+    /// as soon as the first state has finished.
     fn first_state_alone(&self, entry: usize, verdict: Verdict) {
         self.slots.set_limit(1);
-        self.entry(entry, verdict);
+        self.visit_entry(entry, verdict);
         self.slots.set_limit(self.jobs);
     }
 
-    fn entry(&self, entry: usize, verdict: Verdict) {
+    /// Opens the entry with the index `entry`, and visits its workspaces.
+    fn visit_entry(&self, entry: usize, verdict: Verdict) {
         let opened = match verdict {
             Verdict::Covered(location) => self.open(entry, *location),
             Verdict::Unknown(error) => Some(Err(error)),
             Verdict::Skipped(_) => None,
         };
-        let position = |part, parts| Position { entry, part, parts };
-
+        let opened = match opened {
+            // After an interrupt, a failure to open the backend is not reported, because the signal
+            // itself may have caused it.
+            Some(_) if self.is_stopped() => return self.report_without_states(entry, None),
+            Some(Ok(opened)) if !opened.workspaces.is_empty() => opened,
+            Some(Err(error)) => return self.report_without_states(entry, Some(error)),
+            Some(Ok(_)) | None => return self.report_without_states(entry, None),
+        };
         let Opened {
             module,
             workspaces,
-            gap,
-        } = match opened {
-            // After an interrupt, a failure to open the backend is not reported, because the signal
-            // itself may have caused it.
-            Some(_) if self.is_stopped() => return self.report(position(0, 1), None, None, None),
-            Some(Ok(opened)) if !opened.workspaces.is_empty() => opened,
-            Some(Err(error)) => return self.report(position(0, 1), None, None, Some(Err(error))),
-            Some(Ok(_)) | None => return self.report(position(0, 1), None, None, None),
-        };
+            gap: listing_gap,
+        } = opened;
 
+        // A declared location may be mistyped if none of these workspaces has a state.
         let telling = module.telling_workspaces(&workspaces);
-        let parts: Vec<_> = workspaces.iter().enumerate().collect();
-        threads::map(&parts, self.jobs, |&(part, name)| {
-            let result = self.state(&module, name);
+        let parts = workspaces.len();
+        let numbered: Vec<_> = workspaces.iter().enumerate().collect();
+        threads::map(&numbered, self.jobs, |&(part, name)| {
+            let result = self.visit_state(&module, name);
+            // A state has finished, which ends the limit of `first_state_alone`.
             self.slots.set_limit(self.jobs);
-            let listed = if part == 0 { gap.clone() } else { None };
+
+            // A result has room for one gap. The listing's gap goes with the first workspace. That
+            // of an empty location takes precedence, and appears once, when it becomes certain.
+            let listed = if part == 0 { listing_gap.clone() } else { None };
             let gap = module.take_empty_gap(&telling).or(listed);
-            self.report(position(part, workspaces.len()), Some(name), gap, result);
+            self.report(Position { entry, part, parts }, Some(name), gap, result);
         });
     }
 
+    /// Configures a location's backend and lists its workspaces. `None` if the visit has stopped.
     fn open(&self, entry: usize, location: Location) -> Option<Result<Opened<'a>>> {
         let _slot = self.slots.take(Purpose::Entry(entry));
         if self.is_stopped() {
@@ -216,11 +240,15 @@ impl<'a, T: Send> Visit<'a, T> {
         let module = Module::with_init_keys(runner, location.inner, location.launch, keys);
         Some(module.and_then(|mut module| {
             let (mut workspaces, mut gap) = module.list_workspaces()?;
+            // A `*` in a declared setting is no pattern, so it may have matched no workspace. That
+            // does not concern a command that is limited to one workspace.
             if self.workspace.is_none() {
                 gap = module.wildcard_gap(&workspaces).or(gap);
             }
             workspaces.retain(|name| self.is_selected(&module.runner, &module.location.site, name));
 
+            // The check of a new key must know whether the command also covers other states, which
+            // may need other keys. A local workspace is only a directory, and may have no state.
             let backend = &module.location.site.backend;
             let states = workspaces
                 .iter()
@@ -262,12 +290,18 @@ impl<'a, T: Send> Visit<'a, T> {
 
         let resolver = &runner.agent().resolver;
         match resolver.resolve_site(&resolver.lookup, site.clone(), workspace) {
-            Ok(unit) => file.use_by(runner.agent(), &unit, false) == Use::Own,
+            Ok(unit) => {
+                // The workspace and location are known, so only the file that they select counts.
+                // A key file that only a parent directory's configuration has is not `Own`.
+                let in_any_variant = false;
+                file.use_by(runner.agent(), &unit, in_any_variant) == Use::Own
+            }
             Err(_) => true,
         }
     }
 
-    fn state(&self, module: &Module<'_>, workspace: &str) -> Option<Result<T>> {
+    /// Runs the caller's work on one state. `None` if the visit has stopped.
+    fn visit_state(&self, module: &Module<'_>, workspace: &str) -> Option<Result<T>> {
         let _slot = self.slots.take(Purpose::State(module.location(workspace)));
         if self.is_stopped() {
             return None;
@@ -280,6 +314,18 @@ impl<'a, T: Send> Visit<'a, T> {
         }
     }
 
+    /// Reports an entry none of whose workspaces is visited. The caller sees only an `error`.
+    fn report_without_states(&self, entry: usize, error: Option<Error>) {
+        let position = Position {
+            entry,
+            part: 0,
+            parts: 1,
+        };
+        self.report(position, None, None, error.map(Err));
+    }
+
+    /// Passes a result to the caller once its turn has come. Without a `result`, the position is
+    /// skipped, together with its `gap`.
     fn report(
         &self,
         position: Position,
@@ -312,6 +358,8 @@ impl<'a, T: Send> Visit<'a, T> {
     }
 }
 
+/// Whether an error comes from working on the state itself. Users must see it even after an
+/// interrupt, because it may say that a rewrite failed, and where the state's copy is.
 fn concerns_backend(error: &Error) -> bool {
     matches!(
         error,
@@ -329,6 +377,7 @@ struct Position {
 
 /// Puts results that finish in any order back in order: by inventory entry, then by workspace.
 struct InOrder<T> {
+    /// The `(entry, part)` that has to be returned next.
     next: (usize, usize),
     /// The values that `add` has not returned yet, keyed by `(entry, part)`. Each is stored with
     /// the `parts` of its `Position`.
