@@ -8,22 +8,24 @@
 //! refuses the loss of a field, and a complete copy exists until the result has been read back: a
 //! [`LocalCopy`] that then replaces the file, or a [`SpareCopy`] of a remote state.
 //!
+//! `tofu` gets its keys from keyhost's *agent*, which thereby sees which method decrypts the state,
+//! and can refuse a write. A [`Unit`] is one state with its configuration.
+//!
 //! `state pull` followed by `state push` is not safe. No lock is held in between, and `push` skips
 //! its serial check if the stored state is empty, so it would undo a concurrent `destroy`.
 
 mod local_copy;
 mod snapshot;
 mod spare_copy;
+mod uncommitted;
 
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use keyhost_config::method::Method;
-use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::crypto::random;
-use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::terminal;
 
 use super::agent::Session;
@@ -39,7 +41,6 @@ use super::server::key_check::proof::Proof;
 use super::state_resolution::loader::Loaded;
 use super::state_resolution::resolver::Unit;
 use crate::error::{Error, RekeyError, Result, TofuError, failure};
-use crate::git;
 use crate::keys::decision::{Circumstances, Key, decide};
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::StoredMetadata;
@@ -49,16 +50,12 @@ use crate::keys::migration::{Migration, OtherMethod};
 use crate::keys::overridden;
 use crate::keys::readers::Readers;
 use crate::keys::state::fallbacks;
-use crate::keys::team::copies::KeptCopy;
-use crate::keys::team::error::{EXEMPT_FROM_FILTER, TeamError};
-use crate::keys::team::file::KeyFile;
-use crate::keys::team::recovery::unrecoverable;
 use crate::keys::team::versions::{MemberVersion, member_versions};
 use crate::keys::team::{Team, require_own_access};
-use crate::paths::shown;
 use local_copy::LocalCopy;
 use snapshot::{Snapshot, take_snapshot};
 use spare_copy::SpareCopy;
+use uncommitted::uncommitted_generation;
 
 /// The maximum number of attempts to rewrite a state. More than one may be needed, because an apply
 /// can replace the state between the write and its verification.
@@ -114,6 +111,47 @@ impl Before {
     }
 }
 
+/// A goal, and the configuration that it came from. The agent refuses the write if that
+/// configuration is no longer the current one.
+struct Intent {
+    goal: Goal,
+    loaded: Arc<Loaded>,
+}
+
+/// The encryption that the rewritten state must have.
+enum Goal {
+    /// Encryption with this key of keyhost.
+    Key(Output),
+    /// No encryption, or a method whose key does not come from keyhost.
+    Other(OtherMethod),
+}
+
+impl Goal {
+    /// What keyhost stores with the rewritten state.
+    fn metadata(&self) -> StoredMetadata {
+        match self {
+            Self::Key(key) => key.metadata.clone(),
+            Self::Other(_) => StoredMetadata::new(),
+        }
+    }
+
+    /// The team key that the rewritten state gets.
+    fn team(&self, providers: &KeyProviders<'_>) -> Result<Option<Arc<Team>>> {
+        match (self, providers.decide(&TargetName::State)?.team) {
+            (Self::Key(_), Some(address)) => Team::load(providers, &address).map(Some),
+            _ => Ok(None),
+        }
+    }
+}
+
+/// The result of a `tofu` command that rewrites a state.
+enum Write {
+    Done,
+    NoState,
+    /// The agent did not let `tofu` read the state, so nothing was written.
+    Withheld,
+}
+
 impl Module<'_> {
     /// Re-encrypts the state of a workspace under the current configuration, or with the method of
     /// a [`Migration::To`]. Returns `None` if the workspace has no state.
@@ -133,17 +171,20 @@ impl Module<'_> {
             let waited = Duration::from_secs(start.elapsed().as_secs());
             let remaining = lock_timeout.saturating_sub(waited);
             let unit = self.unit(workspace)?;
+            // A leftover `TF_ENCRYPTION` must not replace the configured key.
             overridden::check(self.runner.agent().session(&unit.loaded).providers())?;
 
             // A missing state needs no key, so an error here counts only once a state is found.
-            let intent = self.intent(&unit, &first_keys);
+            let intent = self.checked_intent(&unit, &first_keys);
             let result = match self.location.site.backend.state_path(workspace) {
                 Some(state) => self.rekey_local(workspace, &state, intent, remaining),
                 None => self.rekey_remote(workspace, intent, &mut replaced, remaining),
             };
+            // A declared location without any state may be mistyped, which is reported later.
             if let Ok(None) = result {
                 self.note_empty(workspace);
             }
+            // `Unconfirmed` names the spare copy of a state that may be damaged, so it is final.
             if let Ok(_) | Err(Error::Rekey(RekeyError::Unconfirmed { .. })) = result {
                 return result;
             }
@@ -157,7 +198,37 @@ impl Module<'_> {
         }
     }
 
-    /// Whether a file of the unit's configuration has changed, such as its key file or a token.
+    /// Returns the result that [`Module::rekey`] would have, without locking or writing. It
+    /// decrypts the state and creates the new key, but omits the checks that only guard the write.
+    ///
+    /// # Errors
+    /// If the state cannot be decrypted, `tofu` would drop one of its fields, or the new key cannot
+    /// be created.
+    pub fn preview_rekey(&self, workspace: &str) -> Result<Option<Rekeyed>> {
+        overridden::check(self.session(workspace)?.providers())?;
+        let Some(snapshot) = take_snapshot(self, workspace, self.lock_timeout)? else {
+            self.note_empty(workspace);
+            return Ok(None);
+        };
+
+        let goal = self.goal(&self.unit(workspace)?)?;
+        self.check_key(workspace, &goal, &snapshot, Run::Preview)?;
+        self.result(workspace, &goal, &Before::of(&snapshot))
+            .map(Some)
+    }
+
+    /// Fails if the backend is known not to lock. Call it before [`Module::rekey`], which
+    /// relies on the lock to keep a concurrent apply safe, unless the user has made sure that
+    /// nobody is applying.
+    pub fn require_locking(&self) -> Result<()> {
+        match self.missing_lock_setting() {
+            None => Ok(()),
+            Some(setting) => Err(RekeyError::NoLocking(setting).into()),
+        }
+    }
+
+    /// Whether a file of the unit's configuration has changed, such as its key file or a token. A
+    /// configuration that no longer loads has changed too, and the restart reports its error.
     fn has_reloaded(&self, unit: &Unit) -> bool {
         !self
             .unit(&unit.workspace)
@@ -178,6 +249,7 @@ impl Module<'_> {
         let intent = intent?;
         let goal = &intent.goal;
 
+        // `tofu` works on the copy, in a temporary module. The key is checked for the real one.
         let module = &copy.module;
         let Some(snapshot) = take_snapshot(module, workspace, lock_timeout)? else {
             return Ok(None);
@@ -186,18 +258,22 @@ impl Module<'_> {
         module.require_encryption(workspace, goal)?;
         self.check_key(workspace, goal, &snapshot, Run::Real)?;
 
+        // If `tofu` wrote nothing, the copy lacks the new encryption, and `read_back` fails.
         module.write(workspace, &intent, &snapshot, lock_timeout)?;
         module
             .read_back(workspace, goal, lock_timeout)
             .map_err(RekeyError::unreadable_copy)?;
+        // A method that the module declares may depend on the directory in which it runs.
         copy.check_in_source(&self.verifying(goal))?;
 
-        copy.commit(matches!(goal, Goal::Other(OtherMethod::Unencrypted)))?;
+        let is_plaintext = matches!(goal, Goal::Other(OtherMethod::Unencrypted));
+        copy.commit(is_plaintext)?;
         self.result(workspace, goal, &Before::of(&snapshot))
             .map(Some)
     }
 
-    /// The first write sets `replaced`, so that a repeated rekey still reports what has changed.
+    /// Rewrites a state in place, and keeps a spare copy if it may have been damaged. The first
+    /// write sets `replaced`, so that a repeated rekey still reports what has changed.
     fn rekey_remote(
         &self,
         workspace: &str,
@@ -215,6 +291,8 @@ impl Module<'_> {
 
         let mut attempts = 1;
         loop {
+            // Dropping `spare` deletes the copy. The snapshot has just shown a readable state, so
+            // that is safe as long as this attempt has written nothing.
             let spare = match goal {
                 Goal::Key(key) => SpareCopy::with_key(&*self.session(workspace)?, &snapshot, key)?,
                 Goal::Other(_) => {
@@ -231,16 +309,20 @@ impl Module<'_> {
                         Err(error) => (error, true),
                     }
                 }
+                // The state has changed since the snapshot, so a new snapshot may succeed.
                 Ok(Write::Withheld) => (RekeyError::NotVerified.into(), true),
+                // With these two errors, `tofu` got no lock or no key, and so wrote nothing.
                 Err(error @ Error::Tofu(TofuError::Locked { .. })) => return Err(error),
                 Err(error @ Error::Rekey(RekeyError::ConfigurationChanged)) => return Err(error),
                 Err(error) => (error, false),
             };
 
-            // The copy may go only if the backend has a readable state, old or new.
+            // `tofu` may have written, so the copy may go only if the backend has a readable state,
+            // old or new.
             snapshot = match take_snapshot(self, workspace, lock_timeout) {
                 Ok(Some(current)) if may_retry && attempts < ATTEMPTS => current,
                 Ok(Some(_)) => return Err(error),
+                // Finding the fields that would be dropped took a successful read.
                 Err(error @ Error::Rekey(RekeyError::DropsFields { .. })) => return Err(error),
                 Ok(None) | Err(_) => {
                     let location = self.location(workspace);
@@ -251,7 +333,12 @@ impl Module<'_> {
         }
     }
 
-    fn intent(&self, unit: &Unit, first_keys: &FirstKeys) -> Result<Intent> {
+    /// Determines the goal, and fails if the checkout has changed it since the command began.
+    ///
+    /// Someone may switch branches while many states are rekeyed. That can delete the unit's
+    /// `keyhost.hcl`, select another key, or replace the team's key file. `first_keys` remembers
+    /// what the earlier states got, so that the remaining ones do not get other readers.
+    fn checked_intent(&self, unit: &Unit, first_keys: &FirstKeys) -> Result<Intent> {
         self.runner.agent().resolver.check_deleted_configs(unit)?;
         let goal = self.goal(unit)?;
 
@@ -276,26 +363,9 @@ impl Module<'_> {
         Ok(self.runner.agent().session(&self.unit(workspace)?.loaded))
     }
 
-    /// Returns the same result as [`Module::rekey`], without locking or writing. It decrypts the
-    /// state and creates the new key.
-    ///
-    /// # Errors
-    /// If the state cannot be decrypted, `tofu` would drop one of its fields, or the new key cannot
-    /// be created.
-    pub fn preview_rekey(&self, workspace: &str) -> Result<Option<Rekeyed>> {
-        overridden::check(self.session(workspace)?.providers())?;
-        let Some(snapshot) = take_snapshot(self, workspace, self.lock_timeout)? else {
-            self.note_empty(workspace);
-            return Ok(None);
-        };
-
-        let goal = self.goal(&self.unit(workspace)?)?;
-        self.check_key(workspace, &goal, &snapshot, Run::Preview)?;
-        self.result(workspace, &goal, &Before::of(&snapshot))
-            .map(Some)
-    }
-
-    /// Warns or fails if the new key may be the wrong one.
+    /// Warns or fails if the new key may be the wrong one, such as that of another environment.
+    /// A [`Proof`] says whether the state has the configured key already, which settles such
+    /// doubts.
     fn check_key(&self, workspace: &str, goal: &Goal, snapshot: &Snapshot, run: Run) -> Result<()> {
         let session = self.session(workspace)?;
         let providers = session.providers();
@@ -305,20 +375,14 @@ impl Module<'_> {
                 let changes = access_changes(&snapshot.metadata, &new.metadata);
                 Some(Proof::for_write(providers, &changes))
             }
+            // The state is unencrypted or needs a fallback, so it does not confirm the key.
             Goal::Key(_) => Some(Proof::Unreadable),
+            // OpenTofu's own key provider gets the configured settings, so they must be right too.
             Goal::Other(OtherMethod::OpenTofu) => Some(Proof::for_write(providers, &[])),
+            // The state does not get the configured key at all.
             Goal::Other(_) => None,
         };
         check_rekey(self, providers, workspace, proof, run)
-    }
-
-    /// Fails if the backend is known not to lock. Call it before [`Module::rekey`], which
-    /// relies on the lock to keep a concurrent apply safe.
-    pub fn require_locking(&self) -> Result<()> {
-        match self.missing_lock_setting() {
-            None => Ok(()),
-            Some(setting) => Err(RekeyError::NoLocking(setting).into()),
-        }
     }
 
     fn result(&self, workspace: &str, goal: &Goal, before: &Before) -> Result<Rekeyed> {
@@ -362,13 +426,18 @@ impl Module<'_> {
         let named = match decide(providers, &TargetName::State, &alone, migration)?.writer() {
             Key::Own(named) if !matches!(named.method, Method::Unencrypted) => named.clone(),
             Key::Other(method) => return Ok(Goal::Other(method.clone())),
-            _ => return Ok(Goal::Other(OtherMethod::Unencrypted)),
+            // The configured method is `unencrypted`. The decision was made without other
+            // configurations, so no `Relative` occurs.
+            Key::Own(_) | Key::Relative(..) => return Ok(Goal::Other(OtherMethod::Unencrypted)),
         };
 
         let address = named
             .method
             .key_provider()
             .ok_or_else(|| RekeyError::NoKeyProvider(named.address.clone()))?;
+        // The module's own `encryption` block must still read the state afterwards, unless the user
+        // is migrating away from it. A dropped migration is one that the user requested, but
+        // that is left out for a location for which the module is not initialized.
         if migration.keeps_own_block() && !self.runner.has_dropped_migration {
             check_own_block(unit, address, None)?;
         }
@@ -408,7 +477,8 @@ impl Module<'_> {
 
         let suffix = hex::encode(random::bytes(16).map_err(failure)?);
         let address = format!("keyhost_rekey.none_{suffix}");
-        // The lock options override those that a wrapper of `tofu` adds. `observe` does the waiting.
+        // The lock options override those that a wrapper of `tofu` adds. `observe` does the
+        // waiting.
         let arguments = [
             "state",
             "rm",
@@ -451,7 +521,10 @@ impl Module<'_> {
         }
 
         let is_new = match goal {
-            Goal::Key(new) => read.stored == new.metadata && matches!(read.method, Some((_, true))),
+            Goal::Key(new) => {
+                read.stored == new.metadata && read.method.is_some_and(|(_, is_primary)| is_primary)
+            }
+            // The state must have none of keyhost's metadata left.
             Goal::Other(_) => read.stored.is_empty(),
         };
         if !is_new {
@@ -460,7 +533,8 @@ impl Module<'_> {
         Ok(())
     }
 
-    /// The settings with which a rewritten state is read back.
+    /// The settings with which a rewritten state is read back. Read-only access makes the agent the
+    /// first method. With ordinary access, the method that the state has moved to comes first.
     fn verifying(&self, goal: &Goal) -> Encryption {
         match goal {
             Goal::Key(_) => self.encryption(Access::ReadOnly, Migration::None),
@@ -469,83 +543,4 @@ impl Module<'_> {
             }
         }
     }
-}
-
-/// A goal, and the configuration that it came from.
-struct Intent {
-    goal: Goal,
-    loaded: Arc<Loaded>,
-}
-
-/// The encryption that the rewritten state must have.
-enum Goal {
-    /// Encryption with this key of keyhost.
-    Key(Output),
-    Other(OtherMethod),
-}
-
-impl Goal {
-    /// What keyhost stores with the rewritten state.
-    fn metadata(&self) -> StoredMetadata {
-        match self {
-            Self::Key(key) => key.metadata.clone(),
-            Self::Other(_) => StoredMetadata::new(),
-        }
-    }
-
-    /// The team key that the rewritten state gets.
-    fn team(&self, providers: &KeyProviders<'_>) -> Result<Option<Arc<Team>>> {
-        match (self, providers.decide(&TargetName::State)?.team) {
-            (Self::Key(_), Some(address)) => Team::load(providers, &address).map(Some),
-            _ => Ok(None),
-        }
-    }
-}
-
-/// The result of a `tofu` command that rewrites a state.
-enum Write {
-    Done,
-    NoState,
-    /// The agent did not let `tofu` read the state, so nothing was written.
-    Withheld,
-}
-
-/// The warning for encrypting with the provider at `address`, if its team key's generation is not
-/// committed, and no public key could recover the data.
-pub(crate) fn uncommitted_generation(
-    providers: &KeyProviders<'_>,
-    address: &Address,
-) -> Option<Message> {
-    let team = unrecoverable(providers, address)?;
-    let path = team.block.path.canonicalize().ok()?;
-    let current = team.file.contents.current().reference;
-    if !git::is_in_repository(&path) {
-        return None;
-    }
-
-    match git::read_unfiltered_from_head(&path).map(|bytes| KeyFile::parse(&bytes, "")) {
-        Some(Ok(file)) if file.contents.has(&current) => return None,
-        Some(Err(TeamError::Malformed { .. })) => {
-            return Some(message!(
-                "cannot check whether generation {} of {} is committed, and no key can recover the states without it",
-                current.number,
-                shown(&path),
-                cause = "Git's copy is not a valid team key file",
-                help = "{EXEMPT_FROM_FILTER}"
-            ));
-        }
-        _ => {}
-    }
-
-    let copy = match KeptCopy::with(&current) {
-        Some(copy) => format!("keyhost has a copy in {}", copy.word()),
-        None => "keyhost has no copy of it".to_owned(),
-    };
-    Some(message!(
-        "generation {} of {} is not committed, and no key can recover the states without it",
-        current.number,
-        shown(&path),
-        cause = copy,
-        help = "commit and push the key file now"
-    ))
 }

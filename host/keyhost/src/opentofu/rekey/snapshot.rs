@@ -1,4 +1,11 @@
 //! Reads a state as `tofu` would rewrite it, and refuses if that loses anything.
+//!
+//! `tofu` silently drops the fields of a state that a newer OpenTofu has added. `tofu state pull`
+//! drops the same ones, so keyhost compares its output with the state as it is stored.
+//!
+//! keyhost sees the stored state if its *agent* decrypts it for `tofu`, or if it is an unencrypted
+//! local file. For any other state, it can only check that this `tofu` meets the module's
+//! `required_version`.
 
 use std::fs;
 use std::time::Duration;
@@ -27,10 +34,11 @@ const READ_FAILED: &str = "tofu failed to read the state";
 /// The maximum number of fields that an error names.
 const MAXIMUM_NAMES: usize = 8;
 
-/// A state as `tofu` writes it.
+/// A state as `tofu state pull` prints it, which is how `tofu` would write it.
 pub(crate) struct Snapshot {
     pub(crate) plaintext: Secret,
     pub(crate) fields: Fields,
+    /// What the key providers stored with the encrypted state.
     pub(crate) metadata: StoredMetadata,
     /// Whether the method that encrypts new states decrypted this one.
     pub(crate) has_own_key: bool,
@@ -45,23 +53,27 @@ pub(crate) struct Snapshot {
 pub(super) fn take_snapshot(
     module: &Module<'_>,
     workspace: &str,
-    timeout: Duration,
+    lock_timeout: Duration,
 ) -> Result<Option<Snapshot>> {
     let agent = module.runner.agent();
     let reading = module.read_only();
-    let (snapshot, decrypted) =
-        agent
-            .watches
-            .apply(&module.directory(), workspace, Watch::Record(None), || {
-                pull(module, workspace, &reading, timeout, |read| {
-                    read.error(READ_FAILED)
-                })
-            });
+    // The agent fills this in with the fields of the state that it decrypts, before `tofu` sees it.
+    let watch = Watch::Record(None);
+    let (snapshot, decrypted) = agent
+        .watches
+        .apply(&module.directory(), workspace, watch, || {
+            pull(module, workspace, &reading, lock_timeout, |read| {
+                read.error(READ_FAILED)
+            })
+        });
     let Some(snapshot) = snapshot? else {
         return Ok(None);
     };
 
     let stored = decrypted.or_else(|| unencrypted_fields(module, workspace));
+
+    // A version manager may have selected another `tofu` for keyhost than for the user. Finding out
+    // takes two processes, so it is skipped if this version is known to have written the state.
     let keeps_version = stored
         .as_ref()
         .is_some_and(|stored| stored.has_same_writer(&snapshot.fields));
@@ -76,19 +88,19 @@ pub(super) fn take_snapshot(
     Ok(Some(snapshot))
 }
 
-/// Runs `tofu state pull`. `error` describes a failed read.
+/// Runs `tofu state pull`. Returns `None` if there is no state. `error` describes a failed read.
 pub(super) fn pull(
     module: &Module<'_>,
     workspace: &str,
     encryption: &Encryption,
-    timeout: Duration,
+    lock_timeout: Duration,
     error: fn(Observed) -> TofuError,
 ) -> Result<Option<Snapshot>> {
     let pull = module.observe(
         workspace,
         encryption,
         &["state", "pull", "-no-color"],
-        timeout,
+        lock_timeout,
     )?;
     if pull.has_no_state() {
         return Ok(None);
@@ -97,14 +109,18 @@ pub(super) fn pull(
         return Err(error(pull).into());
     }
 
-    // For a missing state, `state pull` prints either nothing or an empty state.
-    let snapshot = parse(&pull, pull.reached_agent() || pull.has_other_method);
-    if !snapshot
+    // The agent does not see a state that `tofu` decrypts itself, with the method of a migration.
+    let may_be_encrypted = pull.reached_agent() || pull.has_other_method;
+    let snapshot = parse(&pull, may_be_encrypted);
+
+    // For a missing state, `state pull` succeeds, and prints either nothing or an empty state
+    // without a lineage. `state list` fails for it, and so shows whether a state exists.
+    let has_lineage = snapshot
         .as_ref()
-        .is_some_and(|snapshot| snapshot.fields.has_lineage())
-    {
+        .is_some_and(|snapshot| snapshot.fields.has_lineage());
+    if !has_lineage {
         let arguments = ["state", "list", "-no-color"];
-        let list = module.observe(workspace, encryption, &arguments, timeout)?;
+        let list = module.observe(workspace, encryption, &arguments, lock_timeout)?;
         if list.has_no_state() {
             return Ok(None);
         }
@@ -136,6 +152,8 @@ fn check_required_version(module: &Module<'_>, workspace: &str) -> Result<()> {
         return Ok(());
     }
 
+    // `tofu` may ignore a constraint in a `.tf` file, but not one in a `.tofu` file. So this run
+    // shows whether all of them are met.
     let in_tofu_files: Vec<_> = required
         .iter()
         .map(|(_, constraint)| ("tofu", constraint.clone()))
@@ -150,7 +168,8 @@ fn check_required_version(module: &Module<'_>, workspace: &str) -> Result<()> {
         .collect();
     let constraints = shown_text::sanitize(&constraints.join(", "));
 
-    // Since 1.12, a constraint in a `.tf` file is meant for Terraform, so it is no reason to refuse.
+    // One is not met. Try again with each in its original kind of file: since OpenTofu 1.12, a
+    // constraint in a `.tf` file is meant for Terraform, and is no reason to refuse.
     if load_constraints(module, workspace, &required).is_ok() {
         let warning = message!(
             "this tofu ignores the version constraint ({constraints}) in the .tf files of {}, and might drop fields of the state",
@@ -167,7 +186,8 @@ fn check_required_version(module: &Module<'_>, workspace: &str) -> Result<()> {
     Err(RekeyError::RequiredVersion(constraints).into())
 }
 
-/// Runs `tofu` in a module that has only these constraints, each in a file with its extension.
+/// Runs `tofu` in a temporary module that has only these `constraints`. Each is a pair of a file
+/// extension (`tf` or `tofu`) and a value of `required_version`.
 fn load_constraints(
     module: &Module<'_>,
     workspace: &str,
@@ -181,6 +201,7 @@ fn load_constraints(
     }
 
     let pull = ["state", "pull", "-no-color"];
+    // Nobody else uses the temporary backend, so there is no lock to wait for.
     let check = module.observe(workspace, &module.read_only(), &pull, Duration::ZERO)?;
     if !check.process.succeeded {
         return Err(check
@@ -190,7 +211,13 @@ fn load_constraints(
     Ok(())
 }
 
-pub(super) fn refuse_loss(stored: &Fields, rewritten: &Fields, is_encrypted: bool) -> Result<()> {
+/// Fails if `rewritten` lacks a field of `stored`. `may_be_encrypted` only selects the advice: an
+/// unencrypted state may have come from Terraform, and users can then choose to drop its fields.
+pub(super) fn refuse_loss(
+    stored: &Fields,
+    rewritten: &Fields,
+    may_be_encrypted: bool,
+) -> Result<()> {
     let names: Vec<_> = stored
         .dropped_in(rewritten)
         .into_iter()
@@ -203,7 +230,7 @@ pub(super) fn refuse_loss(stored: &Fields, rewritten: &Fields, is_encrypted: boo
 
     Err(RekeyError::DropsFields {
         fields: names.join(", "),
-        is_encrypted,
+        is_encrypted: may_be_encrypted,
     }
     .into())
 }
@@ -215,7 +242,10 @@ fn parse(pull: &Observed, may_be_encrypted: bool) -> Option<Snapshot> {
         fields: Fields::of(state)?,
         plaintext: state.into(),
         metadata: pull.stored.clone(),
-        has_own_key: matches!(pull.method, Some((_, true))),
+        has_own_key: pull
+            .method
+            .as_ref()
+            .is_some_and(|(_, is_primary)| *is_primary),
         may_be_encrypted,
     })
 }
